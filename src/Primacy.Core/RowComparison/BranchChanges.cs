@@ -27,11 +27,10 @@ internal sealed class BranchChanges
     readonly OpenTransactions _open = new();
     readonly Dictionary<uint, TransactionSnapshot> _snapshots = [];
     readonly BranchFile?[] _recentFiles = new BranchFile?[RecentFiles];
+    readonly CommitApplier _committed = new();
     uint? _next;
     bool _isFresh;
-    long _order;
     long _openRows;
-    long _committedSize;
 
     /// <param name="start">Start of reading, at or before the fork.</param>
     /// <param name="fork">The last common position of the branches.</param>
@@ -75,26 +74,42 @@ internal sealed class BranchChanges
     public void AddAll(WalReader reader)
     {
         while (reader.Read() == WalReadResult.Record)
+        {
             Add(reader.Current);
+            AddRestOfPage(reader);
+        }
+        _committed.Flush();
     }
 
-    public void Add(in WalRecord record)
+    void AddRestOfPage(WalReader reader)
+    {
+        var page = reader.PeekRestOfPage();
+        while (page.TryRead(out var record))
+            Add(record);
+        reader.MovePast(page);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    void Add(in WalRecord record)
     {
         if (IsOverLimit)
             return;
         To = record.End;
+        var manager = record.ResourceManager;
+        if (manager == ResourceManager.Heap)
+            AddHeap(record);
+        else if (manager == ResourceManager.Transaction)
+            AddTransactionEnd(record);
+        else if (manager != ResourceManager.Heap2)
+            AddOther(record);
+        else if ((record.Operation & HeapRecord.Operations) == HeapRecord.MultiInsert)
+            AddMultiInsert(record);
+    }
+
+    void AddOther(in WalRecord record)
+    {
         switch (record.ResourceManager)
         {
-            case ResourceManager.Heap:
-                AddHeap(record);
-                break;
-            case ResourceManager.Heap2 when (record.Operation & HeapRecord.Operations) == HeapRecord.MultiInsert:
-                AddMultiInsert(record);
-                break;
-            case ResourceManager.Transaction:
-                if (TransactionEnd.TryRead(record, out var end))
-                    End(end, record);
-                break;
             case ResourceManager.Sequence when record.Lsn >= Fork:
                 // Marks the database as changed. The value is read from the server.
                 _ = MakeRecent(WalRecordContent.Of(record).First.File);
@@ -112,6 +127,7 @@ internal sealed class BranchChanges
         }
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void AddHeap(in WalRecord record)
     {
         var operation = record.Operation & HeapRecord.Operations;
@@ -169,9 +185,12 @@ internal sealed class BranchChanges
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void Add(uint id, RelationFile file, RowPosition from, RowPosition to)
     {
-        _open.GetOrAdd(id).Rows.Add(new RowChange(GetFile(file), from, to, _order++));
-        _openRows++;
-        IsOverLimit |= _openRows + _committedSize > _sizeMax;
+        _open.GetOrAdd(id).Add(new RowChange(GetFile(file), from, to, To));
+        if (++_openRows + _committed.Size <= _sizeMax)
+            return;
+        // Changes of the same row take less memory once they are applied.
+        _committed.Flush();
+        IsOverLimit |= _openRows + _committed.Size > _sizeMax;
     }
 
     void AddStorage(in WalRecord record)
@@ -184,7 +203,7 @@ internal sealed class BranchChanges
             var file = GetFile(created);
             file.IsCreated = record.Lsn >= Fork;
             if (record.TransactionId != 0)
-                _open.GetOrAdd(record.TransactionId).Created.Add(file);
+                _open.GetOrAdd(record.TransactionId).AddCreated(file);
         }
         else if (
             record.TransactionId != 0
@@ -212,43 +231,50 @@ internal sealed class BranchChanges
             file.HasCopiedPages = true;
     }
 
-    void End(in TransactionEnd end, in WalRecord record)
+    void AddTransactionEnd(in WalRecord record)
     {
+        if (!TransactionEnd.TryRead(record, out var end))
+            return;
         if (!end.IsValid)
         {
             UnreadableRecords++;
             return;
         }
-        var transaction = end.SubtransactionCount == 0 ? Take(end.TransactionId) : Merge(end);
-        if (end.IsCommit && record.Lsn >= Fork && IsVisible(end, transaction))
+        var transaction = end.Subtransactions.IsEmpty ? Take(end.TransactionId) : Merge(end);
+        if (end.IsCommit && record.Lsn >= Fork && (_snapshots.Count == 0 || IsVisible(end, transaction)))
             Commit(end, transaction, record.Lsn);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void Commit(in TransactionEnd end, OpenTransaction? transaction, Lsn at)
     {
         if (transaction is { } || end.DropsFiles)
             Commits++;
         if (!IsComplete(end))
             CommitsWithUnknownStart++;
-        var isRewrite =
-            end.DropsFiles && transaction?.Created.Exists(file => file.Content == FileContent.NewRelation) is true;
-        for (var i = 0; i < end.FileCount; i++)
-            Remove(end.File(i), at, isRewrite);
+        if (end.DropsFiles)
+            RemoveFiles(end, transaction, at);
         if (transaction is { })
-            Apply(transaction, at);
+            _committed.Add(transaction, at);
     }
 
     /// <summary>Apart from shared catalogs, a transaction changes one database only.</summary>
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)
     {
-        if (_snapshots.Count == 0)
-            return true;
         var file =
-            transaction?.Rows is [var row, ..] ? row.File.Id
+            transaction is { Rows: [var row, ..] } ? row.File.Id
             : transaction?.Created is [var created, ..] ? created.Id
             : end.FileCount > 0 ? end.File(0)
             : default;
         return !_snapshots.TryGetValue(file.Database, out var snapshot) || snapshot.Contains(end.TransactionId);
+    }
+
+    void RemoveFiles(in TransactionEnd end, OpenTransaction? transaction, Lsn at)
+    {
+        _committed.Flush();
+        var isRewrite = transaction?.Created?.Exists(file => file.Content == FileContent.NewRelation) is true;
+        for (var i = 0; i < end.FileCount; i++)
+            Remove(end.File(i), at, isRewrite);
     }
 
     void Remove(RelationFile id, Lsn at, bool isRewrite)
@@ -262,37 +288,6 @@ internal sealed class BranchChanges
         file.WasCopiedElsewhere = isRewrite && file.IsCreated && !file.Rows.IsEmpty;
     }
 
-    void Apply(OpenTransaction transaction, Lsn at)
-    {
-        foreach (var change in transaction.Rows)
-        {
-            var rows = change.File.Rows;
-            var size = rows.Size;
-            if (change.To == RowChange.Truncated)
-            {
-                // VACUUM only removes empty blocks, and others may have filled them again before it commits.
-                if (transaction.Created.Contains(change.File))
-                    rows.DeleteFrom(change.From.Block);
-            }
-            else if (change.From == default)
-                rows.Insert(change.To);
-            else if (change.To == default)
-                rows.Delete(change.From);
-            else
-                rows.Update(change.From, change.To);
-            _committedSize += rows.Size - size;
-        }
-        foreach (var file in transaction.Created)
-        {
-            (file.IsCreated, file.CreatedAt) = (true, at);
-            if (file.Content != FileContent.NewRelation)
-                continue;
-            file.InitialRows = file.Rows.InsertedCount;
-            _committedSize -= file.Rows.Size;
-            file.Rows.Clear();
-        }
-    }
-
     /// <summary>
     /// Returns the changes of a transaction and its subtransactions in their order; null if there are none.
     /// </summary>
@@ -304,10 +299,9 @@ internal sealed class BranchChanges
             if (Take(i == 0 ? end.TransactionId : end.Subtransaction(i - 1)) is not { } part)
                 continue;
             whole ??= new OpenTransaction();
-            whole.Rows.AddRange(part.Rows);
-            whole.Created.AddRange(part.Created);
+            whole.Add(part);
         }
-        whole?.Rows.Sort(static (one, other) => one.Order.CompareTo(other.Order));
+        whole?.Rows.Sort(static (one, other) => one.RecordEnd.CompareTo(other.RecordEnd));
         return whole;
     }
 
@@ -316,11 +310,12 @@ internal sealed class BranchChanges
     {
         if (_open.Remove(id) is not { } transaction)
             return null;
-        _openRows -= transaction.Rows.Count;
+        _openRows -= transaction.Rows.Length;
         return transaction;
     }
 
     /// <summary>Checks that all changes of the transaction were read. Transaction IDs wrap around.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     bool IsComplete(in TransactionEnd end) =>
         (_next is { } next && (int)(end.TransactionId - next) >= 0) || (_isFresh && !end.WasPrepared);
 

@@ -10,6 +10,9 @@ internal sealed class BranchFile(RelationFile id)
 
     public RowChanges Rows { get; } = new();
 
+    /// <summary>The committed changes that <see cref="Rows"/> still lacks while WAL is being added.</summary>
+    public List<(RowPosition From, RowPosition To)> Batch { get; } = [];
+
     /// <summary>True if the file was created after the fork.</summary>
     public bool IsCreated { get; set; }
 

@@ -45,21 +45,20 @@ internal static class HeapRecord
     )
     {
         (from, to) = (default, default);
-        if (operation == Insert)
-            return TryReadPosition(block, main, 0, out to);
-        if (operation == Delete)
-            return TryReadPosition(block, main, OldOffsetAt, out from);
-        return TryReadPosition(oldBlock, main, OldOffsetAt, out from)
-            && TryReadPosition(block, main, NewOffsetAt, out to);
+        if (operation >= Update && main.Length >= NewOffsetAt + sizeof(ushort))
+            (from, to) = (ReadPosition(oldBlock, main, OldOffsetAt), ReadPosition(block, main, NewOffsetAt));
+        else if (operation == Insert && main.Length >= sizeof(ushort))
+            to = ReadPosition(block, main, 0);
+        else if (operation == Delete && main.Length >= OldOffsetAt + sizeof(ushort))
+            from = ReadPosition(block, main, OldOffsetAt);
+        else
+            return false;
+        return true;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    static bool TryReadPosition(uint block, ReadOnlySpan<byte> main, int at, out RowPosition position)
-    {
-        var isPresent = main.Length >= at + sizeof(ushort);
-        position = isPresent ? new RowPosition(block, BinaryPrimitives.ReadUInt16LittleEndian(main[at..])) : default;
-        return isPresent;
-    }
+    static RowPosition ReadPosition(uint block, ReadOnlySpan<byte> main, int at) =>
+        new(block, BinaryPrimitives.ReadUInt16LittleEndian(main.Slice(at, sizeof(ushort))));
 
     /// <summary>
     /// Returns the numbers of rows that were inserted into one page; none if the page was empty before, where they

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Primacy.Topology;
 
 namespace Primacy.RowComparison;
 
@@ -9,11 +10,12 @@ namespace Primacy.RowComparison;
 internal sealed class OpenTransactions
 {
     const int Slots = 64;
+    const long NoId = -1;
 
     /// <summary>The memory of a transaction with more rows is not used again.</summary>
     const int ReusedRowsMax = 128;
 
-    readonly Slot[] _slots = new Slot[Slots];
+    readonly Slot[] _slots = [.. Enumerable.Repeat(new Slot(NoId, null), Slots)];
 
     /// <summary>Transactions whose slot was needed for another one.</summary>
     readonly Dictionary<uint, OpenTransaction> _displaced = [];
@@ -29,14 +31,15 @@ internal sealed class OpenTransactions
         _slots[id % Slots] is var slot && slot.Id == id ? slot.Transaction : _displaced.GetValueOrDefault(id);
 
     /// <summary>Removes a transaction. The result is valid until the next one is added.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public OpenTransaction? Remove(uint id)
     {
         ref var slot = ref _slots[id % Slots];
         if (slot.Id != id)
             return _displaced.Remove(id, out var displaced) ? displaced : null;
         var transaction = slot.Transaction!;
-        slot.Id = null;
-        if (transaction.Rows.Count > ReusedRowsMax)
+        slot.Id = NoId;
+        if (transaction.Rows.Length > ReusedRowsMax)
             slot.Transaction = null;
         return transaction;
     }
@@ -45,33 +48,54 @@ internal sealed class OpenTransactions
     {
         if (_displaced.Count > 0 && _displaced.TryGetValue(id, out var displaced))
             return displaced;
-        if (slot.Id is { } older)
-            (_displaced[older], slot.Transaction) = (slot.Transaction!, null);
+        if (slot.Id != NoId)
+            (_displaced[(uint)slot.Id], slot.Transaction) = (slot.Transaction!, null);
         slot.Id = id;
         var transaction = slot.Transaction ??= new OpenTransaction();
-        transaction.Rows.Clear();
-        transaction.Created.Clear();
+        transaction.Clear();
         return transaction;
     }
 
     /// <summary>A transaction; without an ID, only its memory.</summary>
-    record struct Slot(uint? Id, OpenTransaction? Transaction);
+    record struct Slot(long Id, OpenTransaction? Transaction);
 }
 
 /// <summary>Changes of a transaction that has not ended yet.</summary>
 internal sealed class OpenTransaction
 {
-    public List<RowChange> Rows { get; } = [];
+    RowChange[] _rows = new RowChange[1];
+    int _count;
 
-    /// <summary>The files that it created.</summary>
-    public List<BranchFile> Created { get; } = [];
+    public Span<RowChange> Rows => _rows.AsSpan(0, _count);
+
+    /// <summary>The files that it created; null if there are none.</summary>
+    public List<BranchFile>? Created { get; private set; }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Add(RowChange change)
+    {
+        if (_count == _rows.Length)
+            Array.Resize(ref _rows, 2 * _count);
+        _rows[_count++] = change;
+    }
+
+    public void AddCreated(BranchFile file) => (Created ??= []).Add(file);
+
+    public void Add(OpenTransaction subtransaction)
+    {
+        foreach (var change in subtransaction.Rows)
+            Add(change);
+        subtransaction.Created?.ForEach(AddCreated);
+    }
+
+    public void Clear() => (_count, Created) = (0, null);
 }
 
 /// <summary>A change of one row.</summary>
 /// <param name="From">The former position; the default value for an inserted row.</param>
 /// <param name="To">The new position; the default value for a deleted row.</param>
-/// <param name="Order">The place in the order of all changes.</param>
-internal readonly record struct RowChange(BranchFile File, RowPosition From, RowPosition To, long Order)
+/// <param name="RecordEnd">The end of its WAL record, which orders the changes of subtransactions.</param>
+internal readonly record struct RowChange(BranchFile File, RowPosition From, RowPosition To, Lsn RecordEnd)
 {
     /// <summary>As the new position: the file was cut off before the block of the former one.</summary>
     public static RowPosition Truncated => new(ulong.MaxValue);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 
 namespace Primacy.RowComparison;
 
@@ -50,7 +51,7 @@ internal sealed class RowChanges
     static RowPosition Deleted => default;
 
     /// <summary>The present rows by block, each with its position at the fork or <see cref="Inserted"/>.</summary>
-    readonly Dictionary<uint, BlockRows> _blocks = [];
+    BlockTable _blocks = new();
 
     readonly List<RowPosition> _deleted = [];
     Dictionary<RowPosition, RowPosition>? _successors;
@@ -80,13 +81,15 @@ internal sealed class RowChanges
     {
         get
         {
-            foreach (var block in _blocks.Keys.Order())
+            foreach (var rows in _blocks.Blocks.OrderBy(block => block.Number))
             {
-                var rows = _blocks[block];
                 for (var i = 0; i < rows.Count; i++)
                 {
                     var (offset, origin) = rows[i];
-                    yield return new ChangedRow(new RowPosition(block, offset), origin == Inserted ? null : origin);
+                    yield return new ChangedRow(
+                        new RowPosition(rows.Number, offset),
+                        origin == Inserted ? null : origin
+                    );
                 }
             }
         }
@@ -95,17 +98,19 @@ internal sealed class RowChanges
     /// <summary>The positions at the fork of the deleted rows.</summary>
     public IEnumerable<RowPosition> DeletedRows => _deleted;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Insert(RowPosition at)
     {
-        GetBlock(at).Add(at.Offset, Inserted);
+        _blocks.GetOrAdd(at.Block).Add(at.Offset, Inserted);
         InsertedCount++;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Update(RowPosition from, RowPosition to)
     {
         _successors = null;
         var origin = from.Block == to.Block ? null : Remove(from);
-        var rows = GetBlock(to);
+        ref var rows = ref _blocks.GetOrAdd(to.Block);
         if (from.Block == to.Block && rows.TryMove(from.Offset, to.Offset))
             return;
         rows.Add(to.Offset, origin ?? from);
@@ -137,7 +142,7 @@ internal sealed class RowChanges
     /// <summary>Forgets the changes: the present rows are the initial content of the file.</summary>
     public void Clear()
     {
-        _blocks.Clear();
+        _blocks = new();
         _deleted.Clear();
         (_successors, InsertedCount, UpdatedCount) = (null, 0, 0);
     }
@@ -161,28 +166,12 @@ internal sealed class RowChanges
         return fewer.Successors.Keys.Where(more.HasChanged);
     }
 
-    /// <summary>Returns the block of a position, with room for another row.</summary>
-    BlockRows GetBlock(RowPosition at)
-    {
-        if (!_blocks.TryGetValue(at.Block, out var rows))
-            _blocks[at.Block] = rows = new BlockRows(BlockRows.CapacityMin);
-        else if (rows.IsFull)
-            _blocks[at.Block] = rows = rows.Resize();
-        return rows;
-    }
+    /// <inheritdoc cref="BlockRows.Preload"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public int Preload(RowPosition at) => _blocks.Preload(at.Block);
 
     /// <summary>Removes a present row and returns its origin; null if it was not changed before.</summary>
-    RowPosition? Remove(RowPosition at)
-    {
-        if (!_blocks.TryGetValue(at.Block, out var rows))
-            return null;
-        var origin = rows.Remove(at.Offset);
-        if (rows.Count == 0)
-            _blocks.Remove(at.Block);
-        else if (rows.IsMostlyEmpty)
-            _blocks[at.Block] = rows.Resize();
-        return origin;
-    }
+    RowPosition? Remove(RowPosition at) => _blocks.Find(at.Block).Remove(at.Offset);
 
     Dictionary<RowPosition, RowPosition> FindSuccessors()
     {

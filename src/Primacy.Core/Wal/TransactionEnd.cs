@@ -61,14 +61,15 @@ internal readonly ref struct TransactionEnd
     }
 
     /// <summary>Returns false if the record does not end a transaction.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryRead(in WalRecord record, out TransactionEnd end)
     {
-        end = default;
-        var kind = record.Operation & Operations;
-        if (kind is not (Commit or Abort or CommitPrepared or AbortPrepared))
-            return false;
         // Most commits contain nothing but their time.
-        if (record.Operation == Commit && WalRecordContent.Of(record).Main is { Length: sizeof(long) } time)
+        if (
+            record.Operation == Commit
+            && WalRecordContent.TryReadMainOnly(record, out var time)
+            && time.Length == sizeof(long)
+        )
         {
             end = new TransactionEnd
             {
@@ -79,6 +80,15 @@ internal readonly ref struct TransactionEnd
             };
             return true;
         }
+        return TryReadAnyLayout(record, out end);
+    }
+
+    static bool TryReadAnyLayout(in WalRecord record, out TransactionEnd end)
+    {
+        end = default;
+        var kind = record.Operation & Operations;
+        if (kind is not (Commit or Abort or CommitPrepared or AbortPrepared))
+            return false;
         end = (record.IsComplete ? Read(record) : default) with
         {
             IsCommit = kind is Commit or CommitPrepared,

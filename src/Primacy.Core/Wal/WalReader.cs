@@ -1,6 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
-using System.Numerics;
 using System.Runtime.CompilerServices;
 using Primacy.Topology;
 
@@ -85,8 +83,9 @@ internal sealed class WalReader
     {
         if (_window.Length - _filled < bytes)
         {
-            var window =
-                _window.Length >= _filled - _recordStart + bytes ? _window : new byte[_filled - _recordStart + bytes];
+            // With a spare page, the next rest of a record fits as well.
+            var needed = _filled - _recordStart + bytes;
+            var window = _window.Length >= needed ? _window : new byte[needed + PageBytes];
             _window.AsSpan(_recordStart, _filled - _recordStart).CopyTo(window);
             _windowLsn = new Lsn(_windowLsn.Value + (ulong)_recordStart);
             (_window, _filled, _offset, _recordStart) = (window, _filled - _recordStart, _offset - _recordStart, 0);
@@ -102,34 +101,37 @@ internal sealed class WalReader
     }
 
     /// <summary>Moves to the next record.</summary>
-    public WalReadResult Read() => TryReadOnPage() ? WalReadResult.Record : ReadStepByStep();
+    public WalReadResult Read()
+    {
+        var page = PeekRestOfPage();
+        if (!page.TryRead(out var record))
+            return ReadStepByStep();
+        (_isMultiPage, _recordStart, _length) = (false, _offset + (int)_skipped, record.Bytes.Length);
+        MovePast(page);
+        return WalReadResult.Record;
+    }
 
     /// <summary>
-    /// Reads a valid record that follows another one on the same page, as almost all do. Changes nothing otherwise.
+    /// Returns the records that follow the current one on its page, which is faster than <see cref="Read"/> for each.
+    /// To be followed by <see cref="MovePast"/>.
     /// </summary>
-    bool TryReadOnPage()
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public PageRecords PeekRestOfPage()
     {
         if (_previous is not { } previous || _skipped >= sizeof(ulong) || _multiPageRecord.IsOpen || Error is { })
-            return false;
-        var start = _offset + (int)_skipped;
-        var lsn = _windowLsn.Value + (ulong)start;
-        var available = Math.Min(_filled - start, -(int)lsn & (PageBytes - 1));
-        if (available < WalRecord.HeaderBytes)
-            return false;
-        var bytes = _window.AsSpan(start, available);
-        var length = (int)WalRecord.LengthOf(bytes);
-        if (
-            length < WalRecord.HeaderBytes
-            || length > available
-            || WalRecord.ResourceManagerOf(bytes) == ResourceManager.Xlog
-            || WalRecord.PreviousOf(bytes) != previous
-            || WalRecord.ChecksumOf(bytes) != Crc32C.OfRecord(bytes[..length])
-        )
-            return false;
-        (_previous, _isMultiPage) = (new Lsn(lsn), false);
-        (_recordStart, _length, _offset) = (start, length, start + length);
-        _skipped = Align((ulong)length) - (ulong)length;
-        return true;
+            return default;
+        var next = _offset + (int)_skipped;
+        var lsn = new Lsn(_windowLsn.Value + (ulong)next);
+        var available = Math.Min(_filled - next, -(int)lsn.Value & (PageBytes - 1));
+        return available > 0 ? new PageRecords(_window.AsSpan(next, available), lsn, previous, Format!) : default;
+    }
+
+    /// <summary>Moves past the records that were read from a page. They do not become <see cref="Current"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void MovePast(PageRecords page)
+    {
+        if (page.Next != default)
+            (_previous, _offset, _skipped) = (page.Previous, (int)(page.Next.Value - _windowLsn.Value), 0);
     }
 
     WalReadResult ReadStepByStep()
@@ -283,39 +285,8 @@ internal sealed class WalReader
         return WalReadResult.Failed;
     }
 
-    static ulong Align(ulong bytes) => (bytes + 7) & ~7UL;
-}
-
-/// <summary>The CRC-32C checksum of WAL records, hardware-accelerated where possible.</summary>
-internal static class Crc32C
-{
-    public const uint Seed = uint.MaxValue;
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint OfRecord(ReadOnlySpan<byte> record) =>
-        Finish(Extend(Seed, record[WalRecord.HeaderBytes..]), record);
-
-    /// <summary>Continues a checksum; the last result has to be passed to <see cref="Finish"/>.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Extend(uint crc, ReadOnlySpan<byte> bytes)
-    {
-        for (; bytes.Length >= sizeof(ulong); bytes = bytes[sizeof(ulong)..])
-            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-        if ((bytes.Length & sizeof(uint)) != 0)
-            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt32LittleEndian(bytes));
-        if ((bytes.Length & sizeof(ushort)) != 0)
-            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt16LittleEndian(bytes[(bytes.Length & ~3)..]));
-        return (bytes.Length & sizeof(byte)) != 0 ? BitOperations.Crc32C(crc, bytes[^1]) : crc;
-    }
-
-    /// <summary>Adds the header of a record, up to its checksum.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Finish(uint crc, ReadOnlySpan<byte> header)
-    {
-        crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(header));
-        crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(header[8..]));
-        return ~BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt32LittleEndian(header[16..]));
-    }
+    /// <summary>Records start at multiples of 8 bytes.</summary>
+    internal static ulong Align(ulong bytes) => (bytes + 7) & ~7UL;
 }
 
 /// <summary>

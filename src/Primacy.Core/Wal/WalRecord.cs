@@ -190,11 +190,21 @@ internal readonly ref struct WalRecordContent
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static WalRecordContent Of(in WalRecord record)
     {
-        if (record.Bytes[WalRecord.HeaderBytes..] is [ShortMain, var length, .. var rest] && rest.Length == length)
-            return new WalRecordContent { Main = rest };
-        return TryReadOneBlock(record, out var block, out var main)
+        if (TryReadMainOnly(record, out var main))
+            return new WalRecordContent { Main = main };
+        return TryReadOneBlock(record, out var block, out main)
             ? new WalRecordContent { First = block, Main = main }
             : OfAnyLayout(record);
+    }
+
+    /// <summary>Parses a record with nothing but short main data; false for all others.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static bool TryReadMainOnly(in WalRecord record, out ReadOnlySpan<byte> main)
+    {
+        var content = record.Bytes[WalRecord.HeaderBytes..];
+        var isMainOnly = content is [ShortMain, var length, ..] && content.Length == 2 + length;
+        main = isMainOnly ? content[2..] : default;
+        return isMainOnly;
     }
 
     /// <summary>Parses a record with one block, no image and short main data; false for all others.</summary>

@@ -150,6 +150,23 @@ public sealed class BranchChangesTests
         Assert.Equal((true, 0L), (changes.IsOverLimit, changes.Commits));
     }
 
+    [Theory]
+    [InlineData(4)]
+    [InlineData(1000)]
+    public void Changes_that_cancel_out_do_not_count_towards_the_limit(int sizeMax)
+    {
+        for (uint id = 10; id < 1010; id++)
+        {
+            Insert(id, 1);
+            Delete(id, 1);
+            _wal.Commit(id);
+        }
+
+        var changes = Read(sizeMax: sizeMax);
+
+        Assert.Equal((false, 1000L, 0), (changes.IsOverLimit, changes.Commits, changes.Files[File].Rows.Size));
+    }
+
     [Fact]
     public void Transactions_that_a_snapshot_does_not_contain_are_left_out()
     {

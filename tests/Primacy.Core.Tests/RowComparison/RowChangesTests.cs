@@ -127,6 +127,32 @@ public sealed class RowChangesTests
         );
     }
 
+    /// <summary>From a few full blocks to many that are emptied and filled again.</summary>
+    [Theory]
+    [InlineData(3, 1)]
+    [InlineData(500, 1)]
+    [InlineData(60_000, 65_536)]
+    public void Rows_that_move_at_random_keep_their_origins(int blocks, uint distance)
+    {
+        var (random, changes) = (new Random(blocks), new RowChanges());
+        var origins = Enumerable.Range(0, 600).Select(_ => Next()).Distinct().ToArray();
+        var (rows, taken) = (origins.ToArray(), origins.ToHashSet());
+        for (var step = 0; step < 50_000; step++)
+        {
+            var (row, to) = (random.Next(rows.Length), Next());
+            if (!taken.Add(to))
+                continue;
+            changes.Update(rows[row], to);
+            taken.Remove(rows[row]);
+            rows[row] = to;
+        }
+
+        Assert.Equal(rows.Length, changes.UpdatedCount);
+        Assert.Equal(rows, origins.Select(origin => changes.Find(origin) ?? default));
+
+        RowPosition Next() => new((uint)random.Next(blocks) * distance, (ushort)random.Next(1, 292));
+    }
+
     [Fact]
     public void Position_is_written_as_a_ctid()
     {

@@ -31,8 +31,10 @@ public sealed class WalFuzzTests
                         && fast.Main.SequenceEqual(general.Main)
                 );
                 counter.Add(reader.Current);
-                changes.Add(reader.Current);
             }
+            reader = new WalReader(wal.Start);
+            WalReaderExtensions.Feed(reader, wal.Bytes);
+            changes.AddAll(reader);
             Assert.InRange(changes.Commits, 0, counter.Counts.Commits);
             rows += changes.Files.Values.Sum(file => file.Rows.ChangedRows.Count());
             unreadable += changes.UnreadableRecords;
@@ -56,6 +58,26 @@ public sealed class WalFuzzTests
             );
             Assert.True(found.SequenceEqual(WalReaderExtensions.All(inPieces, damaged, fuzzer.NextPieceBytes())));
             Assert.Equal(whole.Error, inPieces.Error);
+        });
+
+    [Fact]
+    public void Changes_DamagedPages_EndWhereTheReaderEnds() =>
+        ForEachSeed(fuzzer =>
+        {
+            var (wal, _) = fuzzer.Write(damagesRecords: false);
+            var damaged = fuzzer.DamagePages(wal.Bytes);
+            var (byRecord, byPage) = (new WalReader(wal.Start), new WalReader(wal.Start));
+            var records = WalReaderExtensions.All(byRecord, damaged, int.MaxValue);
+            var changes = new BranchChanges(wal.Start, wal.Start, int.MaxValue);
+
+            foreach (var piece in damaged.Chunk(fuzzer.NextPieceBytes()))
+            {
+                WalReaderExtensions.Feed(byPage, piece);
+                changes.AddAll(byPage);
+            }
+
+            Assert.Equal(records is [.., var last] ? last.End : wal.Start, changes.To);
+            Assert.Equal(byRecord.Error, byPage.Error);
         });
 
     static void ForEachSeed(Action<WalFuzzer> check)

@@ -17,7 +17,7 @@ internal sealed class DivergenceReader(
     int sizeMax = DivergenceReader.SizeMaxDefault
 )
 {
-    /// <summary>A position takes about 12 bytes, and up to 130 if it is the only one in its block.</summary>
+    /// <summary>A position takes about 10 bytes, and up to 150 if it is the only one in its block.</summary>
     public const int SizeMaxDefault = 2_000_000;
 
     /// <summary>Returns the recorded WAL of a server; null to read all WAL from the servers.</summary>
