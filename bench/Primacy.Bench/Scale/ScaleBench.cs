@@ -74,6 +74,7 @@ internal sealed class ScaleBench(
         Print("/metrics", await TimePageAsync("metrics"));
         Print("overview", await TimePageAsync(""));
         Print("resident memory", $"{primacy.ResidentBytes / 1e6:0} MB, {primacy.ResidentBytes / 1e3 / all:0} kB each");
+        Print("without pages of files", $"{primacy.AnonymousBytes / 1e6:0} MB");
         Print("threads", $"{primacy.Threads}");
 
         var delays = new List<double>();

@@ -62,10 +62,15 @@ internal sealed class ChildProcess : IDisposable
     }
 
     /// <summary>Resident memory, with shared pages counted proportionally.</summary>
-    public long ProportionalBytes =>
+    public long ProportionalBytes => ReadMemory("Pss:");
+
+    /// <summary>Resident memory without pages of files, which the kernel can reclaim.</summary>
+    public long AnonymousBytes => ReadMemory("Anonymous:");
+
+    long ReadMemory(string name) =>
         File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/smaps_rollup"))
-            .Where(line => line.StartsWith("Pss:", StringComparison.Ordinal))
-            .Sum(line => long.Parse(line[4..^2], NumberStyles.Number, CultureInfo.InvariantCulture) * 1024);
+            .Where(line => line.StartsWith(name, StringComparison.Ordinal))
+            .Sum(line => long.Parse(line[name.Length..^2], NumberStyles.Number, CultureInfo.InvariantCulture) * 1024);
 
     public void ThrowIfGone()
     {

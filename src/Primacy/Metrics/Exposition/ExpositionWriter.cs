@@ -14,6 +14,9 @@ internal sealed class ExpositionWriter(IBufferWriter<byte> output, ExpositionFor
 {
     const string Total = "_total";
 
+    /// <summary>Collects a line, because the web server takes a lock for each write to the output.</summary>
+    readonly ArrayBufferWriter<byte> _line = new();
+
     /// <summary>
     /// The encoded start of a sample line: the name up to a suffix, and the characters before the labels.
     /// </summary>
@@ -59,26 +62,27 @@ internal sealed class ExpositionWriter(IBufferWriter<byte> output, ExpositionFor
     public void Sample<T>(T value, params ReadOnlySpan<(string Name, string Value)> labels)
         where T : IUtf8SpanFormattable
     {
-        output.Write(_name);
-        var separator = "{";
+        _line.ResetWrittenCount();
+        _line.Write(_name);
+        var separator = "{"u8;
         foreach (var (name, text) in labels)
         {
-            Raw(separator);
-            Raw(format.KeepsLegacyNames ? name : MetricNames.EscapeLabelName(name, format.Escaping));
-            Raw("=\"");
-            LabelText.Escaped(output, text);
-            Raw("\"");
-            separator = ",";
+            _line.Write(separator);
+            LabelText.Raw(_line, format.KeepsLegacyNames ? name : MetricNames.EscapeLabelName(name, format.Escaping));
+            _line.Write("=\""u8);
+            LabelText.Escaped(_line, text);
+            separator = "\","u8;
         }
-        Raw(labels.IsEmpty ? " " : "} ");
-        var buffer = output.GetSpan(MetricNumber.BytesMax);
+        _line.Write(labels.IsEmpty ? " "u8 : "\"} "u8);
+        var buffer = _line.GetSpan(MetricNumber.BytesMax);
         var written = 0;
         if (value is double number)
             written = MetricNumber.Write(buffer, number);
         else
             value.TryFormat(buffer, out written, default, CultureInfo.InvariantCulture);
-        output.Advance(written);
-        Raw("\n");
+        _line.Advance(written);
+        _line.Write("\n"u8);
+        output.Write(_line.WrittenSpan);
     }
 
     /// <summary>Writes the samples of one family of a batch, which must have been started.</summary>
