@@ -35,20 +35,16 @@ internal static class HumanReadable
         return string.Create(CultureInfo.InvariantCulture, $"{bytes / Math.Pow(1024, unit):F1} {units[unit - 1]}");
     }
 
+    /// <summary>"1 row", "3 rows".</summary>
+    public static string Count(long count, string noun) =>
+        string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+
     /// <summary>"1 client", "3 clients", "an unknown number of clients".</summary>
     public static string Clients(int? count) =>
-        count switch
-        {
-            null => "an unknown number of clients",
-            1 => "1 client",
-            _ => string.Create(CultureInfo.InvariantCulture, $"{count} clients"),
-        };
+        count is { } known ? Count(known, "client") : "an unknown number of clients";
 
     /// <summary>"1 client transaction", "12 client transactions".</summary>
-    public static string ClientCommits(long count) =>
-        count == 1
-            ? "1 client transaction"
-            : string.Create(CultureInfo.InvariantCulture, $"{count} client transactions");
+    public static string ClientCommits(long count) => Count(count, "client transaction");
 
     /// <summary>"3.2 s" below two minutes, "4 min" below two hours, then "3 h".</summary>
     public static string Elapsed(TimeSpan time) =>

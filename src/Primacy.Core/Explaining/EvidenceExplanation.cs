@@ -76,7 +76,7 @@ internal static class EvidenceExplanation
         };
         yield return new(
             $"{instance} wrote {HumanReadable.Bytes(counts.Bytes)} of WAL from {counts.From} to {counts.To}: "
-                + $"{Count(counts.Commits, "commit")}, {clients}{time}.",
+                + $"{HumanReadable.Count(counts.Commits, "commit")}, {clients}{time}.",
             counts.ClientCommits > 0 ? ExplanationMark.Grave : ExplanationMark.Plain,
             instance
         );
@@ -110,9 +110,6 @@ internal static class EvidenceExplanation
     }
 
     static string Position(Lsn? lsn) => lsn?.ToString() ?? "an unknown position";
-
-    static string Count(long count, string what) =>
-        string.Create(CultureInfo.InvariantCulture, $"{count} {what}{(count == 1 ? "" : "s")}");
 }
 
 /// <summary>Lists evidence that would allow a more precise verdict, and how to provide it.</summary>

@@ -1,4 +1,4 @@
-using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -148,10 +148,8 @@ internal sealed class BranchComparer
             .Sum(file => (long)file.Rows.Size);
         if (unknown > 0)
             _gaps.Add(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{branch.Instance} changed {unknown} rows in files that belong to no table any more."
-                )
+                $"{branch.Instance} changed {HumanReadable.Count(unknown, "row")} in files that belong to no table "
+                    + "any more."
             );
     }
 

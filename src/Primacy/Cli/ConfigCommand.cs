@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Configuration;
 
 namespace Primacy.Cli;
@@ -85,7 +85,8 @@ internal static class ConfigCommand
             return ExitCodes.Failed;
         var instances = options.Clusters.Sum(c => c.Instances.Count);
         arguments.InvocationConfiguration.Output.WriteLine(
-            $"{path} is valid: {Count(options.Clusters.Count, "cluster")}, {Count(instances, "instance")}"
+            $"{path} is valid: {HumanReadable.Count(options.Clusters.Count, "cluster")}, "
+                + $"{HumanReadable.Count(instances, "instance")}"
         );
         var screen = new ConsoleOutput(arguments.InvocationConfiguration.Output);
         return
@@ -94,7 +95,4 @@ internal static class ConfigCommand
             ? ExitCodes.Success
             : ExitCodes.Failed;
     }
-
-    static string Count(int count, string what) =>
-        string.Create(CultureInfo.InvariantCulture, $"{count} {what}{(count == 1 ? "" : "s")}");
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
@@ -207,7 +208,7 @@ internal static class DivergenceOutput
         foreach (var side in report.Sides)
             screen.Line(
                 $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
-                    + DivergenceSummary.Count(side.Commits, "transaction")
+                    + HumanReadable.Count(side.Commits, "transaction")
             );
         if (report.Tables.Count > 0)
         {

@@ -256,7 +256,9 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         _clients.Remove(lostClients);
         await lostClients.DisposeAsync();
         var complete = await UntilStepAsync("complete-branch", cancellation);
-        _output.WriteDetail($"Its clients had written {lostClients.Rows} rows. {complete.Outcome}");
+        _output.WriteDetail(
+            $"Its clients had written {HumanReadable.Count(lostClients.Rows, "row")}. {complete.Outcome}"
+        );
 
         await RejoinAsync(cancellation);
         await UntilRunAsync(run => run.State is RepairRunState.Verified, "a verified repair", cancellation);

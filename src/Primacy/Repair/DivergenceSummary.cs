@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Analysis;
 
 namespace Primacy.Repair;
 
@@ -50,14 +51,11 @@ internal static class DivergenceSummary
             .Select(side => $"{side.Instance} {side.Changes}")
             .ToList();
         if (table.Conflicts > 0)
-            parts.Add(Count(table.Conflicts, "conflict"));
+            parts.Add(HumanReadable.Count(table.Conflicts, "conflict"));
         if (table.ClashingKeys > 0)
-            parts.Add(Count(table.ClashingKeys.Value, "clashing key"));
+            parts.Add(HumanReadable.Count(table.ClashingKeys.Value, "clashing key"));
         return $"{table.Database}, {table.Schema}.{table.Table}: {string.Join("; ", parts)}.";
     }
-
-    /// <summary>Returns a number with a noun, as "1 conflict" or "2 conflicts".</summary>
-    public static string Count(long number, string noun) => Number($"{number} {noun}{(number == 1 ? "" : "s")}");
 
     static string Number(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

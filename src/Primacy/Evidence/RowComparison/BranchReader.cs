@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Topology;
@@ -65,9 +66,11 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax)
         if (Changes.IsOverLimit)
             yield return $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted.";
         if (Changes.CommitsWithUnknownStart > 0)
-            yield return $"{Changes.CommitsWithUnknownStart} transactions of {Instance} may have begun before its oldest WAL.";
+            yield return $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
+                + "may have begun before its oldest WAL.";
         if (Changes.UnreadableRecords > 0)
-            yield return $"{Changes.UnreadableRecords} WAL records of {Instance} have an unknown layout.";
+            yield return $"{Instance} wrote {HumanReadable.Count(Changes.UnreadableRecords, "WAL record")} "
+                + "with an unknown layout.";
     }
 
     async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)

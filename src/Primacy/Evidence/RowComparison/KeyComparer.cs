@@ -1,4 +1,5 @@
 using Npgsql;
+using Primacy.Analysis;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -78,8 +79,8 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         _unreadable == 0
             ? _gaps
             : _gaps.Append(
-                $"New keys of {_unreadable} tables in database {one.Name} were not compared, because Primacy's role may "
-                    + "not read them. Grant it pg_read_all_data, or SELECT on these tables."
+                $"New keys of {HumanReadable.Count(_unreadable, "table")} in database {one.Name} were not compared, "
+                    + "because Primacy's role may not read them. Grant it pg_read_all_data, or SELECT on these tables."
             );
 
     static bool HasNew(TableChanges changes) => changes.Inserted + changes.Updated > 0;

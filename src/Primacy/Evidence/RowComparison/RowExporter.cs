@@ -1,5 +1,5 @@
-using System.Globalization;
 using Npgsql;
+using Primacy.Analysis;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -41,9 +41,7 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
             missing += await ExportAsync(table, (other, table.Other, second), (one, first), conflicts);
             await ExportConflictsAsync(table, first, second, conflicts, clashes);
             if (missing > 0)
-                _gaps.Add(
-                    string.Create(CultureInfo.InvariantCulture, $"{missing} rows of {name} could not be read any more.")
-                );
+                _gaps.Add($"{HumanReadable.Count(missing, "row")} of {name} could not be read any more.");
         }
         catch (PostgresException e)
         {

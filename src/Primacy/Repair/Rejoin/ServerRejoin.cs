@@ -195,7 +195,10 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             throw new RejoinException($"{StartGuard.FileName}, which prevents a start, was deleted in the meantime");
         }
         if (!await IsUnusedAsync(_directories.Data, cancellation))
-            throw new RejoinException("processes of the server still run after it was stopped");
+            throw new RejoinException(
+                $"processes of the server still run after it was stopped: 'fuser -v {_directories.Data}' lists them. "
+                    + "End them, and run this command again"
+            );
     }
 
     /// <summary>Waits until no server works in a directory. A start that is refused takes a moment, too.</summary>
