@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using Primacy.Topology;
+using CollectionsMarshal = System.Runtime.InteropServices.CollectionsMarshal;
 
 namespace Primacy.RowComparison;
 

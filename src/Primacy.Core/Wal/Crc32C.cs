@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
+using MemoryMarshal = System.Runtime.InteropServices.MemoryMarshal;
 
 namespace Primacy.Wal;
 

@@ -18,6 +18,11 @@ public sealed partial class DependencyTests
         "System.Globalization",
         "System.Numerics",
         "System.Runtime.CompilerServices",
+        // Only these types, because their namespace also calls native code.
+        "System.Runtime.InteropServices.CollectionsMarshal",
+        "System.Runtime.InteropServices.MemoryMarshal",
+        "System.Runtime.Intrinsics",
+        "System.Runtime.Intrinsics.X86",
         "System.Text",
         "System.Text.RegularExpressions",
     ];
