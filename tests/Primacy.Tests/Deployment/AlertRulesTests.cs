@@ -6,6 +6,7 @@ using YamlDotNet.RepresentationModel;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>Tests the alerting rules of deploy/prometheus with promtool and checks their annotations.</summary>
+[Trait("Category", "Slow")]
 public sealed class AlertRulesTests
 {
     /// <summary>The page with all alerts. The rules use the address of Primacy in prometheus.yaml.</summary>

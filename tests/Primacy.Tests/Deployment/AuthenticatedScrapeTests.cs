@@ -5,6 +5,7 @@ using Xunit;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>Scrapes a Primacy with TLS and authentication from a real Prometheus.</summary>
+[Trait("Category", "Slow")]
 public sealed class AuthenticatedScrapeTests
 {
     [Fact]

@@ -14,6 +14,7 @@ using Xunit;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>Installs the chart on a real API server with the real helm.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDisposable
 {
     /// <summary>Minimal definitions of the Prometheus operator's custom resources.</summary>

@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Documentation;
 
 /// <summary>Runs the commands of the manual against a service that monitors a real split brain.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     static readonly string Program = Path.Combine(AppContext.BaseDirectory, "primacy");

@@ -12,6 +12,7 @@ using YamlDotNet.RepresentationModel;
 namespace Primacy.Tests.Documentation;
 
 /// <summary>Runs the examples of the manual.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class ManualExampleTests
 {
     static readonly string Program = Path.Combine(AppContext.BaseDirectory, "primacy");

@@ -6,6 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Evidence;
 
 /// <summary>Reports of a real Patroni with a real etcd.</summary>
+[Trait("Category", "Slow")]
 public sealed class PatroniClientTests : IClassFixture<PatroniFixture>, IAsyncDisposable
 {
     readonly PatroniCluster _cluster;

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Evidence;
 
 /// <summary>Reports from repmgr's table on each member.</summary>
+[Trait("Category", "Slow")]
 public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
 {
     const string Revoke =

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Evidence;
 
 /// <summary>Removed WAL, unavailable servers and missing privileges.</summary>
+[Trait("Category", "Slow")]
 public sealed class WalEvidenceFailureTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

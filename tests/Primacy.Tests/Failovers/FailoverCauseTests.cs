@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Failovers;
 
 /// <summary>The causes of failovers, as a real repmgr records them.</summary>
+[Trait("Category", "Slow")]
 public sealed class FailoverCauseTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Failovers;
 
 /// <summary>Readiness, archiving and the record of a failover, on real servers.</summary>
+[Trait("Category", "Slow")]
 public sealed class FailoverServiceTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

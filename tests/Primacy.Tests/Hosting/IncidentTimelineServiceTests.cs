@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Hosting;
 
 /// <summary>Tests the incident timeline of a real split-brain during which the watcher is killed.</summary>
+[Trait("Category", "Slow")]
 public sealed class IncidentTimelineServiceTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

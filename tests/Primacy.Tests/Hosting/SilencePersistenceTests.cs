@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Hosting;
 
 /// <summary>Silences a real split-brain and kills the watcher in between.</summary>
+[Trait("Category", "Slow")]
 public sealed class SilencePersistenceTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Hosting;
 
 /// <summary>Kills the real executable with SIGKILL during a real split-brain.</summary>
+[Trait("Category", "Slow")]
 public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     static int Rounds => PostgresVersions.AreAllWanted ? 10 : 3;

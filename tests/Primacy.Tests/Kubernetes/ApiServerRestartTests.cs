@@ -6,6 +6,7 @@ namespace Primacy.Tests.Kubernetes;
 /// <summary>
 /// Tests the discovery when the API server is killed and has lost its event history after the restart.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class ApiServerRestartTests
 {
     const string Labels = "application=patroni,cluster-name=demo";

@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests what <c>kubectl describe pod</c> shows during a real split-brain.</summary>
+[Trait("Category", "Slow")]
 public sealed class KubectlDescribeTests(ControlPlaneFixture kube)
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -8,6 +8,7 @@ using Xunit;
 
 namespace Primacy.Tests.Kubernetes;
 
+[Trait("Category", "Slow")]
 public sealed class KubectlPluginTests(ControlPlaneFixture kube)
 {
     [Fact]

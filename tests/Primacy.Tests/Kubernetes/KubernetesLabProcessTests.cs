@@ -6,6 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests the output and the cleanup of the command <c>primacy lab kubernetes</c>.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class KubernetesLabProcessTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -5,6 +5,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests the simulated node with a real API server and real servers managed by repmgr.</summary>
+[Trait("Category", "Slow")]
 public sealed class KubernetesLabTests(KubernetesLabFixture fixture) : IClassFixture<KubernetesLabFixture>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests the scenario for which Primacy was written, from failure to repair, on a real API server.</summary>
+[Trait("Category", "Slow")]
 public sealed class SecondPrimaryTests(KubernetesLabFixture fixture) : IClassFixture<KubernetesLabFixture>
 {
     const string Cluster = "/api/v1/clusters/shop.orders";

@@ -10,6 +10,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests a service account token that is replaced on disk and then revoked.</summary>
+[Trait("Category", "Slow")]
 public sealed class TokenRotationTests : IDisposable
 {
     const string Namespace = "shop";

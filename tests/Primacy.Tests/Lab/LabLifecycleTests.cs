@@ -6,6 +6,7 @@ using Xunit;
 
 namespace Primacy.Tests.Lab;
 
+[Trait("Category", "Slow")]
 public sealed class LabLifecycleTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Lab;
 
 /// <summary>Labs with network namespaces.</summary>
+[Trait("Category", "Slow")]
 public sealed class LabNamespaceTests
 {
     const string Sender = "SELECT sender_host FROM pg_stat_wal_receiver";

@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Repair;
 
 /// <summary>Readiness, automation and standing orders on real servers.</summary>
+[Trait("Category", "Slow")]
 public sealed class AutomaticRepairTests : IAsyncLifetime
 {
     readonly ServiceLab _servers = new();

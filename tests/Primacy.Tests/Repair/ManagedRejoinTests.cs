@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Repair;
 
 /// <summary>Whole repairs in which a real HA manager rejoins the losing primary.</summary>
+[Trait("Category", "Slow")]
 public sealed class ManagedRejoinTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

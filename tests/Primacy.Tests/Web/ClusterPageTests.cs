@@ -9,6 +9,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the page of a cluster in a real browser.</summary>
+[Trait("Category", "Slow")]
 public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
 {
     static DateTimeOffset Now => TimeProvider.System.GetUtcNow();

@@ -12,6 +12,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the incident pages in a real browser.</summary>
+[Trait("Category", "Slow")]
 public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -5,6 +5,7 @@ using Xunit;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the manual as the service serves it.</summary>
+[Trait("Category", "Slow")]
 public sealed class ManualPageTests(Browser browser) : IClassFixture<Browser>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -10,6 +10,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the forms for silences, acknowledgements and maintenance in a real browser.</summary>
+[Trait("Category", "Slow")]
 public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
 {
     static DateTimeOffset Now => TimeProvider.System.GetUtcNow();

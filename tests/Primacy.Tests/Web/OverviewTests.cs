@@ -8,6 +8,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the overview in a real browser.</summary>
+[Trait("Category", "Slow")]
 public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
 {
     static DateTimeOffset Now => TimeProvider.System.GetUtcNow();

@@ -7,6 +7,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests the pages in a real browser during a split of real servers.</summary>
+[Trait("Category", "Slow")]
 public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
     : IClassFixture<Browser>,
         IClassFixture<ServiceLab>

@@ -10,6 +10,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Primacy.Tests.Web;
 
 /// <summary>Tests that text from monitored servers cannot inject markup or scripts.</summary>
+[Trait("Category", "Slow")]
 public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
     : IClassFixture<Browser>,
         IClassFixture<ServiceLab>

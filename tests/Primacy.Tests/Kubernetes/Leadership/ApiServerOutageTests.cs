@@ -6,6 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests three watchers of a real split-brain that cannot coordinate because the API server is down.</summary>
+[Trait("Category", "Slow")]
 public sealed class ApiServerOutageTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const int Replicated = 3;

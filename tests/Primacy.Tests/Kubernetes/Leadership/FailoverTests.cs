@@ -11,6 +11,7 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 /// Loses and restores the leader of three replicas during real split-brains. By default this is one round with a short
 /// lease; <c>bench/kubernetes</c> runs several with the default duration.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class FailoverTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     static readonly bool IsFull = Environment.GetEnvironmentVariable("PRIMACY_CHURN") == "full";

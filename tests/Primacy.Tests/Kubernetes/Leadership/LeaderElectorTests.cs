@@ -9,6 +9,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests leader election with a real API server and repeated network failures.</summary>
+[Trait("Category", "Slow")]
 public sealed class LeaderElectorTests(ControlPlaneFixture kube) : IAsyncDisposable
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

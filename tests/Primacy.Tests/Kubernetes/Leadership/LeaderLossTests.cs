@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests three watchers of a real split-brain that lose their leader.</summary>
+[Trait("Category", "Slow")]
 public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const string Notified = " Notified http";

@@ -9,6 +9,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests three watchers that share real clusters through a real API server.</summary>
+[Trait("Category", "Slow")]
 public sealed class LoadSharingTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const string Leadership = "duration: 5s, replicasPerCluster: 1";

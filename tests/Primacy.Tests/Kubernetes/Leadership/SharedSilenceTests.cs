@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests that a silence applies to all replicas and survives a change of leader.</summary>
+[Trait("Category", "Slow")]
 public sealed class SharedSilenceTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const string Silences = "/api/v1/silences";

@@ -5,6 +5,7 @@ using Xunit;
 namespace Primacy.Tests.Metrics.Scraping;
 
 /// <summary>Effects of slow queries on other queries and on the server.</summary>
+[Trait("Category", "Slow")]
 public sealed class SlowQueryTests(SharedServers servers) : IClassFixture<SharedServers>
 {
     const string Healthy = "well: { query: SELECT 1 AS v, metrics: [{ v: { usage: GAUGE } }] }";

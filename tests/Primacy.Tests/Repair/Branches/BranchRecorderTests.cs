@@ -12,6 +12,7 @@ using Xunit;
 namespace Primacy.Tests.Repair.Branches;
 
 /// <summary>Recordings of a primary's branch, from real servers.</summary>
+[Trait("Category", "Slow")]
 public sealed class BranchRecorderTests
 {
     const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;

@@ -13,6 +13,7 @@ using Xunit;
 namespace Primacy.Tests.Repair.Branches;
 
 /// <summary>The WAL and rows that the service saves while real servers are split.</summary>
+[Trait("Category", "Slow")]
 public sealed class SplitRecorderTests : IDisposable
 {
     const string Readers = "FROM pg_stat_replication WHERE application_name = 'primacy examination'";

@@ -14,6 +14,7 @@ using Xunit;
 namespace Primacy.Tests.Repair.Fencing;
 
 /// <summary>Deletion of exactly the pod in the plan, on a real API server.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAsyncDisposable
 {
     const string Pod = "db-0";
