@@ -42,7 +42,7 @@ internal struct BlockRows(uint number)
         }
     }
 
-    /// <summary>Loads the block into the processor's cache. The result has no meaning.</summary>
+    /// <summary>Loads the first offsets into the processor's cache. The result has no meaning.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public readonly int Preload() => Count == 0 ? 0 : _words[WordsAtOnce - 1];
 
@@ -62,7 +62,7 @@ internal struct BlockRows(uint number)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public readonly bool TryMove(ushort from, ushort to)
     {
-        var index = IndexOf(from);
+        var index = LastIndexOf(from);
         if (index >= 0)
             _words[index] = to;
         return index >= 0;
@@ -71,7 +71,7 @@ internal struct BlockRows(uint number)
     /// <summary>Removes a row and returns its origin; null if the row is not found.</summary>
     public RowPosition? Remove(ushort offset)
     {
-        var index = IndexOf(offset);
+        var index = LastIndexOf(offset);
         if (index < 0)
             return null;
         var origin = this[index].Origin;
@@ -79,14 +79,14 @@ internal struct BlockRows(uint number)
         Origin(Count).CopyTo(Origin(index));
         if (Count == 0)
             _words = [];
-        else if (Count * Growth * Growth < Capacity)
+        else if (Count * Growth * Growth < Capacity && _words.Length > WordsAtOnce)
             Resize();
         return origin;
     }
 
-    /// <summary>Unlike LastIndexOf, takes the same branches for all small blocks, so that they are predicted.</summary>
+    /// <summary>Unlike the method of spans, takes the same branches for all small blocks.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    readonly int IndexOf(ushort offset)
+    readonly int LastIndexOf(ushort offset)
     {
         for (var start = (Count - 1) & -WordsAtOnce; start >= 0; start -= WordsAtOnce)
         {

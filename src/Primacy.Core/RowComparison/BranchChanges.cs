@@ -301,7 +301,10 @@ internal sealed class BranchChanges
             whole ??= new OpenTransaction();
             whole.Add(part);
         }
-        whole?.Rows.Sort(static (one, other) => one.RecordEnd.CompareTo(other.RecordEnd));
+        whole?.Rows.Sort(
+            static (one, other) =>
+                (one.RecordEnd.Value, one.To.Value).CompareTo((other.RecordEnd.Value, other.To.Value))
+        );
         return whole;
     }
 

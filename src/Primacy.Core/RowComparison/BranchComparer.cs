@@ -145,7 +145,7 @@ internal sealed class BranchComparer
                 file.RemovedAt is not { } removed
                 || (file.IsCreated ? file.WasCopiedElsewhere : !replacements.Contains(removed))
             )
-            .Sum(file => (long)file.Rows.Size);
+            .Sum(file => (long)file.Rows.InsertedCount + file.Rows.UpdatedCount + file.Rows.DeletedCount);
         if (unknown > 0)
             _gaps.Add(
                 $"{branch.Instance} changed {HumanReadable.Count(unknown, "row")} in files that belong to no table "

@@ -11,7 +11,7 @@ internal sealed class BranchFile(RelationFile id)
     public RowChanges Rows { get; } = new();
 
     /// <summary>The committed changes that <see cref="Rows"/> still lacks while WAL is being added.</summary>
-    public List<(RowPosition From, RowPosition To)> Batch { get; } = [];
+    public List<(RowPosition From, RowPosition To)>? Batch { get; set; }
 
     /// <summary>True if the file was created after the fork.</summary>
     public bool IsCreated { get; set; }

@@ -6,15 +6,20 @@ namespace Primacy.RowComparison;
 
 /// <summary>
 /// Applies committed transactions to their files, in a batch for each file. Rows are spread over more blocks than the
-/// processor's cache holds, and it loads the blocks of a batch at the same time instead of one after another.
+/// processor's cache holds, so the blocks of a batch are loaded first, all at the same time.
 /// </summary>
 internal sealed class CommitApplier
 {
     const int BatchSize = 128;
+    const int PositionsPerChange = 2;
+
+    /// <summary>The number of empty batches that are kept for the next files.</summary>
+    const int SpareBatchesMax = 64;
 
     readonly List<BranchFile> _filesWithBatch = [];
+    readonly Stack<List<(RowPosition, RowPosition)>> _spareBatches = [];
 
-    /// <summary>The number of row positions in the files and their batches.</summary>
+    /// <summary>The number of row positions in the files and their batches. Applying a batch never adds any.</summary>
     public long Size { get; private set; }
 
     /// <summary>Adds a transaction. The rows of its files are up to date after <see cref="Flush"/>.</summary>
@@ -35,27 +40,36 @@ internal sealed class CommitApplier
     public void Flush()
     {
         foreach (var file in _filesWithBatch)
+        {
             ApplyBatch(file);
+            if (_spareBatches.Count < SpareBatchesMax)
+                _spareBatches.Push(file.Batch!);
+            file.Batch = null;
+        }
         _filesWithBatch.Clear();
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void AddToBatch(BranchFile file, RowPosition from, RowPosition to)
     {
-        var batch = file.Batch;
-        if (batch.Count == 0)
-            _filesWithBatch.Add(file);
-        else if (batch.Count == BatchSize)
+        var batch = file.Batch ?? StartBatch(file);
+        if (batch.Count == BatchSize)
             ApplyBatch(file);
         batch.Add((from, to));
-        Size++;
+        Size += PositionsPerChange;
+    }
+
+    List<(RowPosition, RowPosition)> StartBatch(BranchFile file)
+    {
+        _filesWithBatch.Add(file);
+        return file.Batch = _spareBatches.TryPop(out var spare) ? spare : [];
     }
 
     void ApplyBatch(BranchFile file)
     {
         var rows = file.Rows;
         var batch = CollectionsMarshal.AsSpan(file.Batch);
-        Size -= rows.Size + batch.Length;
+        Size -= rows.Size + PositionsPerChange * batch.Length;
         _ = Preload(rows, batch);
         foreach (var (from, to) in batch)
         {
@@ -67,7 +81,7 @@ internal sealed class CommitApplier
                 rows.Update(from, to);
         }
         Size += rows.Size;
-        file.Batch.Clear();
+        file.Batch!.Clear();
     }
 
     /// <summary>The result only keeps the compiler from leaving out the loads.</summary>

@@ -45,7 +45,7 @@ internal static class HeapRecord
     )
     {
         (from, to) = (default, default);
-        if (operation >= Update && main.Length >= NewOffsetAt + sizeof(ushort))
+        if (operation is Update or HotUpdate && main.Length >= NewOffsetAt + sizeof(ushort))
             (from, to) = (ReadPosition(oldBlock, main, OldOffsetAt), ReadPosition(block, main, NewOffsetAt));
         else if (operation == Insert && main.Length >= sizeof(ushort))
             to = ReadPosition(block, main, 0);

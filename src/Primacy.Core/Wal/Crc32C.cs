@@ -24,11 +24,11 @@ internal static class Crc32C
     {
         if (!Sse42.X64.IsSupported)
             return OfRecordOnAnyProcessor(record);
-        // Zeros in front make the data a number of whole words. They do not change a checksum that starts with 0, and
-        // the seed is added afterwards.
-        var odd = record.Length & (sizeof(ulong) - 1);
-        var words = MemoryMarshal.Cast<byte, ulong>(record[(WalRecord.HeaderBytes - sizeof(ulong) + odd)..]);
-        var crc = Sse42.X64.Crc32(0, words[0] & ~(ulong.MaxValue >> (8 * odd))) ^ SeedAfterZeros[odd];
+        // The words end with the record, so the first one overlaps the header. Those bytes are set to zero, which does
+        // not change a checksum that starts with 0. The seed is added afterwards.
+        var rest = record.Length & (sizeof(ulong) - 1);
+        var words = MemoryMarshal.Cast<byte, ulong>(record[(WalRecord.HeaderBytes - sizeof(ulong) + rest)..]);
+        var crc = Sse42.X64.Crc32(0, words[0] & ~(ulong.MaxValue >> (8 * rest))) ^ SeedAfterZeros[rest];
         foreach (var word in words[1..])
             crc = Sse42.X64.Crc32(crc, word);
         var header = record[..WalRecord.ChecksumOffset];

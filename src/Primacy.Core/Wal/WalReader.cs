@@ -126,7 +126,7 @@ internal sealed class WalReader
         return available > 0 ? new PageRecords(_window.AsSpan(next, available), lsn, previous, Format!) : default;
     }
 
-    /// <summary>Moves past the records that were read from a page. They do not become <see cref="Current"/>.</summary>
+    /// <summary>Moves past the records that were read from a page. <see cref="Current"/> is invalid then.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void MovePast(PageRecords page)
     {

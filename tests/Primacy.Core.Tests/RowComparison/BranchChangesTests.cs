@@ -168,6 +168,20 @@ public sealed class BranchChangesTests
     }
 
     [Fact]
+    public void Updated_rows_count_twice_towards_the_limit()
+    {
+        for (byte row = 10; row < 14; row++)
+        {
+            Add(HeapRecord.HotUpdate, row, [0, 0, 0, 0, row, .. new byte[7], (byte)(row + 100)]);
+            _wal.Commit(row);
+        }
+
+        var changes = Read(sizeMax: 4);
+
+        Assert.Equal((true, 2L), (changes.IsOverLimit, changes.Commits));
+    }
+
+    [Fact]
     public void Transactions_that_a_snapshot_does_not_contain_are_left_out()
     {
         Insert(10, 1);

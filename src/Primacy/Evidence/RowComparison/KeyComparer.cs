@@ -80,7 +80,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             ? _gaps
             : _gaps.Append(
                 $"New keys of {HumanReadable.Count(_unreadable, "table")} in database {one.Name} were not compared, "
-                    + "because Primacy's role may not read them. Grant it pg_read_all_data, or SELECT on these tables."
+                    + "because Primacy's role may not read them. Grant it pg_read_all_data, or SELECT on each table."
             );
 
     static bool HasNew(TableChanges changes) => changes.Inserted + changes.Updated > 0;
