@@ -144,7 +144,7 @@ internal sealed class ScaleBench(
     async Task<double> TimeSplitAsync(LabCluster lab)
     {
         // The time of a promotion must be independent of the probes.
-        await Task.Delay(TimeSpan.FromMilliseconds(Random.Shared.Next(1000)), TimeProvider.System);
+        await Task.Delay(TimeSpan.FromSeconds(options.PauseSeconds, Random.Shared.Next(1000)), TimeProvider.System);
         var began = Stopwatch.GetTimestamp();
         await lab.PromoteAsync(2);
         var promoted = Stopwatch.GetTimestamp();

@@ -7,13 +7,20 @@ namespace Primacy.Bench.Scale;
 /// <param name="IntervalMilliseconds">The time between probes.</param>
 /// <param name="WindowSeconds">Duration of the measurement of processor time.</param>
 /// <param name="Splits">Number of further clusters, each of which is split once in a run.</param>
-internal sealed record ScaleOptions(int[] Instances, int IntervalMilliseconds, int WindowSeconds, int Splits)
+/// <param name="PauseSeconds">The time between splits. Without it, the WAL of earlier ones is still being read.</param>
+internal sealed record ScaleOptions(
+    int[] Instances,
+    int IntervalMilliseconds,
+    int WindowSeconds,
+    int Splits,
+    int PauseSeconds
+)
 {
     public static ScaleOptions Parse(string[] arguments) =>
         arguments
             .Chunk(2)
             .Aggregate(
-                new ScaleOptions([3, 300, 1000, 3000, 10_000], 500, 30, 9),
+                new ScaleOptions([3, 300, 1000, 3000, 10_000], 500, 30, 9, 0),
                 (options, pair) =>
                     pair switch
                     {
@@ -21,6 +28,7 @@ internal sealed record ScaleOptions(int[] Instances, int IntervalMilliseconds, i
                         ["--interval", var value] => options with { IntervalMilliseconds = Number(value) },
                         ["--window", var value] => options with { WindowSeconds = Number(value) },
                         ["--splits", var value] => options with { Splits = Number(value) },
+                        ["--pause", var value] => options with { PauseSeconds = Number(value) },
                         _ => throw new ArgumentException($"'{string.Join(' ', pair)}' is not an option; see --help."),
                     }
             );

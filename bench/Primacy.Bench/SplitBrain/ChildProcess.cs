@@ -89,7 +89,8 @@ internal sealed class ChildProcess : IDisposable
     {
         if (!_process.HasExited)
             _process.Kill(entireProcessTree: true);
-        _process.WaitForExit();
+        // Without a limit, this also waits for the end of the output, which the current thread may have to read.
+        _process.WaitForExit(TimeSpan.FromSeconds(30));
         _process.Dispose();
     }
 
