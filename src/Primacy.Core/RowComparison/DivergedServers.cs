@@ -16,7 +16,7 @@ internal static class DivergedServers
         if (primaries.Length != 1)
             return primaries;
         var diverged = view
-            .DivergedMembers.Where(diverged => !diverged.IsFormerPrimary)
+            .DivergedMembers.Where(diverged => !diverged.IsFormerPrimary && !IsOnBranchOf(view.Primaries[0], diverged))
             .Select(diverged => diverged.Instance)
             .Where(instance => view[instance] is { State: { } } && instance != primaries[0])
             .Distinct()
@@ -32,4 +32,8 @@ internal static class DivergedServers
         if (view is { Primaries.Count: 0, Standbys.Count: > 1 })
             yield return "The standbys cannot be compared, because no primary answers. Try again when one does.";
     }
+
+    /// <summary>Such a standby differs from a primary that is gone, and not from the remaining one.</summary>
+    static bool IsOnBranchOf(Member primary, DivergedMember diverged) =>
+        diverged.BranchPrimary == primary.Id && diverged.Timeline == primary.State?.Timeline;
 }

@@ -32,6 +32,14 @@ public sealed class DivergedServersTests
     }
 
     [Fact]
+    public void Standby_is_not_compared_with_its_own_primary_when_the_other_one_is_gone()
+    {
+        const string Standby = "c standby tl=3 lsn=0/5400 of=a";
+        Find(Old, New, Standby);
+        Assert.Equal([], Find(Old, "b refused", Standby));
+    }
+
+    [Fact]
     public void Standbys_without_a_primary_may_have_diverged()
     {
         var view = _cluster.Look("a refused", "b standby tl=3 lsn=0/5400", "c standby tl=4 lsn=0/6000").View;
