@@ -63,6 +63,7 @@ internal sealed class OpenTransactions
 /// <summary>Changes of a transaction that has not ended yet.</summary>
 internal sealed class OpenTransaction
 {
+    /// <summary>Not a List, which would overwrite its items each time it is cleared.</summary>
     RowChange[] _rows = new RowChange[1];
     int _count;
 

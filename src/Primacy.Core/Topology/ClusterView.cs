@@ -185,7 +185,7 @@ internal sealed class ClusterView(
         return result;
     }
 
-    Member[] Filter(Func<Member, bool> matches)
+    List<Member> Filter(Func<Member, bool> matches)
     {
         List<Member>? found = null;
         foreach (var member in Members)
@@ -193,7 +193,7 @@ internal sealed class ClusterView(
             if (matches(member))
                 (found ??= []).Add(member);
         }
-        return found?.ToArray() ?? [];
+        return found ?? [];
     }
 
     bool IsOwn(Member member) => member.State is { } state && (System is null || state.System == System);
