@@ -192,7 +192,6 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     {
         foreach (var clients in _clients)
             await clients.DisposeAsync();
-        await _host.StopAsync();
         await _host.DisposeAsync();
         await _lab.DisposeAsync();
         // Also printed after Ctrl-C, to confirm that nothing is left behind.

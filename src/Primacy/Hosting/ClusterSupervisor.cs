@@ -15,7 +15,7 @@ internal sealed partial class ClusterSupervisor(
     SnapshotFeed feed,
     IHostApplicationLifetime lifetime,
     ILogger<ClusterSupervisor> logger
-) : BackgroundService
+) : DeferredService(lifetime)
 {
     readonly Channel<IReadOnlyList<ClusterOptions>> _changes = Channel.CreateBounded<IReadOnlyList<ClusterOptions>>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest }
@@ -33,12 +33,11 @@ internal sealed partial class ClusterSupervisor(
         _changes.Writer.TryWrite(clusters);
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         ClearTextLogins.Found += LogClearTextLogin;
         try
         {
-            await WaitForListenerAsync(stoppingToken);
             var next = _changes.Reader.ReadAsync(stoppingToken).AsTask();
             while (true)
             {
@@ -66,16 +65,6 @@ internal sealed partial class ClusterSupervisor(
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Warning}")]
     partial void LogClearTextLogin(string warning);
-
-    /// <summary>
-    /// Waits until the listener is bound, so that a failed start does not probe any server or write to the journal.
-    /// </summary>
-    async Task WaitForListenerAsync(CancellationToken stoppingToken)
-    {
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var registration = lifetime.ApplicationStarted.Register(started.SetResult);
-        await started.Task.WaitAsync(stoppingToken);
-    }
 
     async Task ApplyAsync(IReadOnlyList<ClusterOptions> clusters, CancellationToken stoppingToken)
     {

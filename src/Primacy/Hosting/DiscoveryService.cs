@@ -11,10 +11,11 @@ namespace Primacy.Hosting;
 /// <summary>Runs the discovery of clusters in Kubernetes while it is configured.</summary>
 internal sealed partial class DiscoveryService(
     IMembershipStore store,
+    IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILoggerFactory loggers,
     ILogger<DiscoveryService> logger
-) : BackgroundService, IManagerReportFeed
+) : DeferredService(lifetime), IManagerReportFeed
 {
     static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(10);
 
@@ -59,7 +60,7 @@ internal sealed partial class DiscoveryService(
             ? discovery.GetManagerReports(key)
             : [];
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         while (true)
         {

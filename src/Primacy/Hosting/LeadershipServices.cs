@@ -103,11 +103,12 @@ internal static class LeadershipServices
 }
 
 /// <summary>Runs the leader election and releases the Lease on shutdown.</summary>
-internal sealed class LeadershipService(LeaderElector elector, TimeProvider time) : BackgroundService
+internal sealed class LeadershipService(LeaderElector elector, IHostApplicationLifetime lifetime, TimeProvider time)
+    : DeferredService(lifetime)
 {
     static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(3);
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         await elector.RunAsync(stoppingToken);
         using var timeout = new CancellationTokenSource(ReleaseTimeout, time);

@@ -2,27 +2,13 @@ using Microsoft.Extensions.Hosting;
 using Primacy.Configuration;
 using Primacy.Kubernetes.Events;
 using Primacy.Notifications;
-using Primacy.Repair;
 
 namespace Primacy.Hosting;
 
 /// <summary>Runs the outbox as a background service.</summary>
-internal sealed class OutboxService(Outbox outbox) : BackgroundService
+internal sealed class OutboxService(Outbox outbox, IHostApplicationLifetime lifetime) : DeferredService(lifetime)
 {
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => outbox.RunAsync(stoppingToken);
-}
-
-/// <summary>Reads what diverged servers have written, as a background service.</summary>
-internal sealed class DivergenceService(DivergenceMonitor monitor) : BackgroundService
-{
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
-    {
-        try
-        {
-            await monitor.RunAsync(stoppingToken);
-        }
-        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested) { }
-    }
+    protected override Task RunAsync(CancellationToken stoppingToken) => outbox.RunAsync(stoppingToken);
 }
 
 /// <summary>Adds the built-in notification receivers to the configured ones.</summary>

@@ -14,15 +14,16 @@ internal sealed partial class RepairService(
     StandingOrderExecutor orders,
     RepairReadinessMonitor readiness,
     IMeterFactory meters,
+    IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILogger<RepairService> logger
-) : BackgroundService
+) : DeferredService(lifetime)
 {
     static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
 
     static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(50);
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         var meter = meters.Create("Primacy");
         meter.CreateObservableGauge(

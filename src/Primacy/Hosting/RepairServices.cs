@@ -76,7 +76,7 @@ internal static class RepairServices
         var store = new SplitStore(options.StateDirectory, options.Splits);
         services.AddSingleton(store);
         services.AddSingleton<SplitRowExport>();
-        services.AddHostedService(provider => new SplitRecorder(
+        services.AddSingleton(provider => new SplitRecorder(
             provider.GetRequiredService<SnapshotFeed>(),
             provider.GetRequiredService<RepairDirectory>().FindConnection,
             () => provider.GetService<LeaderElector>() is null or { IsLeader: true },
@@ -84,6 +84,7 @@ internal static class RepairServices
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<SplitRecorder>>()
         ));
+        services.AddHostedService<SplitRecordingService>();
     }
 
     /// <summary>

@@ -17,7 +17,7 @@ internal sealed partial class SystemdStatus(
     IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILogger<SystemdStatus> logger
-) : BackgroundService
+) : DeferredService(lifetime)
 {
     /// <summary>Without a watchdog, only the readiness is reported.</summary>
     static readonly ServiceState Alive = new("WATCHDOG=1");
@@ -40,13 +40,10 @@ internal sealed partial class SystemdStatus(
         await base.StopAsync(cancellationToken);
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         if (!systemd.IsEnabled)
             return;
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var registration = lifetime.ApplicationStarted.Register(started.SetResult);
-        await started.Task.WaitAsync(stoppingToken);
         Notify(ServiceState.Ready);
         if (WatchdogInterval is not { } interval)
             return;

@@ -26,11 +26,13 @@ internal sealed class WatchHost : IAsyncDisposable
 {
     readonly WebApplication _app;
     readonly SqliteJournal _journal;
+    readonly CancellationToken _stopped;
     readonly Lock _lock = new();
     WatchOptions? _configured;
     EquatableArray<ClusterTarget> _discovered;
 
-    WatchHost(WebApplication app, SqliteJournal journal) => (_app, _journal) = (app, journal);
+    WatchHost(WebApplication app, SqliteJournal journal) =>
+        (_app, _journal, _stopped) = (app, journal, app.Lifetime.ApplicationStopped);
 
     public SnapshotFeed Feed => _app.Services.GetRequiredService<SnapshotFeed>();
 
@@ -89,9 +91,10 @@ internal sealed class WatchHost : IAsyncDisposable
         }
         catch
         {
-            if (host is not null)
-                await host._app.DisposeAsync();
-            journal.Dispose();
+            if (host is null)
+                journal.Dispose();
+            else
+                await host.DisposeAsync();
             throw;
         }
     }
@@ -171,8 +174,11 @@ internal sealed class WatchHost : IAsyncDisposable
 
     public async Task StopAsync() => await _app.StopAsync();
 
+    /// <summary>Stops first, because background work uses the journal and the other services until it ends.</summary>
     public async ValueTask DisposeAsync()
     {
+        if (!_stopped.IsCancellationRequested)
+            await StopAsync();
         await _app.DisposeAsync();
         _journal.Dispose();
     }

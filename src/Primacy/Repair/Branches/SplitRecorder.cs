@@ -22,7 +22,7 @@ internal sealed partial class SplitRecorder(
     SplitStore store,
     TimeProvider time,
     ILogger<SplitRecorder> logger
-) : BackgroundService
+)
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
     static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
@@ -35,7 +35,8 @@ internal sealed partial class SplitRecorder(
     readonly Dictionary<(string Incident, RepairTarget Target), (Task Run, CancellationTokenSource Stop)> _recordings =
     [];
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    /// <summary>Records until it is cancelled.</summary>
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
         CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
         using var timer = new PeriodicTimer(PollInterval, time);
