@@ -21,6 +21,13 @@ internal sealed record DataDivergence
 
     public bool IsComplete => Gaps.Count == 0;
 
+    /// <summary>Adds the members that could not be compared. They may have rows that no other one has.</summary>
+    public DataDivergence WithGapsOf(ClusterView view) =>
+        this with
+        {
+            Gaps = [.. Gaps, .. DivergedServers.FindGaps(view)],
+        };
+
     /// <summary>
     /// Combines the results of all pairs of more than two sides. Each side has the counts since its earliest fork.
     /// </summary>

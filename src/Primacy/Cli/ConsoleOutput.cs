@@ -42,6 +42,26 @@ internal sealed class ConsoleOutput(TextWriter output)
     /// <summary>Joins lines into one table cell.</summary>
     public static string MultilineCell(IEnumerable<string> lines) => string.Join(NextLine, lines.Select(Sanitize));
 
+    /// <summary>Quotes a name for the shell where necessary.</summary>
+    public static string ShellQuoted(string name)
+    {
+        var plain = Sanitize(name);
+        return plain.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or ':' or '/')
+            ? plain
+            : $"'{plain.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+    }
+
+    /// <summary>Writes a title and indented lines; nothing if the list is empty.</summary>
+    public void Section(string title, IReadOnlyList<string> lines)
+    {
+        if (lines.Count == 0)
+            return;
+        Line();
+        Line(title);
+        foreach (var line in lines)
+            Line($"  {Sanitize(line)}");
+    }
+
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
 
     /// <summary>Writes a line whose first word is coloured by severity.</summary>

@@ -1,7 +1,5 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json;
-using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
@@ -150,13 +148,10 @@ internal static class DivergenceCommand
         if (servers.Count < 2)
             return DataDivergenceReport.None(snapshot);
         if (arguments.GetValue(Export) is not { } path)
-            return DataDivergenceReport.From(name, null, await reader.ReadAsync(servers, null, cancellation));
+            return DataDivergenceReport.From(name, null, await CompareAsync(null));
         try
         {
-            var divergence = await ExportDirectory.WriteAsync(
-                path,
-                directory => reader.ReadAsync(servers, directory, cancellation)
-            );
+            var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             error.WriteLine($"primacy: the {rows} are in {Path.GetFullPath(path)}");
             return DataDivergenceReport.From(name, null, divergence);
@@ -166,6 +161,9 @@ internal static class DivergenceCommand
             error.WriteLine($"primacy: the rows cannot be written: {e.Message}");
             return null;
         }
+
+        async Task<DataDivergence> CompareAsync(ExportDirectory? directory) =>
+            (await reader.ReadAsync(servers, directory, cancellation)).WithGapsOf(snapshot.View);
     }
 
     /// <summary>A single check does not know the past: only its WAL shows that a standby has diverged.</summary>
@@ -190,78 +188,4 @@ internal static class DivergenceCommand
         (InstanceId, ConnectionSettings) Connect(Member member) =>
             (member.Id, cluster.Instances.First(instance => instance.Instance.Id == member.Id).Connection);
     }
-}
-
-/// <summary>Prints a divergence report for a terminal.</summary>
-internal static class DivergenceOutput
-{
-    public static void Write(ConsoleOutput screen, DataDivergenceReport report, bool suggestsExport)
-    {
-        var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
-        if (instances.Length > 0)
-            screen.Line(
-                $"{report.Cluster}: {string.Join(" and ", instances)} have diverged since {report.Sides[0].Fork}"
-            );
-        else
-            screen.Line($"{report.Cluster}: {(report.Complete ? "no diverged servers" : "not compared")}");
-        var committed = report.Complete ? "has committed" : "has committed at least";
-        foreach (var side in report.Sides)
-            screen.Line(
-                $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
-                    + HumanReadable.Count(side.Commits, "transaction")
-            );
-        if (report.Tables.Count > 0)
-        {
-            screen.Line();
-            screen.Table(
-                ["TABLE", .. instances, "CONFLICTS", "CLASHING KEYS"],
-                report.Tables.Select(table => Row(table, report.Sides))
-            );
-        }
-        else if (instances.Length > 0)
-            screen.Line(report.Complete ? "No rows were changed." : "It is not known whether rows were changed.");
-        if (report.Tables.Any(table => table.Conflicts > 0))
-            screen.Line("Conflicts: rows that several sides have updated or deleted.");
-        if (report.Tables.Any(table => table.ClashingKeys > 0))
-            screen.Line("Clashing keys: new unique keys that the sides gave to different rows.");
-        if (report.Sequences.Count > 0)
-        {
-            screen.Line();
-            screen.Table(["SEQUENCE", .. instances], report.Sequences.Select(sequence => Row(sequence, report.Sides)));
-        }
-        if (suggestsExport && report.Tables.Count > 0)
-        {
-            screen.Line();
-            screen.Line($"To get the rows: primacy divergence {report.Cluster} --config FILE --export DIR");
-        }
-        if (report.Complete)
-            return;
-        screen.Line();
-        screen.Line("The report is incomplete:");
-        foreach (var gap in report.NotCovered)
-            screen.Line($"  {ConsoleOutput.Sanitize(gap)}");
-    }
-
-    static string[] Row(DivergedTableReport table, IReadOnlyList<DivergedSideReport> sides) =>
-        [
-            $"{table.Database}: {table.Schema}.{table.Table}",
-            .. sides.Select(side => Describe(table.Sides.FirstOrDefault(one => one.Instance == side.Instance))),
-            Number(table.Conflicts),
-            table.ClashingKeys is { } keys ? Number(keys) : "unknown",
-        ];
-
-    static string[] Row(DivergedSequenceReport sequence, IReadOnlyList<DivergedSideReport> sides) =>
-        [
-            $"{sequence.Database}: {sequence.Schema}.{sequence.Sequence}",
-            .. sides.Select(side =>
-                sequence.Sides.FirstOrDefault(one => one.Instance == side.Instance)?.Value is { } value
-                    ? Number(value)
-                    : "-"
-            ),
-        ];
-
-    static string Describe(DivergedTableSideReport? side) =>
-        side is { } && DivergenceSummary.Describe(side) is { Length: > 0 } text ? text : "-";
-
-    static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

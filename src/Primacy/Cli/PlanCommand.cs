@@ -266,9 +266,9 @@ internal static class PlanOutput
         else
             WriteReasons(screen, report);
         if (report.Automation is { } automation)
-            WriteSection(screen, $"Automation: {automation.State}", [automation.Summary]);
+            screen.Section($"Automation: {automation.State}", [automation.Summary]);
         if (report.StandingOrder is { } order)
-            WriteSection(screen, "Standing order", [order]);
+            screen.Section("Standing order", [order]);
         if (report.Run is { } run)
             WriteRun(screen, run);
     }
@@ -281,8 +281,8 @@ internal static class PlanOutput
         screen.Line(ConsoleOutput.Sanitize(plan.Decision));
         foreach (var vote in plan.Votes)
             screen.Line($"  {ConsoleOutput.Sanitize(vote)}");
-        WriteSection(screen, "Data loss", plan.Loss);
-        WriteSection(screen, "Changed rows", DivergenceSummary.Describe(report.Divergence));
+        screen.Section("Data loss", plan.Loss);
+        screen.Section("Changed rows", DivergenceSummary.Describe(report.Divergence));
         screen.Line();
         screen.Line("Steps");
         foreach (var (number, step) in plan.Steps.Index())
@@ -293,13 +293,13 @@ internal static class PlanOutput
             screen.Line($"     action:       {ConsoleOutput.Sanitize(step.Action)}");
             screen.Line($"     effect:       {ConsoleOutput.Sanitize(step.Effect)}");
         }
-        WriteSection(screen, "Manual steps", plan.Remains);
+        screen.Section("Manual steps", plan.Remains);
         screen.Line();
         screen.Line(
             report.Objection is { } objection
                 ? $"The plan cannot be executed now. {ConsoleOutput.Sanitize(objection)}"
-                : $"To execute it: primacy plan {ShellQuoted(report.Cluster)}"
-                    + (keep is null ? "" : $" --keep {ShellQuoted(plan.Keep)}")
+                : $"To execute it: primacy plan {ConsoleOutput.ShellQuoted(report.Cluster)}"
+                    + (keep is null ? "" : $" --keep {ConsoleOutput.ShellQuoted(plan.Keep)}")
                     + $" --execute {report.Hash} --reason TEXT"
         );
     }
@@ -312,7 +312,7 @@ internal static class PlanOutput
             screen.Line($"  {refusal.Code}: {ConsoleOutput.Sanitize(refusal.Why)}");
             screen.Line($"     {ConsoleOutput.Sanitize(refusal.Remedy)}");
         }
-        WriteSection(screen, "Changed rows", DivergenceSummary.Describe(report.Divergence));
+        screen.Section("Changed rows", DivergenceSummary.Describe(report.Divergence));
     }
 
     static void WriteRun(ConsoleOutput screen, RunReport run)
@@ -320,25 +320,6 @@ internal static class PlanOutput
         screen.Line();
         screen.Line(run.State == "running" ? "Running repair" : "Last repair");
         new RepairRunOutput(screen).Show(run);
-    }
-
-    /// <summary>Quotes a name for the shell where necessary.</summary>
-    static string ShellQuoted(string name)
-    {
-        var plain = ConsoleOutput.Sanitize(name);
-        return plain.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or ':' or '/')
-            ? plain
-            : $"'{plain.Replace("'", @"'\''", StringComparison.Ordinal)}'";
-    }
-
-    static void WriteSection(ConsoleOutput screen, string title, IReadOnlyList<string> lines)
-    {
-        if (lines.Count == 0)
-            return;
-        screen.Line();
-        screen.Line(title);
-        foreach (var line in lines)
-            screen.Line($"  {ConsoleOutput.Sanitize(line)}");
     }
 }
 

@@ -136,7 +136,7 @@ internal sealed class ComparedServer(
             await using var abort = connection.AbortOn(_stall.Token);
             _stall.CancelAfter(StallTimeout);
             if ((await WalServerInfo.IdentifyAsync(connection)).StartedAt != Info!.StartedAt)
-                throw new InvalidDataException("it was restarted while its WAL was read");
+                throw new InvalidDataException("it was restarted while its WAL was read; try again");
             _connection = connection;
         }
         finally

@@ -56,12 +56,13 @@ internal static class RepairServices
         {
             FindRecording = provider.GetService<SplitStore>() is { } store ? store.Find : null,
         });
+        services.AddSingleton<DivergenceHistory>();
         services.AddSingleton(provider => new DivergenceMonitor(
             provider.GetRequiredService<SnapshotFeed>(),
             (cluster, instance) =>
                 provider.GetRequiredService<RepairDirectory>().FindInstance(cluster, instance)?.Connection,
             provider.GetRequiredService<DivergenceReader>(),
-            provider.GetRequiredService<IDivergenceStore>(),
+            provider.GetRequiredService<DivergenceHistory>(),
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<DivergenceMonitor>>()
         )

@@ -32,20 +32,14 @@ internal sealed record DataDivergenceReport
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public required IReadOnlyList<string> NotCovered { get; init; }
 
+    /// <summary>The keys of the cluster's other recorded reports, the newest first; null if not looked up.</summary>
+    public IReadOnlyList<string>? OtherReports { get; init; }
+
     /// <summary>
     /// Returns the report for a cluster without diverged servers. Members that cannot be reached may have diverged.
     /// </summary>
     public static DataDivergenceReport None(ClusterSnapshot snapshot) =>
-        From(
-            snapshot.Cluster,
-            null,
-            new DataDivergence
-            {
-                At = snapshot.At,
-                Sides = [],
-                Gaps = [.. DivergedServers.FindGaps(snapshot.View)],
-            }
-        );
+        From(snapshot.Cluster, null, new DataDivergence { At = snapshot.At, Sides = [] }.WithGapsOf(snapshot.View));
 
     /// <summary>Returns the report with the reasons why there is no newer one.</summary>
     public DataDivergenceReport AsOutdated(DataDivergenceReport failed) =>
@@ -58,8 +52,7 @@ internal sealed record DataDivergenceReport
                     CultureInfo.InvariantCulture,
                     $"This is the state of {At:yyyy-MM-dd HH:mm:ss} UTC. The servers cannot be compared now."
                 ),
-                .. failed.NotCovered,
-                .. NotCovered,
+                .. failed.NotCovered.Union(NotCovered),
             ],
         };
 

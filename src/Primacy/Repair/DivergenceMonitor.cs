@@ -11,19 +11,19 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// Determines what each side has written as soon as servers diverge, and again while that lasts, since servers remove
-/// their WAL within minutes. The latest report of each incident is stored.
+/// their WAL within minutes.
 /// </summary>
 /// <param name="feed">The observations of all clusters.</param>
 /// <param name="connect">Returns the connection settings of an instance; null if it is no longer monitored.</param>
 /// <param name="reader">Reads WAL and catalogs.</param>
-/// <param name="store">Stores the reports.</param>
+/// <param name="history">Keeps the reports.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">The log, which never contains values of rows.</param>
 internal sealed partial class DivergenceMonitor(
     SnapshotFeed feed,
     Func<string, InstanceId, ConnectionSettings?> connect,
     DivergenceReader reader,
-    IDivergenceStore store,
+    DivergenceHistory history,
     TimeProvider time,
     ILogger<DivergenceMonitor> logger
 ) : IAsyncDisposable
@@ -42,10 +42,6 @@ internal sealed partial class DivergenceMonitor(
     const int PausePerDuration = 20;
 
     readonly ConcurrentDictionary<string, Reading> _latest = new();
-
-    /// <summary>The latest result of each cluster that has compared the servers, with its incident.</summary>
-    readonly ConcurrentDictionary<string, (string Incident, DataDivergenceReport? Report)> _results = new();
-
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
 
@@ -76,14 +72,8 @@ internal sealed partial class DivergenceMonitor(
     /// <summary>
     /// Returns the latest result for the current incident without reading any server; null if there is none.
     /// </summary>
-    public DataDivergenceReport? GetLatest(ClusterSnapshot snapshot)
-    {
-        if (FindIncident(snapshot) is not { } incident)
-            return null;
-        if (!_results.TryGetValue(snapshot.Cluster, out var latest) || latest.Incident != incident)
-            _results[snapshot.Cluster] = latest = (incident, FindStored(snapshot.Cluster, incident));
-        return latest.Report;
-    }
+    public DataDivergenceReport? GetLatest(ClusterSnapshot snapshot) =>
+        FindIncident(snapshot) is { } incident ? history.GetLatest(snapshot.Cluster, incident) : null;
 
     /// <summary>
     /// Reads what each side has written up to now, or returns the latest result if a side cannot be read any more; null
@@ -167,8 +157,12 @@ internal sealed partial class DivergenceMonitor(
             var divergence = servers.Any(server => server.Item2 is null)
                 ? Fail("a server is no longer monitored")
                 : await CompareAsync(null, linked.Token);
-            var report = DataDivergenceReport.From(snapshot.Cluster, reading.Incident, divergence);
-            Save(report);
+            var report = DataDivergenceReport.From(
+                snapshot.Cluster,
+                reading.Incident,
+                divergence.WithGapsOf(snapshot.View)
+            );
+            history.Save(report);
             if (Export is { } export && reading.Incident is { } incident)
                 await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, linked.Token);
             return report;
@@ -205,44 +199,6 @@ internal sealed partial class DivergenceMonitor(
         }
     }
 
-    /// <summary>Keeps a result. One without sides does not replace an earlier one.</summary>
-    void Save(DataDivergenceReport report)
-    {
-        if (report is not { Incident: { } incident, Sides.Count: > 0 })
-            return;
-        // A fence closes databases, so that keys cannot be compared any more although nothing has changed.
-        if (
-            _results.TryGetValue(report.Cluster, out var latest)
-            && latest is { Report: { Complete: true } former }
-            && latest.Incident == incident
-            && !report.Complete
-            && former.Sides.SequenceEqual(report.Sides, SameCommits.Instance)
-        )
-            return;
-        _results[report.Cluster] = (incident, report);
-        try
-        {
-            store.Save(incident, report);
-        }
-        catch (JournalException error)
-        {
-            LogNotSaved(report.Cluster, error.Message);
-        }
-    }
-
-    DataDivergenceReport? FindStored(string cluster, string incident)
-    {
-        try
-        {
-            return store.Find(incident);
-        }
-        catch (JournalException error)
-        {
-            LogNotFound(cluster, error.Message);
-            return null;
-        }
-    }
-
     DataDivergence Fail(string why) =>
         new()
         {
@@ -263,25 +219,8 @@ internal sealed partial class DivergenceMonitor(
             .MinBy(incident => incident.Code)
             ?.Key;
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the divergence report was not saved: {Reason}")]
-    partial void LogNotSaved(string cluster, string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the divergence report was not read: {Reason}")]
-    partial void LogNotFound(string cluster, string reason);
-
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: comparing the rows of the diverged servers failed")]
     partial void LogFailed(string cluster, Exception fault);
-
-    /// <summary>Considers sides with the same number of transactions as equal.</summary>
-    sealed class SameCommits : EqualityComparer<DivergedSideReport>
-    {
-        public static SameCommits Instance { get; } = new();
-
-        public override bool Equals(DivergedSideReport? one, DivergedSideReport? other) =>
-            (one?.Instance, one?.Commits) == (other?.Instance, other?.Commits);
-
-        public override int GetHashCode(DivergedSideReport side) => side.Commits.GetHashCode();
-    }
 
     /// <summary>The reading of a cluster that is in progress or was done last.</summary>
     sealed class Reading(string? incident)
@@ -296,15 +235,4 @@ internal sealed partial class DivergenceMonitor(
         /// <summary>Time until the next reading.</summary>
         public TimeSpan Pause { get; set; }
     }
-}
-
-/// <summary>Stores the latest divergence report of each incident.</summary>
-internal interface IDivergenceStore
-{
-    /// <exception cref="JournalException">The journal cannot be written.</exception>
-    void Save(string incident, DataDivergenceReport report);
-
-    /// <summary>Returns the report of an incident; null if none is stored.</summary>
-    /// <exception cref="JournalException">The journal cannot be read.</exception>
-    DataDivergenceReport? Find(string incident);
 }

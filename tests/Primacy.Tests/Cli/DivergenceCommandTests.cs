@@ -3,11 +3,13 @@ using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Hosting;
+using Primacy.Tests.Lab;
 using Xunit;
 
 namespace Primacy.Tests.Cli;
 
-/// <summary>The command without a service, on real servers.</summary>
+/// <summary>The command on real servers.</summary>
 public sealed class DivergenceCommandTests : IDisposable
 {
     readonly TemporaryDirectory _directory = new();
@@ -38,6 +40,36 @@ public sealed class DivergenceCommandTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Divergence_PrimaryFailsAheadOfItsStandby_KeepsItsCounts()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 3);
+        var lab = servers.Lab;
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.CatchUpAsync(1, 3);
+        await lab.PartitionAsync(3, Cancellation);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (2), (3)");
+        await using var service = await InProcessService.StartAsync(await ConfigureAsync(lab, lab.Password));
+        string[] command = ["divergence", "orders", "--url", service.Address!.ToString()];
+        await LabPolling.UntilAsync(() =>
+            Task.FromResult(service.Divergences.GetLatest("orders") is { Complete: true })
+        );
+        var incident = service.Divergences.GetLatest("orders")!.Incident!;
+
+        await lab.KillAsync(1, Cancellation);
+
+        var direct = await RunAsync(lab, lab.Password);
+        AssertRun(3, "1 inserted", direct);
+        AssertRun(3, "may have diverged", direct);
+        await LabPolling.UntilAsync(async () =>
+            await CliRun.Of(command) is { Exit: 3 } run
+            && run.Out.Contains("may have diverged", StringComparison.Ordinal)
+        );
+        AssertRun(0, "3 inserted", await CliRun.Of([.. command, "--at", incident]));
+    }
+
+    [Fact]
     public async Task Divergence_EmptyExportPath_IsRejected() =>
         AssertRun(1, "name of a new directory", await CliRun.Of(["divergence", "orders", "-c", "x", "--export", ""]));
 
@@ -47,20 +79,29 @@ public sealed class DivergenceCommandTests : IDisposable
         Assert.Contains(text, exit == 1 ? run.Error : run.Out, StringComparison.Ordinal);
     }
 
-    async Task<CliRun> RunAsync(LabCluster lab, string password, params string[] options)
+    async Task<string> ConfigureAsync(LabCluster lab, string password)
     {
         var file = _directory["primacy.yaml"];
+        var hosts = string.Join(',', lab.Instances.Select(instance => instance.Host));
         var ports = string.Join(',', lab.Instances.Select(instance => instance.RealPort));
         await File.WriteAllTextAsync(
             file,
             $"""
+            listen: 127.0.0.1:0
+            state: state
             clusters:
               - name: orders
                 timeout: 30s
-                connection: host=127.0.0.1,127.0.0.1 port={ports} user=primacy dbname=postgres password={password}
+                connection: host={hosts} port={ports} user=primacy dbname=postgres password={password}
             """,
             Cancellation
         );
+        return file;
+    }
+
+    async Task<CliRun> RunAsync(LabCluster lab, string password, params string[] options)
+    {
+        var file = await ConfigureAsync(lab, password);
         using var output = new StringWriter();
         using var error = new StringWriter();
         var services = new CliServices

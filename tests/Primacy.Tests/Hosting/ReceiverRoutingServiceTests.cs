@@ -1,9 +1,6 @@
 using System.Net.Http.Json;
 using System.Text.Json;
-using Microsoft.Extensions.Logging;
-using Primacy.Configuration;
 using Primacy.Hosting;
-using Primacy.Tests.Configuration;
 using Primacy.Tests.Notifications.Contract;
 using Xunit;
 
@@ -103,17 +100,7 @@ public sealed class ReceiverRoutingServiceTests : IAsyncLifetime
                 for: { no-primary: 0, blind: 24h }
             """
         );
-        var source = new ConfigurationSource(
-            new CommandLineSettings { ConfigFile = _directory["primacy.yaml"] },
-            TestEnvironment.Nothing
-        );
-        var loaded = Assert.IsType<LoadedConfiguration.Valid>(source.Load());
-        return WatchHost.StartAsync(
-            loaded.Options,
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            Cancellation
-        );
+        return InProcessService.StartAsync(_directory["primacy.yaml"]);
     }
 
     async Task<

@@ -2,10 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
-using Primacy.Configuration;
 using Primacy.Hosting;
-using Primacy.Tests.Configuration;
 using Xunit;
 
 namespace Primacy.Tests.Hosting;
@@ -57,14 +54,7 @@ public sealed class WatchHostTests : IDisposable
             clusters: [{ name: north, host: 127.0.0.1, port: 1 }]
             """
         );
-        var source = new ConfigurationSource(new CommandLineSettings { ConfigFile = file }, TestEnvironment.Nothing);
-        return WatchHost.StartAsync(
-            Assert.IsType<LoadedConfiguration.Valid>(source.Load()).Options,
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            TestContext.Current.CancellationToken,
-            services => services.AddHostedService(_ => new ServiceSpy(_calls))
-        );
+        return InProcessService.StartAsync(file, services => services.AddHostedService(_ => new ServiceSpy(_calls)));
     }
 
     sealed class ServiceSpy(List<string> calls) : IHostedService, IDisposable

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Time.Testing;
 using Primacy.Analysis;
 using Primacy.Repair;
 using Primacy.RowComparison;
+using Primacy.Tests.Cli;
 using Primacy.Tests.Storage;
 using Primacy.Tests.Web;
 using Primacy.Topology;
@@ -52,6 +53,17 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
     {
         var report = await GetAsync($"/api/v1/clusters/orders/divergence?at={Uri.EscapeDataString(_incident)}");
         Assert.True(report.GetProperty("complete").GetBoolean());
+    }
+
+    [Fact]
+    public async Task Divergence_AfterIncident_PointsToRecordedReport()
+    {
+        _server.Feed.Publish(SplitSnapshots.At(TestIncidents.Start.AddSeconds(1), members: 1) with { Incidents = [] });
+
+        var run = await CliRun.Of($"divergence orders --url {_server.Client.BaseAddress}");
+
+        Assert.Equal(2, run.Exit);
+        Assert.Contains($"primacy divergence orders --at {_incident}", run.Out, StringComparison.Ordinal);
     }
 
     [Theory]

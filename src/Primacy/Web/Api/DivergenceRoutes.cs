@@ -36,7 +36,13 @@ internal static class DivergenceRoutes
                     ? context.Service<IDivergenceStore>().Find(incident)
                     : await context.Service<DivergenceMonitor>().ReadAsync(name, context.RequestAborted);
             if (report is { } && report.Cluster == name)
-                await context.Json(report, ApiJson.Compact.DataDivergenceReport);
+                await context.Json(
+                    report with
+                    {
+                        OtherReports = context.Service<DivergenceHistory>().FindOthers(report),
+                    },
+                    ApiJson.Compact.DataDivergenceReport
+                );
             else
                 await context.Error(StatusCodes.Status404NotFound, NotFoundMessage(context, name, incident));
         }

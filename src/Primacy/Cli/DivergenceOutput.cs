@@ -1,0 +1,79 @@
+using System.Globalization;
+using Primacy.Analysis;
+using Primacy.Repair;
+
+namespace Primacy.Cli;
+
+/// <summary>Prints a divergence report for a terminal.</summary>
+internal static class DivergenceOutput
+{
+    public static void Write(ConsoleOutput screen, DataDivergenceReport report, bool suggestsExport)
+    {
+        var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
+        if (instances.Length > 0)
+            screen.Line(
+                $"{report.Cluster}: {string.Join(" and ", instances)} have diverged since {report.Sides[0].Fork}"
+            );
+        else
+            screen.Line($"{report.Cluster}: {(report.Complete ? "no diverged servers" : "not compared")}");
+        var committed = report.Complete ? "has committed" : "has committed at least";
+        foreach (var side in report.Sides)
+            screen.Line(
+                $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
+                    + HumanReadable.Count(side.Commits, "transaction")
+            );
+        if (report.Tables.Count > 0)
+        {
+            screen.Line();
+            screen.Table(
+                ["TABLE", .. instances, "CONFLICTS", "CLASHING KEYS"],
+                report.Tables.Select(table => Row(table, report.Sides))
+            );
+        }
+        else if (instances.Length > 0)
+            screen.Line(report.Complete ? "No rows were changed." : "It is not known whether rows were changed.");
+        if (report.Tables.Any(table => table.Conflicts > 0))
+            screen.Line("Conflicts: rows that several sides have updated or deleted.");
+        if (report.Tables.Any(table => table.ClashingKeys > 0))
+            screen.Line("Clashing keys: new unique keys that the sides gave to different rows.");
+        if (report.Sequences.Count > 0)
+        {
+            screen.Line();
+            screen.Table(["SEQUENCE", .. instances], report.Sequences.Select(sequence => Row(sequence, report.Sides)));
+        }
+        var command = $"primacy divergence {ConsoleOutput.ShellQuoted(report.Cluster)}";
+        if (suggestsExport && report.Tables.Count > 0)
+        {
+            screen.Line();
+            screen.Line($"To get the rows: {command} --config FILE --export DIR");
+        }
+        screen.Section("The report is incomplete:", report.NotCovered);
+        screen.Section(
+            "Other reports of this cluster, the newest first:",
+            [.. (report.OtherReports ?? []).Select(key => $"{command} --at {ConsoleOutput.ShellQuoted(key)}")]
+        );
+    }
+
+    static string[] Row(DivergedTableReport table, IReadOnlyList<DivergedSideReport> sides) =>
+        [
+            $"{table.Database}: {table.Schema}.{table.Table}",
+            .. sides.Select(side => Describe(table.Sides.FirstOrDefault(one => one.Instance == side.Instance))),
+            Number(table.Conflicts),
+            table.ClashingKeys is { } keys ? Number(keys) : "unknown",
+        ];
+
+    static string[] Row(DivergedSequenceReport sequence, IReadOnlyList<DivergedSideReport> sides) =>
+        [
+            $"{sequence.Database}: {sequence.Schema}.{sequence.Sequence}",
+            .. sides.Select(side =>
+                sequence.Sides.FirstOrDefault(one => one.Instance == side.Instance)?.Value is { } value
+                    ? Number(value)
+                    : "-"
+            ),
+        ];
+
+    static string Describe(DivergedTableSideReport? side) =>
+        side is { } && DivergenceSummary.Describe(side) is { Length: > 0 } text ? text : "-";
+
+    static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+}

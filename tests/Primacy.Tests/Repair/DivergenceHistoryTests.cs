@@ -1,0 +1,98 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Primacy.Repair;
+using Primacy.Storage;
+using Primacy.Tests.Storage;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+public sealed class DivergenceHistoryTests : IDisposable
+{
+    const string Incident = "orders/multiple-primaries/0";
+
+    readonly TemporaryDirectory _directory = new();
+    readonly SqliteJournal _journal;
+    readonly DivergenceHistory _history;
+    int _readings;
+
+    public DivergenceHistoryTests()
+    {
+        _journal = SqliteJournal.Open(_directory.Path, TimeProvider.System);
+        _history = Restart();
+    }
+
+    public void Dispose()
+    {
+        _journal.Dispose();
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public void Save_MoreCommits_ReplacesReport()
+    {
+        _history.Save(Report("a", 5));
+        var later = Report("a", 6);
+        _history.Save(later);
+
+        Assert.Equal(later.Sides, _journal.Divergences.Find(Incident)!.Sides);
+        Assert.Empty(_history.FindOthers(later)!);
+    }
+
+    [Theory]
+    [InlineData("standby-of-a", 5)]
+    [InlineData("a", 0)]
+    public void Save_SideFailedOrRewound_KeepsBothReports(string instance, int commits)
+    {
+        var (first, later) = (Report("a", 5), Report(instance, commits));
+        _history.Save(first);
+        _history.Save(later);
+
+        Assert.Equal(first.Sides, _journal.Divergences.Find(Incident)!.Sides);
+        Assert.Equal([Incident], _history.FindOthers(later));
+        Assert.Equal([$"{Incident}/2"], _history.FindOthers(first));
+        Assert.Equal(later.Sides, Restart().GetLatest("orders", Incident)!.Sides);
+    }
+
+    [Fact]
+    public void Save_EverFewerCommits_KeepsFourReports()
+    {
+        for (var commits = 9; commits > 0; commits--)
+            _history.Save(Report("a", commits));
+
+        Assert.Equal(
+            [1, 7, 8, 9],
+            _history.FindOthers(Report("a", 0))!.Select(key => _journal.Divergences.Find(key)!.Sides[0].Commits)
+        );
+    }
+
+    [Fact]
+    public void Save_SameCommitsWithMoreGapsAfterRestart_KeepsFormerReport()
+    {
+        _history.Save(Report("a", 5, "c is down."));
+        Restart().Save(Report("a", 5, "The database is closed.", "c is down."));
+
+        Assert.Equal(["c is down."], _journal.Divergences.Find(Incident)!.NotCovered);
+    }
+
+    [Fact]
+    public void FindOthers_LeavesOutOtherClusters()
+    {
+        _history.Save(Report("a", 5));
+        Assert.Empty(_history.FindOthers(Report("a", 5) with { Cluster = "stock" })!);
+    }
+
+    DivergenceHistory Restart() => new(_journal.Divergences, NullLogger<DivergenceHistory>.Instance);
+
+    DataDivergenceReport Report(string instance, int commits, params string[] gaps) =>
+        new()
+        {
+            Cluster = "orders",
+            Incident = Incident,
+            At = TestIncidents.Start.AddSeconds(++_readings),
+            Complete = gaps.Length == 0,
+            Sides = [new(instance, "0/100", "0/200", commits), new("b", "0/100", "0/200", 1)],
+            Tables = [],
+            Sequences = [],
+            NotCovered = gaps,
+        };
+}
