@@ -102,7 +102,8 @@ internal static class DivergenceCommand
             DivergenceOutput.Write(
                 new ConsoleOutput(output),
                 report,
-                arguments.GetValue(Export) is null && arguments.GetValue(At) is null
+                isRecorded: arguments.GetValue(At) is not null,
+                isExported: arguments.GetValue(Export) is not null
             );
         return !report.Complete ? ExitCodes.Incomplete
             : report.Sides.Count == 0 ? ExitCodes.NotDiverged

@@ -7,7 +7,7 @@ namespace Primacy.Cli;
 /// <summary>Prints a divergence report for a terminal.</summary>
 internal static class DivergenceOutput
 {
-    public static void Write(ConsoleOutput screen, DataDivergenceReport report, bool suggestsExport)
+    public static void Write(ConsoleOutput screen, DataDivergenceReport report, bool isRecorded, bool isExported)
     {
         var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
         if (instances.Length > 0)
@@ -21,6 +21,13 @@ internal static class DivergenceOutput
             screen.Line(
                 $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
                     + HumanReadable.Count(side.Commits, "transaction")
+            );
+        if (isRecorded)
+            screen.Line(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"  Counted at {report.At:yyyy-MM-dd HH:mm:ss} UTC. Later changes are not included."
+                )
             );
         if (report.Tables.Count > 0)
         {
@@ -42,7 +49,7 @@ internal static class DivergenceOutput
             screen.Table(["SEQUENCE", .. instances], report.Sequences.Select(sequence => Row(sequence, report.Sides)));
         }
         var command = $"primacy divergence {ConsoleOutput.ShellQuoted(report.Cluster)}";
-        if (suggestsExport && report.Tables.Count > 0)
+        if (!isRecorded && !isExported && report.Tables.Count > 0)
         {
             screen.Line();
             screen.Line($"To get the rows: {command} --config FILE --export DIR");

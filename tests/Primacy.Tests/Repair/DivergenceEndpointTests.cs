@@ -64,6 +64,8 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
 
         Assert.Equal(2, run.Exit);
         Assert.Contains($"primacy divergence orders --at {_incident}", run.Out, StringComparison.Ordinal);
+        var recorded = await CliRun.Of($"divergence orders --url {_server.Client.BaseAddress} --at {_incident}");
+        Assert.Contains("Counted at 2026-", recorded.Out, StringComparison.Ordinal);
     }
 
     [Theory]
