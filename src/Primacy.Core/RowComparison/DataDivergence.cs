@@ -25,7 +25,7 @@ internal sealed record DataDivergence
     public DataDivergence WithGapsOf(ClusterView view) =>
         this with
         {
-            Gaps = [.. Gaps, .. DivergedServers.FindGaps(view)],
+            Gaps = [.. DivergedServers.FindGaps(view), .. Gaps],
         };
 
     /// <summary>

@@ -177,10 +177,12 @@ internal sealed class WatchHost : IAsyncDisposable
     /// <summary>Stops first, because background work uses the journal and the other services until it ends.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (!_stopped.IsCancellationRequested)
-            await StopAsync();
-        await _app.DisposeAsync();
-        _journal.Dispose();
+        using (_journal)
+        await using (_app)
+        {
+            if (!_stopped.IsCancellationRequested)
+                await StopAsync();
+        }
     }
 
     static ScrapeTarget[] Targets(IReadOnlyList<ClusterOptions> clusters) =>

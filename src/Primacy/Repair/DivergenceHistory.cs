@@ -6,7 +6,7 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// Keeps the divergence reports of incidents. What a server wrote cannot be counted again after it has failed or was
-/// rewound, so a later report that lacks it is stored beside the earlier one: as INCIDENT/2, INCIDENT/3 and so on.
+/// rewound, so an incident can have several reports: INCIDENT, INCIDENT/2 and so on.
 /// </summary>
 internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<DivergenceHistory> logger)
 {
@@ -49,14 +49,32 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
         _latest[report.Cluster] = (incident, report);
         try
         {
-            var keys = KeysOf(incident);
-            var key = keys.FirstOrDefault(key => store.Find(key) is not { } stored || HasCommitsOf(report, stored));
-            store.Save(key ?? keys[^1], report);
+            Store(report, KeysOf(incident));
         }
         catch (JournalException error)
         {
             LogNotSaved(report.Cluster, error.Message);
         }
+    }
+
+    /// <summary>
+    /// A report takes the place of the first one whose commits it has. If that one knew more, it moves to a later key.
+    /// </summary>
+    void Store(DataDivergenceReport report, string[] keys)
+    {
+        if (keys.Length > 1 && store.Find(keys[0]) is { } stored)
+        {
+            if (AddsOnlyGaps(report, stored))
+                return;
+            if (!HasCommitsOf(report, stored))
+            {
+                Store(report, keys[1..]);
+                return;
+            }
+            if (HasNewGaps(report, stored))
+                Store(stored, keys[1..]);
+        }
+        store.Save(keys[0], report);
     }
 
     static string[] KeysOf(string incident) =>
@@ -68,9 +86,13 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
         ];
 
     static bool AddsOnlyGaps(DataDivergenceReport report, DataDivergenceReport former) =>
-        report.NotCovered.Count > former.NotCovered.Count
+        HasNewGaps(report, former)
+        && !HasNewGaps(former, report)
         && HasCommitsOf(report, former)
         && HasCommitsOf(former, report);
+
+    static bool HasNewGaps(DataDivergenceReport report, DataDivergenceReport other) =>
+        report.NotCovered.Except(other.NotCovered).Any();
 
     static bool HasCommitsOf(DataDivergenceReport report, DataDivergenceReport other) =>
         other.Sides.All(side => report.Sides.Any(own => own.Instance == side.Instance && own.Commits >= side.Commits));

@@ -157,22 +157,17 @@ internal sealed partial class DivergenceMonitor(
             var divergence = servers.Any(server => server.Item2 is null)
                 ? Fail("a server is no longer monitored")
                 : await CompareAsync(null, linked.Token);
-            var report = DataDivergenceReport.From(
-                snapshot.Cluster,
-                reading.Incident,
-                divergence.WithGapsOf(snapshot.View)
-            );
+            var report = DataDivergenceReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
             if (Export is { } export && reading.Incident is { } incident)
                 await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, linked.Token);
             return report;
 
-            Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation) =>
-                reader.ReadAsync(
-                    [.. servers.Select(server => (server.instance, server.Item2!))],
-                    directory,
-                    cancellation
-                );
+            async Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation)
+            {
+                var sides = servers.Select(server => (server.instance, server.Item2!)).ToArray();
+                return (await reader.ReadAsync(sides, directory, cancellation)).WithGapsOf(snapshot.View);
+            }
         }
         catch (OperationCanceledException) when (deadline.IsCancellationRequested)
         {

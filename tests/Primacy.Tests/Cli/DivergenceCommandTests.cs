@@ -52,8 +52,8 @@ public sealed class DivergenceCommandTests : IDisposable
         await servers.RunAsync(1, "INSERT INTO t VALUES (2), (3)");
         await using var service = await InProcessService.StartAsync(await ConfigureAsync(lab, lab.Password));
         string[] command = ["divergence", "orders", "--url", service.Address!.ToString()];
-        await LabPolling.UntilAsync(() =>
-            Task.FromResult(service.Divergences.GetLatest("orders") is { Complete: true })
+        await LabPolling.UntilAsync(async () =>
+            await CliRun.Of(command) is { Exit: 0 } && service.Divergences.GetLatest("orders") is { Complete: true }
         );
         var incident = service.Divergences.GetLatest("orders")!.Incident!;
 

@@ -75,6 +75,28 @@ public sealed class DivergenceHistoryTests : IDisposable
     }
 
     [Fact]
+    public void Save_SideReturnsWithGaps_KeepsCompleteReport()
+    {
+        _history.Save(Report("a", 5));
+        _history.Save(Report("standby-of-a", 4, "a is down."));
+        _history.Save(Report("a", 5, "The database is closed."));
+
+        Assert.True(_journal.Divergences.Find(Incident)!.Complete);
+    }
+
+    [Theory]
+    [InlineData(5)]
+    [InlineData(6)]
+    public void Save_OtherGaps_MovesFormerReportAside(int commits)
+    {
+        _history.Save(Report("a", 5, "c is down."));
+        _history.Save(Report("a", commits, "The database is closed."));
+
+        Assert.Equal(["The database is closed."], _journal.Divergences.Find(Incident)!.NotCovered);
+        Assert.Equal(["c is down."], _journal.Divergences.Find($"{Incident}/2")!.NotCovered);
+    }
+
+    [Fact]
     public void FindOthers_LeavesOutOtherClusters()
     {
         _history.Save(Report("a", 5));
