@@ -46,9 +46,9 @@ internal static class StandingRecommendation
     {
         if (standing.Basis <= RecommendationBasis.Pending || now.Basis > standing.Basis)
             return now;
-        if (now.IsPending)
-            return standing;
         var kept = (standing as PrimaryRecommendation.Keep)?.Instance;
+        if (now.IsPending)
+            return standing.LosesNothing && HasCountedLoss(split, kept) ? now : standing;
         var isSame = kept == (now as PrimaryRecommendation.Keep)?.Instance;
         if (now.Basis == standing.Basis && (isSame || standing.Basis is not RecommendationBasis.NothingLost))
             return now;
@@ -59,6 +59,13 @@ internal static class StandingRecommendation
             ? standing
             : Dated(standing);
     }
+
+    /// <summary>Checks for client transactions on another side, which the pending evidence cannot undo.</summary>
+    static bool HasCountedLoss(Verdict split, InstanceId? kept) =>
+        split.Divergences.Any(pair =>
+            (pair.Newer == kept && pair.OlderWrote is { ClientCommits: > 0 })
+            || (pair.Older == kept && pair.NewerWrote is { ClientCommits: > 0 })
+        );
 
     /// <summary>
     /// Checks whether clients have committed on another side since then, or a manager that named this primary with a
