@@ -10,7 +10,7 @@ public sealed class ExplanationTests
 {
     [Fact]
     public void Explanation_covers_every_member_and_detector() =>
-        Generators.Histories.Sample(history =>
+        Generators.Histories.ForAll(history =>
         {
             var step = history.Step(ClusterState.Initial, history.Polls[0], Generators.Noon);
             var (view, assessment) = (step.View, step.Assessment);

@@ -19,7 +19,7 @@ public sealed class DeliveryDecisionProperties
 
     [Fact]
     public void Muted_events_are_not_sent_except_the_end_of_a_notified_incident() =>
-        Incidents.Sample(
+        Incidents.ForAll(
             history =>
             {
                 var receiver = Deliver(history);
@@ -31,7 +31,7 @@ public sealed class DeliveryDecisionProperties
 
     [Fact]
     public void Receiver_is_up_to_date_after_the_last_mute() =>
-        Incidents.Sample(
+        Incidents.ForAll(
             history =>
             {
                 var (receiver, all) = (Deliver(history), Events(history));
@@ -44,7 +44,7 @@ public sealed class DeliveryDecisionProperties
 
     [Fact]
     public void Events_are_sent_once_and_in_order() =>
-        Incidents.Sample(
+        Incidents.ForAll(
             history =>
             {
                 var sent = Deliver(history).Format.Select(one => one.Event.At).ToArray();
@@ -56,7 +56,7 @@ public sealed class DeliveryDecisionProperties
     [Fact]
     public void Only_the_newest_held_event_is_sent()
     {
-        Incidents.Sample(history => Assert.Equal(0, Deliver(history).Stale), iter: Iterations);
+        Incidents.ForAll(history => Assert.Equal(0, Deliver(history).Stale), iter: Iterations);
         var all = Events((1, true, []));
         var (fired, changed, resolved) = (all[0], all[1], all[2]);
         // A silence ends just as a newer event arrives.
@@ -80,7 +80,7 @@ public sealed class DeliveryDecisionProperties
 
     [Fact]
     public void All_events_are_sent_without_mutes() =>
-        Incidents.Sample(
+        Incidents.ForAll(
             history =>
                 Assert.Equal(
                     Events(history),

@@ -50,7 +50,7 @@ public sealed class MuteMergeProperties
     [Fact]
     public void Mutes_are_equal_after_merging_in_any_order() =>
         Gen.Select(All, All, All)
-            .Sample(
+            .ForAll(
                 (a, b, c) =>
                 {
                     Assert.Equal(Format(Merge(a, b)), Format(Merge(b, a)));
@@ -63,7 +63,7 @@ public sealed class MuteMergeProperties
     [Fact]
     public void Merged_mutes_contain_no_news_for_either_side() =>
         Gen.Select(All, All)
-            .Sample(
+            .ForAll(
                 (a, b) =>
                 {
                     var both = Merge(a, b);

@@ -90,7 +90,7 @@ public sealed class AnalysisProperties
             from history in Generators.Histories
             from failure in Gen.Enum<ProbeFailure>()
             select (history, failure)
-        ).Sample(
+        ).ForAll(
             pair =>
             {
                 var (history, failure) = pair;
@@ -108,7 +108,7 @@ public sealed class AnalysisProperties
 
     [Fact]
     public void Findings_do_not_depend_on_the_order_of_members() =>
-        (from history in Generators.Histories from seed in Gen.Int select (history, seed)).Sample(
+        (from history in Generators.Histories from seed in Gen.Int select (history, seed)).ForAll(
             pair =>
             {
                 var (history, seed) = pair;
@@ -128,7 +128,7 @@ public sealed class AnalysisProperties
         view.Primaries.GroupBy(m => m.State!.System).Select(group => group.ToArray());
 
     static void Each(Action<ClusterStep> holds) =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history =>
             {
                 foreach (var step in history.Run())

@@ -22,24 +22,23 @@ public sealed class EvidenceProperties
             Assert.NotEmpty(Explanation.Of(step.View, step.Assessment).Observations);
         });
 
+    /// <summary>A recommendation stays when its voters become unreachable.</summary>
     [Fact]
-    public void Recommendation_that_loses_client_transactions_requires_a_quorum_or_a_majority() =>
-        Each(step =>
-        {
-            if (step.Assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Present { Verdict: var verdict })
-                return;
-            if (
-                verdict.Recommendation is not PrimaryRecommendation.Keep { Instance: var kept }
-                || IsSupported(verdict, kept)
-            )
-                return;
-            Assert.DoesNotContain(
-                verdict.Divergences,
-                d =>
-                    (d.Newer == kept && d.OlderWrote is { ClientCommits: > 0 })
-                    || (d.Older == kept && d.NewerWrote is { ClientCommits: > 0 })
-            );
-        });
+    public void Recommendation_that_loses_client_transactions_was_made_by_a_quorum_or_a_majority() =>
+        Generators.HistoriesWithEvidence.ForAll(
+            history =>
+            {
+                InstanceId? supported = null;
+                foreach (var (verdict, keep) in history.Run().SelectMany(Recommendations))
+                {
+                    if (IsSupported(verdict, keep.Instance))
+                        supported = keep.Instance;
+                    if (keep.LosesNothing || keep.Instance != supported)
+                        AssertNoCountedLoss(verdict, keep.Instance);
+                }
+            },
+            iter: Iterations
+        );
 
     [Fact]
     public void Healthy_excludes_critical_findings() =>
@@ -73,7 +72,7 @@ public sealed class EvidenceProperties
 
     [Fact]
     public void Same_evidence_always_gives_the_same_serializable_state() =>
-        Generators.HistoriesWithEvidence.Sample(
+        Generators.HistoriesWithEvidence.ForAll(
             history =>
             {
                 var (first, second) = (history.Run(), history.Run());
@@ -85,6 +84,20 @@ public sealed class EvidenceProperties
             iter: Iterations / 10
         );
 
+    static IEnumerable<(Verdict, PrimaryRecommendation.Keep)> Recommendations(ClusterStep step) =>
+        step.Assessment.Of(VerdictCode.MultiplePrimaries)
+            is Detection.Present { Verdict: { Recommendation: PrimaryRecommendation.Keep keep } verdict }
+            ? [(verdict, keep)]
+            : [];
+
+    static void AssertNoCountedLoss(Verdict verdict, InstanceId kept) =>
+        Assert.DoesNotContain(
+            verdict.Divergences,
+            d =>
+                (d.Newer == kept && d.OlderWrote is { ClientCommits: > 0 })
+                || (d.Older == kept && d.NewerWrote is { ClientCommits: > 0 })
+        );
+
     static bool IsSupported(Verdict verdict, InstanceId kept)
     {
         var votes = verdict.Split!.Votes;
@@ -94,7 +107,7 @@ public sealed class EvidenceProperties
     }
 
     static void Each(Action<ClusterStep> holds) =>
-        Generators.HistoriesWithEvidence.Sample(
+        Generators.HistoriesWithEvidence.ForAll(
             history =>
             {
                 foreach (var step in history.Run())

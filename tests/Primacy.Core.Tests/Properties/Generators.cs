@@ -118,9 +118,22 @@ static class Generators
         from gaps in Gen.Int[1, 20].Array[polls.Length]
         select new ObservationHistory(declared, polls, gaps);
 
+    /// <summary>Generates polls in which the first two or three members stay primaries.</summary>
+    static readonly Gen<ObservationHistory> LastingSplits =
+        from history in Histories.Where(history => history.Declared.Count is >= 2 and <= 4)
+        from primaries in Gen.Int[2, 3]
+        from states in Primary.Array[primaries]
+        let lasting = history
+            .Declared.Zip(states)
+            .Select(pair => new Observation(pair.First.Id, Noon, TimeSpan.Zero, new ProbeOutcome.Answered(pair.Second)))
+        select history with
+        {
+            Polls = [.. history.Polls.Select(poll => lasting.UnionBy(poll, seen => seen.Instance).ToArray())],
+        };
+
     /// <summary>Generates successive polls with evidence for each.</summary>
     public static readonly Gen<ObservationHistory> HistoriesWithEvidence =
-        from history in Histories
+        from history in Gen.OneOf(Histories, LastingSplits)
         from evidence in EvidenceGenerators.Polls(history.Declared, history.Polls.Length)
         select history with
         {

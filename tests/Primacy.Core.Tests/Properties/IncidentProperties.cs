@@ -14,7 +14,7 @@ public sealed class IncidentProperties
 
     [Fact]
     public void Incident_fires_once_with_events_in_order() =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history =>
             {
                 var eventsByIncident = history.Run().SelectMany(step => step.Events).GroupBy(e => e.Incident.Key);
@@ -26,7 +26,7 @@ public sealed class IncidentProperties
 
     [Fact]
     public void Split_does_not_resolve_while_a_primary_is_unreachable() =>
-        (from history in Generators.Histories from failure in FailuresWithoutProof select (history, failure)).Sample(
+        (from history in Generators.Histories from failure in FailuresWithoutProof select (history, failure)).ForAll(
             pair =>
             {
                 var (history, failure) = pair;
@@ -48,7 +48,7 @@ public sealed class IncidentProperties
 
     [Fact]
     public void Same_observations_always_cause_the_same_events() =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history =>
             {
                 var (first, second) = (history.Run(), history.Run());
@@ -61,14 +61,14 @@ public sealed class IncidentProperties
 
     [Fact]
     public void State_survives_serialization() =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history => Assert.Equal(history.Run()[^1].State, JournalRoundTrip.Of(history.Run()[^1].State)),
             iter: Iterations / 10
         );
 
     [Fact]
     public void Multiple_primaries_never_fire_after_a_single_read() =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history =>
             {
                 var state = ClusterState.Initial;

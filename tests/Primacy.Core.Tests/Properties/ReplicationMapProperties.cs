@@ -18,7 +18,7 @@ public sealed class ReplicationMapProperties
 
     [Fact]
     public void Unrelated_members_do_not_change_the_relations_of_others() =>
-        Generators.Histories.Sample(
+        Generators.Histories.ForAll(
             history =>
             {
                 foreach (var step in history.Run())

@@ -69,7 +69,7 @@ public sealed class RowChangesTests
     public void Net_effect_equals_comparison_of_tables() =>
         Gen.Select(Gen.Int[0, 2], Gen.Int[0, 1000], Gen.Int[0, 1000])
             .List[0, 60]
-            .Sample(steps =>
+            .ForAll(steps =>
             {
                 // The rows of the fork are named by their position, new ones by negative numbers.
                 var table = Enumerable.Range(1, Rows).ToDictionary(row => row, row => (Row: row, Version: 0));

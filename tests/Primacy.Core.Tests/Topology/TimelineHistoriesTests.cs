@@ -56,7 +56,7 @@ public sealed class TimelineHistoriesTests
 
     [Fact]
     public void Fork_does_not_depend_on_the_order_of_histories() =>
-        (from one in Any from other in Any select (one, other)).Sample(
+        (from one in Any from other in Any select (one, other)).ForAll(
             (one, other) => Assert.Equal(TimelineHistories.FindFork(one, other), TimelineHistories.FindFork(other, one))
         );
 

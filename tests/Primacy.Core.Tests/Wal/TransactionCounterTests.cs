@@ -213,7 +213,7 @@ public sealed class TransactionCounterTests
     public void Result_does_not_depend_on_the_size_of_the_pieces() =>
         Gen.Select(Gen.UInt[10, 14].Array[0, 12], Gen.UInt[10, 14].Array[0, 12], Gen.UInt[10, 14].Array[0, 12])
             .Select(Gen.Int[1, 300].Array[1, 60])
-            .Sample(
+            .ForAll(
                 (work, pieces) =>
                 {
                     var (one, other) = (WithBaseline(10), WithBaseline(10));
@@ -244,7 +244,7 @@ public sealed class TransactionCounterTests
     public void Records_with_random_content_are_counted() =>
         Gen.Select(Gen.Int[0, 22], Gen.Byte, Gen.UInt[0, 9], Gen.Byte.Array[0, 300])
             .Array[1, 30]
-            .Sample(
+            .ForAll(
                 records =>
                 {
                     var text = WithBaseline(5);

@@ -11,7 +11,7 @@ public sealed class WalReaderTests
     [Fact]
     public void Records_are_found_across_pages_and_segments() =>
         Gen.Select(Gen.Int[0, 60_000].Array[1, 40], Gen.Int[1, 100_000])
-            .Sample(
+            .ForAll(
                 (lengths, piece) =>
                 {
                     var text = new WalBuilder(Start);
@@ -197,7 +197,7 @@ public sealed class WalReaderTests
     [Fact]
     public void Changed_bytes_end_reading_without_wrong_records() =>
         Gen.Select(Gen.Int[0, 199], Gen.Byte[1, 255], Gen.Int[1, 30_000].Array[3, 12], Gen.Int[100, 20_000])
-            .Sample(
+            .ForAll(
                 (permille, flip, lengths, piece) =>
                 {
                     var text = new WalBuilder(Start);
@@ -222,7 +222,7 @@ public sealed class WalReaderTests
     public void Random_bytes_after_a_header_are_rejected() =>
         Gen
             .Byte.Array[0, 20_000]
-            .Sample(
+            .ForAll(
                 noise =>
                 {
                     var text = new WalBuilder(Start);

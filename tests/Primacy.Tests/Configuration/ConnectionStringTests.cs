@@ -93,7 +93,7 @@ public sealed class ConnectionStringTests
     public void Parse_QuotedValue_IsPreserved()
     {
         Gen.Select(Gen.String, Gen.Bool)
-            .Sample(
+            .ForAll(
                 (value, isQuoted) =>
                 {
                     var parameters = ConnectionStringParser.Parse(
@@ -101,9 +101,8 @@ public sealed class ConnectionStringTests
                         out var error
                     );
 
-                    return error is null
-                        && parameters is [{ Keyword: "password" } password, { Keyword: "user", Value: "me" }]
-                        && password.Value == value;
+                    Assert.Null(error);
+                    Assert.Equal([("password", value), ("user", "me")], parameters.Select(p => (p.Keyword, p.Value)));
                 }
             );
     }
@@ -115,13 +114,14 @@ public sealed class ConnectionStringTests
         var text = Gen.String.Select(s => Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(s.Replace("\0", ""))));
         Gen.Select(text, text)
             .Where((user, password) => user.Length > 0 && password.Length > 0)
-            .Sample(
+            .ForAll(
                 (user, password) =>
                 {
                     var uri = $"postgres://{Uri.EscapeDataString(user)}:{Uri.EscapeDataString(password)}@db1/x";
                     var parameters = ConnectionStringParser.Parse(uri, out var error);
 
-                    return error is null && parameters.Select(p => p.Value).SequenceEqual([user, password, "db1", "x"]);
+                    Assert.Null(error);
+                    Assert.Equal([user, password, "db1", "x"], parameters.Select(p => p.Value));
                 }
             );
     }
@@ -149,7 +149,7 @@ public sealed class ConnectionStringTests
             "ü",
             "😀"
         );
-        pieces.Array[0, 12].Sample(parts => ConnectionStringParser.Parse(string.Concat(parts), out _) is { });
+        pieces.Array[0, 12].ForAll(parts => Assert.NotNull(ConnectionStringParser.Parse(string.Concat(parts), out _)));
     }
 
     static string Quote(string value, bool isQuoted)

@@ -30,7 +30,7 @@ public sealed class ValueSyntaxTests
     public void Duration_Format_CanBeParsed() =>
         Gen.Int[0, 100_000_000]
             .Select(ms => TimeSpan.FromMilliseconds(ms))
-            .Sample(time => DurationSyntax.Parse(DurationSyntax.Format(time)) == time);
+            .ForAll(time => Assert.Equal(time, DurationSyntax.Parse(DurationSyntax.Format(time))));
 
     [Theory]
     [InlineData("127.0.0.1:9432", "127.0.0.1:9432")]
@@ -85,7 +85,7 @@ public sealed class ValueSyntaxTests
 
     [Fact]
     public void ClusterName_FromAnyHost_IsValid() =>
-        Gen.String.Sample(host => ClusterNames.FindError(ClusterNames.FromHost(host)) is null);
+        Gen.String.ForAll(host => Assert.Null(ClusterNames.FindError(ClusterNames.FromHost(host))));
 
     [Theory]
     [InlineData("intervall", "interval")]

@@ -20,7 +20,7 @@ public sealed class RetryPolicyTests
     [Fact]
     public void Retry_delay_never_exceeds_a_minute() =>
         Gen.Select(Gen.Int[0, int.MaxValue], Gen.Double[0, 1])
-            .Sample(
+            .ForAll(
                 (attempts, draw) =>
                     Assert.InRange(
                         RetryPolicy.DelayAfter(Failed, attempts, draw),

@@ -263,7 +263,7 @@ public abstract class JournalContract : IDisposable
     {
         var number = 0;
         Gen.Select(JournalGenerators.Memories, JournalGenerators.Incidents)
-            .Sample(
+            .ForAll(
                 (memory, incidents) =>
                 {
                     var cluster = $"cluster {Interlocked.Increment(ref number)}";
