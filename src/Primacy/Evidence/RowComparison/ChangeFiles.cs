@@ -1,7 +1,4 @@
-using System.Globalization;
-using System.Text;
-using System.Text.Encodings.Web;
-using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -22,53 +19,49 @@ internal sealed class ChangeFiles : IDisposable
         """;
 
     readonly ExportFile _json;
-    readonly ExportFile _sql;
     readonly RowSource _source;
+    readonly RowSource _target;
+    readonly RowStatements _statements;
 
-    public ChangeFiles(ExportDirectory directory, ComparedTable table, RowSource source, string side, string other)
+    /// <summary>Null for large objects, whose numbers the other side may have given to other ones.</summary>
+    readonly ExportFile? _sql;
+
+    /// <param name="directory">The directory of the database.</param>
+    /// <param name="table">The table's name.</param>
+    /// <param name="from">The side that changed the rows.</param>
+    /// <param name="to">The other side.</param>
+    /// <param name="clashes">The number of clashing keys.</param>
+    public ChangeFiles(ExportDirectory directory, string table, ExportedTable from, ExportedTable to, int clashes)
     {
-        var name = $"{table.Schema}.{table.Name}.{side}";
-        (_source, _json, _sql) = (
-            source,
-            new ExportFile(directory, name, "jsonl"),
-            new ExportFile(directory, name, "sql")
-        );
-        _sql.WriteLine(
-            SqlText.Comment($"Changes of {side} to {table.Schema}.{table.Name}, for {other}. Review them first.")
-        );
-        _sql.WriteLine(SqlText.Comment($"A statement changes nothing if the row on {other} has other values by now."));
+        var name = $"{table}.{from.Side}";
+        (_source, _target) = (from.Rows!, to.Rows ?? from.Rows!);
+        _statements = new RowStatements(_source, _target);
+        _json = new ExportFile(directory, name, "jsonl");
+        if (from.Changes.Relation is { Schema: "pg_catalog" })
+            return;
+        _sql = new ExportFile(directory, name, "sql");
+        foreach (var line in Explain(table, from, to, clashes))
+            _sql.WriteLine(SqlText.Comment(line));
         _sql.WriteLine(Settings);
     }
 
     public void Insert(string?[] row)
     {
         WriteJson("insert", null, row);
-        var columns = Assigned().ToArray();
-        var names = string.Join(", ", columns.Select(column => column.Name));
-        var values = string.Join(", ", columns.Select(column => SqlText.QuoteLiteral(row[column.Index])));
-        _sql.WriteLine(
-            $"INSERT INTO {_source.Name} ({names}) OVERRIDING SYSTEM VALUE VALUES ({values}) ON CONFLICT DO NOTHING;"
-        );
+        _sql?.WriteLine(_statements.Insert(row));
     }
 
-    public void Update(RowSource former, string?[] old, string?[] row)
+    public void Update(string?[] old, string?[] row)
     {
-        WriteJson("update", (former, old), row);
-        var names = former.Columns.Select(column => column.Name).ToList();
-        var changes = Assigned()
-            .Where(column =>
-                names.IndexOf(_source.Columns[column.Index].Name) is var at && (at < 0 || old[at] != row[column.Index])
-            )
-            .Select(column => $"{column.Name} = {SqlText.QuoteLiteral(row[column.Index])}")
-            .ToArray();
-        if (changes.Length > 0)
-            _sql.WriteLine($"UPDATE ONLY {_source.Name} SET {string.Join(", ", changes)} WHERE {Guard(former, old)};");
+        WriteJson("update", old, row);
+        if (_statements.Update(old, row) is { } statement)
+            _sql?.WriteLine(statement);
     }
 
-    public void Delete(RowSource former, string?[] old)
+    public void Delete(string?[] old)
     {
-        WriteJson("delete", (former, old), null);
-        _sql.WriteLine($"DELETE FROM ONLY {_source.Name} WHERE {Guard(former, old)};");
+        WriteJson("delete", old, null);
+        _sql?.WriteLine(_statements.Delete(old));
     }
 
     public void Dispose()
@@ -79,97 +72,43 @@ internal sealed class ChangeFiles : IDisposable
         }
         finally
         {
-            _sql.Dispose();
+            _sql?.Dispose();
         }
     }
 
-    IEnumerable<(int Index, string Name)> Assigned() =>
-        _source
-            .Columns.Index()
-            .Where(column => !column.Item.IsGenerated)
-            .Select(column => (column.Index, SqlText.QuoteIdentifier(column.Item.Name)));
-
-    /// <summary>Selects the row by all of its old values; without a primary key, one of several equal rows.</summary>
-    static string Guard(RowSource former, string?[] old)
+    /// <summary>Returns what a person must know before running the statements.</summary>
+    IEnumerable<string> Explain(string table, ExportedTable from, ExportedTable to, int clashes)
     {
-        var values = string.Join(
-            " AND ",
-            former
-                .Columns.Index()
-                .Where(column => !column.Item.IsGenerated)
-                .Select(column => Equals(column.Item, old[column.Index]))
-        );
-        return former.HasPrimaryKey ? values : $"ctid = (SELECT ctid FROM ONLY {former.Name} WHERE {values} LIMIT 1)";
+        yield return $"Changes of {from.Side} to {table}, for {to.Side}. Review them first.";
+        yield return $"A statement changes nothing if the row on {to.Side} has other values by now.";
+        if (to.Rows is null)
+            yield return $"{to.Side} does not have this table. Create it first.";
+        if (from.Changes.Fate is TableFate.Truncated)
+            yield return $"{from.Side} has truncated this table. These statements only insert its new rows.";
+        foreach (var column in _statements.MissingColumns)
+            yield return $"{to.Side} does not have the column {column}. Add it first.";
+        if (clashes == 0)
+            yield break;
+        yield return $"{HumanReadable.Count(clashes, "key")} {(clashes == 1 ? "belongs" : "belong")} to another row on "
+            + $"{to.Side}; see the conflicts.";
+        yield return "Rows of other tables that refer to such a key would then refer to the wrong row.";
     }
 
-    static string Equals(RowColumn column, string? value)
-    {
-        var name = SqlText.QuoteIdentifier(column.Name);
-        return value is null ? $"{name} IS NULL"
-            : column.IsComparedAsText ? $"{name}::text = {SqlText.QuoteLiteral(value)}"
-            : $"{name} = {SqlText.QuoteLiteral(value)}";
-    }
-
-    void WriteJson(string operation, (RowSource Source, string?[] Row)? old, string?[]? row) =>
+    void WriteJson(string operation, string?[]? old, string?[]? row) =>
         _json.WriteLine(
             RowJson.Write(json =>
             {
                 json.WriteString("change", operation);
-                if (old is var (source, values))
-                    RowJson.WriteRow(json, "old", source.Columns, values);
+                if (old is { })
+                    RowJson.WriteRow(json, "old", _target.Columns, old);
                 if (row is { })
                     RowJson.WriteRow(json, "new", _source.Columns, row);
             })
         );
 }
 
-/// <summary>Writes rows as JSON. Numbers and booleans are JSON values, all others PostgreSQL's text.</summary>
-internal static class RowJson
-{
-    static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
-
-    /// <summary>Returns an object on one line.</summary>
-    public static string Write(Action<Utf8JsonWriter> content)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, Options))
-        {
-            json.WriteStartObject();
-            content(json);
-            json.WriteEndObject();
-        }
-        return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
-    }
-
-    public static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
-    {
-        json.WritePropertyName(name);
-        if (row is null)
-        {
-            json.WriteNullValue();
-            return;
-        }
-        json.WriteStartObject();
-        foreach (var (index, column) in columns.Index())
-        {
-            json.WritePropertyName(column.Name);
-            WriteValue(json, column, row[index]);
-        }
-        json.WriteEndObject();
-    }
-
-    static void WriteValue(Utf8JsonWriter json, RowColumn column, string? value)
-    {
-        if (value is null)
-            json.WriteNullValue();
-        else if (!column.IsNumberOrBoolean)
-            json.WriteStringValue(value);
-        else if (value is "t" or "f")
-            json.WriteBooleanValue(value == "t");
-        // NaN and Infinity are no JSON numbers.
-        else if (char.IsAsciiDigit(value[^1]))
-            json.WriteRawValue(value);
-        else
-            json.WriteStringValue(value);
-    }
-}
+/// <summary>A table on one side of an export.</summary>
+/// <param name="Side">The name of the instance.</param>
+/// <param name="Changes">Its changes on this side.</param>
+/// <param name="Rows">Reads its rows; null if this side does not have the table.</param>
+internal sealed record ExportedTable(string Side, TableChanges Changes, RowSource? Rows);

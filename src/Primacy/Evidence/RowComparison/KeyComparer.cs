@@ -12,23 +12,6 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
     /// <summary>Rows per query. They are read by position, which needs no index and no scan of the table.</summary>
     public const int RowsPerQuery = 10_000;
 
-    /// <summary>
-    /// One row per column of a valid unique index; then the condition of a partial index, whether NULLs are equal, and
-    /// whether the index uses functions, operators or domains that are not part of PostgreSQL. Those are not called,
-    /// because they would run with the rights of Primacy's role.
-    /// </summary>
-    const string IndexesSql = """
-        SELECT i.indexrelid::int8, i.indexrelid::regclass::text, pg_get_indexdef(i.indexrelid, k, true),
-               pg_get_expr(i.indpred, i.indrelid), coalesce(to_jsonb(i) ->> 'indnullsnotdistinct' = 'true', false),
-               EXISTS (SELECT FROM pg_depend AS d
-                        WHERE d.classid = 'pg_class'::regclass AND d.objid = i.indexrelid
-                          AND (d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
-                               OR d.refclassid = 'pg_type'::regclass
-                                  AND d.refobjid IN (SELECT oid FROM pg_type WHERE typtype = 'd')))
-          FROM pg_index AS i, generate_series(1, i.indnkeyatts) AS k
-         WHERE i.indisunique AND i.indisvalid AND i.indrelid =
-        """;
-
     readonly List<string> _gaps = [];
     int _unreadable;
 
@@ -59,7 +42,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         try
         {
             var clashes = new List<KeyClash>();
-            foreach (var key in await ReadIndexesAsync(first))
+            foreach (var key in await ReadKeysAsync(first, second))
                 await FindAsync(key, table, clashes);
             return clashes;
         }
@@ -88,8 +71,8 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
     async Task FindAsync(UniqueKey key, ComparedTable table, List<KeyClash> clashes)
     {
         var sides = await Task.WhenAll(
-            ReadKeysAsync(one, table.One, key).ToListAsync().AsTask(),
-            ReadKeysAsync(other, table.Other, key).ToListAsync().AsTask()
+            ReadValuesAsync(one, table.One, key).ToListAsync().AsTask(),
+            ReadValuesAsync(other, table.Other, key).ToListAsync().AsTask()
         );
         var rows = new Dictionary<string, ChangedRow>(sides[0].Count);
         foreach (var (text, row) in sides[0])
@@ -102,40 +85,24 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         }
     }
 
-    async Task<IReadOnlyList<UniqueKey>> ReadIndexesAsync(CatalogRelation table)
+    /// <summary>Returns the keys that can be read. An index may exist on one side only.</summary>
+    async Task<IEnumerable<UniqueKey>> ReadKeysAsync(CatalogRelation first, CatalogRelation second)
     {
-        var columns = new List<(long Index, string Expression, string? Condition, bool HasEqualNulls)>();
-        await foreach (var row in one.ReadAsync($"{IndexesSql} {table.Oid} ORDER BY 1, k"))
-        {
-            if (row.GetBoolean(5))
-                _gaps.Add($"New keys of index {row.GetString(1)} were not compared, because it uses own functions.");
-            else
-                columns.Add(
-                    (row.GetInt64(0), row.GetString(2), row.IsNull(3) ? null : row.GetString(3), row.GetBoolean(4))
-                );
-        }
-        return
-        [
-            .. columns
-                .GroupBy(column => column.Index)
-                .Select(index => new UniqueKey(
-                    [.. index.Select(column => column.Expression)],
-                    index.First().Condition,
-                    index.First().HasEqualNulls
-                )),
-        ];
+        var sides = await Task.WhenAll(UniqueKey.ReadAsync(one, first), UniqueKey.ReadAsync(other, second));
+        var keys = sides.SelectMany(side => side).DistinctBy(key => (key.Text, key.Filter)).ToArray();
+        foreach (var key in keys.Where(key => key.UsesOwnFunctions))
+            _gaps.Add($"New keys of index {key.Index} were not compared, because it uses own functions.");
+        return keys.Where(key => !key.UsesOwnFunctions);
     }
 
     /// <summary>Reads the keys of the inserted and updated rows.</summary>
-    static async IAsyncEnumerable<(string Key, ChangedRow Row)> ReadKeysAsync(
+    static async IAsyncEnumerable<(string Key, ChangedRow Row)> ReadValuesAsync(
         DatabaseSession session,
         TableChanges changes,
         UniqueKey key
     )
     {
-        var sql =
-            $"SELECT ctid, ROW({string.Join(", ", key.Expressions)})::text "
-            + $"FROM ONLY {SqlText.QuoteName(changes.Relation!)} WHERE {key.Filter}";
+        var sql = $"SELECT ctid, {key.Text} FROM ONLY {SqlText.QuoteName(changes.Relation!)} WHERE {key.Filter}";
         if (changes.Rows is not { } rows)
         {
             await foreach (var row in session.ReadAsync(sql))
@@ -151,20 +118,6 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             await foreach (var row in session.ReadAsync($"{sql} AND ctid = ANY ({positions})"))
                 yield return (row.GetString(1), rowsByPosition[RowPosition.Parse(row.GetString(0))]);
         }
-    }
-
-    /// <summary>The expressions of a unique index, and the condition of a partial one.</summary>
-    sealed record UniqueKey(IReadOnlyList<string> Expressions, string? Condition, bool HasEqualNulls)
-    {
-        /// <summary>Selects the rows in the index. Those with a NULL in their key never clash by default.</summary>
-        public string Filter =>
-            string.Join(
-                " AND ",
-                Expressions
-                    .Where(_ => !HasEqualNulls)
-                    .Select(expression => $"({expression}) IS NOT NULL")
-                    .Append($"({Condition ?? "true"})")
-            );
     }
 }
 

@@ -23,7 +23,10 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
         var name = $"{table.Schema}.{table.Name}";
         if (new[] { table.One, table.Other }.Any(side => side.Relation is { IsReadable: false }))
         {
-            _gaps.Add($"Rows of {name} were not exported, because Primacy's role may not read them.");
+            _gaps.Add(
+                $"Rows of {name} were not exported, because Primacy's role may not read them. "
+                    + "Connect as a role that may."
+            );
             return;
         }
         if (!table.One.HasPositions || !table.Other.HasPositions)
@@ -37,9 +40,9 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
             var first = await OpenAsync(one, table.One);
             var second = await OpenAsync(other, table.Other);
             var conflicts = table.Conflicts.ToHashSet();
-            var missing = await ExportAsync(table, (one, table.One, first), (other, second), conflicts);
-            missing += await ExportAsync(table, (other, table.Other, second), (one, first), conflicts);
-            await ExportConflictsAsync(table, first, second, conflicts, clashes);
+            var missing = await ExportAsync(name, first, second, conflicts, [.. clashes.Select(clash => clash.One)]);
+            missing += await ExportAsync(name, second, first, conflicts, [.. clashes.Select(clash => clash.Other)]);
+            await ExportConflictsAsync(table, first.Rows, second.Rows, conflicts, clashes);
             if (missing > 0)
                 _gaps.Add($"{HumanReadable.Count(missing, "row")} of {name} could not be read any more.");
         }
@@ -53,20 +56,29 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
         }
     }
 
-    static async Task<RowSource?> OpenAsync(ExportedSide side, TableChanges changes) =>
-        changes.Relation is { } table ? await RowSource.OpenAsync(side.Session, table) : null;
+    static async Task<ExportedTable> OpenAsync(ExportedSide side, TableChanges changes) =>
+        new(side.Name, changes, changes.Relation is { } table ? await RowSource.OpenAsync(side.Session, table) : null);
 
-    /// <summary>Exports the changes of a side without conflicts, and returns the number of unreadable rows.</summary>
+    /// <summary>
+    /// Exports the changes of a side without conflicts, and returns the number of unreadable rows. Deletions come first
+    /// and insertions last, because a row may have got a key that another one had at the fork.
+    /// </summary>
+    /// <param name="name">The table's name.</param>
+    /// <param name="from">The side that changed the rows.</param>
+    /// <param name="to">The other side, which has the old values.</param>
+    /// <param name="conflicts">The positions at the fork of rows that both sides have changed.</param>
+    /// <param name="clashes">The present positions of this side's rows with a clashing key.</param>
     async Task<int> ExportAsync(
-        ComparedTable table,
-        (ExportedSide Side, TableChanges Changes, RowSource? Rows) from,
-        (ExportedSide Side, RowSource? Rows) to,
-        HashSet<RowPosition> conflicts
+        string name,
+        ExportedTable from,
+        ExportedTable to,
+        HashSet<RowPosition> conflicts,
+        HashSet<RowPosition> clashes
     )
     {
         if (from.Rows is not { } source || from.Changes.Inserted + from.Changes.Updated + from.Changes.Deleted == 0)
             return 0;
-        using var files = new ChangeFiles(directory, table, source, from.Side.Name, to.Side.Name);
+        using var files = new ChangeFiles(directory, name, from, to, clashes.Count);
         if (from.Changes.Rows is not { } changes)
         {
             await foreach (var row in source.ReadAllAsync())
@@ -74,7 +86,17 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
             return 0;
         }
         var missing = 0;
-        foreach (var some in changes.Present.Where(row => !IsConflict(row.Origin)).Chunk(RowsPerQuery))
+        foreach (var some in changes.DeletedRows.Where(row => !conflicts.Contains(row)).Chunk(RowsPerQuery))
+        {
+            var olds = await ReadAsync(to.Rows, some);
+            foreach (var old in olds.Values)
+                files.Delete(old);
+            missing += some.Length - olds.Count;
+        }
+        var updated = changes.Present.Where(row =>
+            row.Origin is { } origin && !conflicts.Contains(origin) && !clashes.Contains(row.At)
+        );
+        foreach (var some in updated.Concat(changes.Present.Where(row => row.Origin is null)).Chunk(RowsPerQuery))
         {
             var rows = await source.ReadAsync(some.Select(row => row.At));
             var olds = await ReadAsync(to.Rows, some.Select(row => row.Origin).OfType<RowPosition>());
@@ -85,21 +107,12 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
                 else if (origin is not { } former)
                     files.Insert(row);
                 else if (olds.TryGetValue(former, out var old))
-                    files.Update(to.Rows!, old, row);
+                    files.Update(old, row);
                 else
                     missing++;
             }
         }
-        foreach (var some in changes.DeletedRows.Where(row => !conflicts.Contains(row)).Chunk(RowsPerQuery))
-        {
-            var olds = await ReadAsync(to.Rows, some);
-            foreach (var old in olds.Values)
-                files.Delete(to.Rows!, old);
-            missing += some.Length - olds.Count;
-        }
         return missing;
-
-        bool IsConflict(RowPosition? origin) => origin is { } position && conflicts.Contains(position);
     }
 
     async Task ExportConflictsAsync(

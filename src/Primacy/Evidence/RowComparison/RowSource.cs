@@ -6,19 +6,29 @@ namespace Primacy.Evidence.RowComparison;
 /// <summary>Reads complete rows of a table by their positions, with all values in PostgreSQL's text format.</summary>
 internal sealed class RowSource
 {
+    /// <summary>
+    /// The operator = takes literals of booleans, numbers, strings, times, addresses, bits, bytea, uuid and jsonb, also
+    /// in domains, and of enums. Other types may lack it, or take different values as equal.
+    /// </summary>
     const string ColumnsSql = """
-        SELECT attname::text, atttypid::int8, attgenerated <> '',
-               EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisprimary)
-          FROM pg_attribute
+        SELECT attname::text, base::int8, format_type(atttypid, atttypmod), attgenerated <> '',
+               typcategory IN ('B', 'N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
+                   OR base IN ('bytea'::regtype, 'uuid'::regtype, 'jsonb'::regtype) OR typtype = 'e'
+          FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid, coalesce(nullif(typbasetype, 0), t.oid) AS base
          WHERE attnum > 0 AND NOT attisdropped AND attrelid =
+        """;
+
+    const string KeysSql = """
+        SELECT coalesce(bool_or(indisprimary), false), coalesce(bool_or(NOT indimmediate), false)
+          FROM pg_index WHERE indrelid =
         """;
 
     readonly DatabaseSession _session;
     readonly string _sql;
 
-    RowSource(DatabaseSession session, CatalogRelation table, IReadOnlyList<RowColumn> columns, bool hasPrimaryKey)
+    RowSource(DatabaseSession session, CatalogRelation table, IReadOnlyList<RowColumn> columns)
     {
-        (_session, Name, Columns, HasPrimaryKey) = (session, SqlText.QuoteName(table), columns, hasPrimaryKey);
+        (_session, Name, Columns) = (session, SqlText.QuoteName(table), columns);
         _sql =
             $"SELECT ctid{string.Concat(columns.Select(column => $", {SqlText.QuoteIdentifier(column.Name)}"))} "
             + $"FROM ONLY {Name}";
@@ -29,18 +39,31 @@ internal sealed class RowSource
 
     public IReadOnlyList<RowColumn> Columns { get; }
 
-    public bool HasPrimaryKey { get; }
+    public bool HasPrimaryKey { get; private init; }
+
+    public bool HasDeferrableKey { get; private init; }
 
     public static async Task<RowSource> OpenAsync(DatabaseSession session, CatalogRelation table)
     {
-        var columns = new List<RowColumn>();
-        var hasPrimaryKey = false;
-        await foreach (var row in session.ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum"))
+        var columns = await session
+            .ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
+            .Select(row => new RowColumn(
+                row.GetString(0),
+                (uint)row.GetInt64(1),
+                row.GetString(2),
+                row.GetBoolean(3),
+                row.GetBoolean(4)
+            ))
+            .ToListAsync();
+        var keys = await session
+            .ReadAsync($"{KeysSql} {table.Oid}")
+            .Select(row => (IsPrimary: row.GetBoolean(0), IsDeferrable: row.GetBoolean(1)))
+            .SingleAsync();
+        return new RowSource(session, table, columns)
         {
-            columns.Add(new RowColumn(row.GetString(0), (uint)row.GetInt64(1), row.GetBoolean(2)));
-            hasPrimaryKey = row.GetBoolean(3);
-        }
-        return new RowSource(session, table, columns, hasPrimaryKey);
+            HasPrimaryKey = keys.IsPrimary,
+            HasDeferrableKey = keys.IsDeferrable,
+        };
     }
 
     /// <summary>Reads rows by position; those that do not exist are left out.</summary>
@@ -72,27 +95,12 @@ internal sealed class RowSource
 }
 
 /// <summary>A column of a table.</summary>
-/// <param name="Type">OID of its type.</param>
+/// <param name="Type">OID of its type; for a domain, of the underlying type.</param>
+/// <param name="TypeName">The name of its type, as SQL.</param>
 /// <param name="IsGenerated">True if its value is computed and cannot be assigned.</param>
-internal sealed record RowColumn(string Name, uint Type, bool IsGenerated)
+/// <param name="HasEquality">True if it can be compared with a literal by =.</param>
+internal sealed record RowColumn(string Name, uint Type, string TypeName, bool IsGenerated, bool HasEquality)
 {
     /// <summary>bool, int8, int2, int4, oid, float4, float8 and numeric.</summary>
     public bool IsNumberOrBoolean => Type is 16 or 20 or 21 or 23 or 26 or 700 or 701 or 1700;
-
-    /// <summary>
-    /// True for types whose values cannot be compared exactly by =: json, xml, geometric types, and arrays of them.
-    /// </summary>
-    public bool IsComparedAsText =>
-        Type
-            is 114
-                or 142
-                or 143
-                or 199
-                or (>= 600 and <= 604)
-                or 628
-                or 629
-                or 718
-                or 719
-                or (>= 1017 and <= 1020)
-                or 1027;
 }

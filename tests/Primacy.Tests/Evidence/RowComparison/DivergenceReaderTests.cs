@@ -161,6 +161,52 @@ public sealed class DivergenceReaderTests
         Assert.Equal(0, Find(await ReadAsync(servers, 1, 2), "t").ClashingKeys);
     }
 
+    /// <summary>Each table gets a pair of keys that its index takes as equal, and a pair that it does not.</summary>
+    [Fact]
+    public async Task Read_EqualKeysThatAreWrittenDifferently_Clash()
+    {
+        (string Type, string Collation, string One, string Other)[] keys =
+        [
+            ("numeric", "", "(1.0), (5)", "(1.00), (-5)"),
+            ("float4", "", "('-0'), (0.1)", "(0), (0.10000001)"),
+            ("interval", "", "('1 day'), ('1 hour')", "('24 hours'), ('61 minutes')"),
+            ("citext", "", "('Anna'), ('b')", "('anna'), ('c')"),
+            ("varchar", "COLLATE any_case", "('Anna'), ('b')", "('anna'), ('c')"),
+            ("bpchar", "", "('a'), ('b')", "('a '), (' b')"),
+        ];
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(
+            1,
+            [
+                "CREATE EXTENSION citext",
+                "CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+                .. keys.Select(key =>
+                    $"CREATE TABLE of_{key.Type} (k {key.Type}); CREATE UNIQUE INDEX ON of_{key.Type} (k {key.Collation})"
+                ),
+            ]
+        );
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, [.. keys.Select(key => $"INSERT INTO of_{key.Type} VALUES {key.One}")]);
+        await servers.RunAsync(2, [.. keys.Select(key => $"INSERT INTO of_{key.Type} VALUES {key.Other}")]);
+
+        var result = await ReadAsync(servers, 1, 2);
+
+        Assert.Equal([], result.Gaps);
+        Assert.All(keys, key => Assert.Equal(1, Find(result, $"of_{key.Type}").ClashingKeys));
+    }
+
+    [Fact]
+    public async Task Read_UniqueIndexOfOneSide_IsComparedInBothOrders()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "ALTER TABLE t ADD UNIQUE (x)", "INSERT INTO t VALUES (1)");
+
+        Assert.Equal(1, Find(await ReadAsync(servers, 1, 2), "t").ClashingKeys);
+        Assert.Equal(1, Find(await ReadAsync(servers, 2, 1), "t").ClashingKeys);
+    }
+
     [Fact]
     public async Task Session_ManyPositions_DoesNotScanTheTable()
     {

@@ -88,11 +88,105 @@ public sealed class RowExportTests
         await ApplyAsync(servers, withKey, from: 2, to: 1);
         await servers.RunAsync(1, "DELETE FROM odd WHERE id IN (40, 5000)");
         await servers.RunAsync(2, "DELETE FROM odd WHERE id IN (40, 5000)");
-        foreach (var table in Tables)
-        {
-            var sql = $"SELECT string_agg(t::text, E'\\n' ORDER BY t::text) FROM {table} AS t";
-            Assert.Equal(await servers.QueryAsync(1, sql), await servers.QueryAsync(2, sql));
-        }
+        await AssertEqualAsync(servers, Tables);
+    }
+
+    /// <summary>All changes are made on one side, so that the other one must be equal afterwards.</summary>
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Export_OwnTypesAndReusedKeys_IsAppliedCompletely(int? major)
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(major);
+        await servers.RunAsync(
+            1,
+            "CREATE TYPE mood AS ENUM ('sad', 'fine')",
+            "CREATE TYPE pair AS (a int, b json)",
+            "CREATE DOMAIN own_mood AS mood",
+            "CREATE DOMAIN own_json AS json",
+            "CREATE DOMAIN flag AS bool",
+            "CREATE TABLE typed (id int PRIMARY KEY, x int, m mood, om own_mood, oj own_json, f flag, p pair, "
+                + "ps pair[], path jsonpath, r regclass, ip inet, c char(5), bits bit(3), span int4range, b box)",
+            "INSERT INTO typed SELECT n, 0, 'sad', 'fine', '{\"a\": 1}', true, ROW(1, '[]')::pair, "
+                + "ARRAY[ROW(2, '1')::pair], '$.a', 't', '10.0.0.1', 'ab', '101', '[1,2)', '(1,1),(0,0)' "
+                + "FROM generate_series(1, 4) AS n",
+            "UPDATE typed SET p = CASE id WHEN 2 THEN ROW(NULL, NULL)::pair END WHERE id IN (2, 3)",
+            "CREATE TABLE reused (id int PRIMARY KEY, v text)",
+            "INSERT INTO reused VALUES (1, 'deleted'), (2, 'moved'), (3, 'deleted'), (4, 'moved')",
+            "CREATE TABLE deferred (x int UNIQUE DEFERRABLE)",
+            "CREATE TABLE no_columns ()",
+            "INSERT INTO no_columns DEFAULT VALUES",
+            "CREATE TABLE former_name AS SELECT 1 AS x"
+        );
+        await servers.SplitAsync(2);
+        await servers.RunAsync(
+            1,
+            "UPDATE typed SET x = 1",
+            "DELETE FROM typed WHERE id = 4",
+            "DELETE FROM reused WHERE id IN (1, 3)",
+            "INSERT INTO reused VALUES (1, 'new')",
+            "UPDATE reused SET id = 3 WHERE id = 4",
+            "UPDATE reused SET id = 20 WHERE id = 2",
+            "INSERT INTO reused VALUES (2, 'new')",
+            "INSERT INTO deferred VALUES (1)",
+            "DELETE FROM no_columns",
+            "INSERT INTO no_columns SELECT FROM generate_series(1, 2)",
+            "UPDATE former_name SET x = 2",
+            "ALTER TABLE former_name RENAME TO new_name",
+            "SELECT lo_from_bytea(0, 'large')"
+        );
+        using var temporary = new TemporaryDirectory();
+
+        await ApplyAsync(servers, await ExportAsync(servers, temporary), from: 1, to: 2);
+
+        await servers.RunAsync(2, "ALTER TABLE former_name RENAME TO new_name");
+        await AssertEqualAsync(servers, "typed", "reused", "deferred", "no_columns", "new_name");
+    }
+
+    [Fact]
+    public async Task Export_UpdatedRowWithClashingKey_IsOnlyInTheConflicts()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "ALTER TABLE t ADD UNIQUE (x)", "INSERT INTO t VALUES (1), (2)");
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "UPDATE t SET x = x + 10");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (11)");
+        using var temporary = new TemporaryDirectory();
+
+        await ApplyAsync(servers, await ExportAsync(servers, temporary), from: 1, to: 2);
+
+        Assert.Equal("{1,11,12}", await servers.QueryAsync(2, "SELECT array_agg(x ORDER BY x)::text FROM t"));
+        Assert.Single(await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.conflicts.jsonl"], Cancellation));
+    }
+
+    [Fact]
+    public async Task Export_StatementsThatDoNotSuffice_AreExplainedInTheFile()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "CREATE TABLE emptied (x int)", "CREATE TABLE keyed (x int UNIQUE)");
+        await servers.SplitAsync(2);
+        await servers.RunAsync(
+            1,
+            "CREATE TABLE created AS SELECT 1",
+            "TRUNCATE emptied; INSERT INTO emptied VALUES (1)",
+            "ALTER TABLE t ADD note text; INSERT INTO t VALUES (1, 'new')",
+            "INSERT INTO keyed VALUES (1)"
+        );
+        await servers.RunAsync(2, "INSERT INTO keyed VALUES (1)");
+        using var temporary = new TemporaryDirectory();
+
+        await ExportAsync(servers, temporary);
+
+        AssertComment("created", "node-2 does not have this table");
+        AssertComment("emptied", "node-1 has truncated this table");
+        AssertComment("t", "node-2 does not have the column note");
+        AssertComment("keyed", "1 key belongs to another row on node-2");
+
+        void AssertComment(string table, string text) =>
+            Assert.Contains(
+                $"\n-- {text}",
+                File.ReadAllText(temporary[$"rows/postgres/public.{table}.node-1.sql"]),
+                StringComparison.Ordinal
+            );
     }
 
     [Fact]
@@ -140,7 +234,24 @@ public sealed class RowExportTests
         Assert.All(names, name => Assert.InRange(name.Length, 1, 200));
     }
 
-    static async Task ApplyAsync(WalEvidenceLab servers, string[] files, int from, int to)
+    /// <summary>Returns the files of a complete export to the directory "rows".</summary>
+    internal static async Task<string[]> ExportAsync(WalEvidenceLab servers, TemporaryDirectory temporary)
+    {
+        var directory = ExportDirectory.Create(temporary["rows"]);
+        Assert.Equal([], (await DivergenceReaderTests.ReadAsync(servers, 1, 2, directory)).Gaps);
+        return Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories);
+    }
+
+    internal static async Task AssertEqualAsync(WalEvidenceLab servers, params string[] tables)
+    {
+        foreach (var table in tables)
+        {
+            var sql = $"SELECT string_agg(r::text, E'\\n' ORDER BY r::text) FROM {table} AS r";
+            Assert.Equal(await servers.QueryAsync(1, sql), await servers.QueryAsync(2, sql));
+        }
+    }
+
+    internal static async Task ApplyAsync(WalEvidenceLab servers, string[] files, int from, int to)
     {
         foreach (var file in files.Where(file => file.EndsWith($".node-{from}.sql", StringComparison.Ordinal)))
             await servers.RunAsync(to, await File.ReadAllTextAsync(file, Cancellation));

@@ -1,0 +1,64 @@
+namespace Primacy.Evidence.RowComparison;
+
+/// <summary>Builds statements that repeat changes of rows on another server, if the rows have their old values.</summary>
+/// <param name="source">The table on the side that changed the rows.</param>
+/// <param name="target">The table on the other side, which has the old values, and may have another name.</param>
+internal sealed class RowStatements(RowSource source, RowSource target)
+{
+    readonly (int Index, RowColumn Column)[] _assigned = [.. Stored(source)];
+    readonly (int Index, RowColumn Column)[] _guarded = [.. Stored(target)];
+
+    readonly Dictionary<string, int> _oldIndexes = target
+        .Columns.Index()
+        .ToDictionary(column => column.Item.Name, column => column.Index);
+
+    /// <summary>The columns that the statements assign and the other side lacks.</summary>
+    public IEnumerable<string> MissingColumns =>
+        _assigned.Select(one => one.Column.Name).Where(name => !_oldIndexes.ContainsKey(name));
+
+    public string Insert(string?[] row)
+    {
+        var names = string.Join(", ", _assigned.Select(one => SqlText.QuoteIdentifier(one.Column.Name)));
+        var values = string.Join(", ", _assigned.Select(one => SqlText.QuoteLiteral(row[one.Index])));
+        var content = _assigned.Length == 0 ? "DEFAULT VALUES" : $"({names}) OVERRIDING SYSTEM VALUE VALUES ({values})";
+        // PostgreSQL rejects ON CONFLICT for a table with a deferrable key.
+        return $"INSERT INTO {target.Name} {content}{(target.HasDeferrableKey ? "" : " ON CONFLICT DO NOTHING")};";
+    }
+
+    /// <summary>Returns null if no value has changed.</summary>
+    public string? Update(string?[] old, string?[] row)
+    {
+        var changes = _assigned
+            .Where(one => !_oldIndexes.TryGetValue(one.Column.Name, out var at) || old[at] != row[one.Index])
+            .Select(one => $"{SqlText.QuoteIdentifier(one.Column.Name)} = {SqlText.QuoteLiteral(row[one.Index])}")
+            .ToArray();
+        return changes is [] ? null : $"UPDATE ONLY {target.Name} SET {string.Join(", ", changes)} WHERE {Guard(old)};";
+    }
+
+    public string Delete(string?[] old) => $"DELETE FROM ONLY {target.Name} WHERE {Guard(old)};";
+
+    static IEnumerable<(int, RowColumn)> Stored(RowSource table) =>
+        table.Columns.Index().Where(column => !column.Item.IsGenerated);
+
+    /// <summary>Selects the row by all of its old values; without a primary key, one of several equal rows.</summary>
+    string Guard(string?[] old)
+    {
+        var values = string.Join(
+            " AND ",
+            _guarded.Select(one => Compare(one.Column, old[one.Index])).DefaultIfEmpty("true")
+        );
+        return target.HasPrimaryKey ? values : $"ctid = (SELECT ctid FROM ONLY {target.Name} WHERE {values} LIMIT 1)";
+    }
+
+    static string Compare(RowColumn column, string? value)
+    {
+        var (name, literal) = (SqlText.QuoteIdentifier(column.Name), SqlText.QuoteLiteral(value));
+        return (column.HasEquality, value) switch
+        {
+            (true, null) => $"{name} IS NULL",
+            (true, _) => $"{name} = {literal}",
+            (false, null) => $"{name}::text IS NULL",
+            (false, _) => $"{name}::text = {literal}::{column.TypeName}::text",
+        };
+    }
+}
