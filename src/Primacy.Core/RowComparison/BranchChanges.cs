@@ -142,8 +142,8 @@ internal sealed class BranchChanges
     void AddHeapOfAnyLayout(in WalRecord record, int operation)
     {
         var content = WalRecordContent.Of(record);
-        // The old page is only named if it is another one.
-        var old = content.Second.File.Number == 0 ? content.First : content.Second;
+        // The old page is only named if it is another one. Pages of the visibility map, another fork, may follow.
+        var old = content.Second is { File.Number: not 0, Fork: 0 } ? content.Second : content.First;
         AddHeap(record.TransactionId, operation, content.First, old.Block, content.Main);
     }
 

@@ -40,6 +40,27 @@ public sealed class BranchChangesTests
         Assert.Equal((0, 0), (Read().Commits, Read().Files.Count));
     }
 
+    /// <summary>PostgreSQL 18.6 names the page of the visibility map whose bit a change clears.</summary>
+    [Theory]
+    [InlineData(HeapRecord.Delete, 1)]
+    [InlineData(HeapRecord.HotUpdate, 3)]
+    public void Page_of_the_visibility_map_is_not_the_former_page_of_a_row(byte operation, byte blockId)
+    {
+        _wal.AddRaw(
+            ResourceManager.Heap,
+            operation,
+            10,
+            [
+                .. WalRecordBuilder.Block(Table, block: 7),
+                .. WalRecordBuilder.Block(null, blockId, fork: 2, block: 0),
+                .. WalRecordBuilder.MainData([0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 6, 0]),
+            ]
+        );
+        _wal.Commit(10);
+
+        Assert.Equal([new RowPosition(7, 5)], Read().Files[File].Rows.ChangedRows);
+    }
+
     [Fact]
     public void Commit_before_the_fork_is_not_a_change()
     {

@@ -252,17 +252,24 @@ static class WalRecordBuilder
     /// <param name="id">The block's number in the record.</param>
     /// <param name="data">Size of the block's data.</param>
     /// <param name="image">The image header, if there is one.</param>
-    public static byte[] Block(uint? relation, byte id = 0, ushort data = 0, byte[]? image = null) =>
+    public static byte[] Block(
+        uint? relation,
+        byte id = 0,
+        ushort data = 0,
+        byte[]? image = null,
+        byte fork = 0,
+        uint block = 7
+    ) =>
         [
             id,
-            (byte)((image is { } ? 0x10 : 0) | (relation is null ? 0x80 : 0)),
+            (byte)(fork | (image is { } ? 0x10 : 0) | (relation is null ? 0x80 : 0)),
             .. BitConverter.GetBytes(data),
             .. image ?? [],
             .. relation is { } number
                 ? (byte[])
                     [.. BitConverter.GetBytes(1663), .. BitConverter.GetBytes(5), .. BitConverter.GetBytes(number)]
                 : [],
-            .. BitConverter.GetBytes(7),
+            .. BitConverter.GetBytes(block),
         ];
 
     /// <summary>The image header: length, hole and storage flags.</summary>
