@@ -9,7 +9,7 @@ namespace Primacy;
 /// </summary>
 static class SeededProperties
 {
-    static readonly uint Seed = uint.Parse(
+    public static readonly uint Seed = uint.Parse(
         Environment.GetEnvironmentVariable("PRIMACY_PROPERTY_SEED") ?? "1",
         CultureInfo.InvariantCulture
     );

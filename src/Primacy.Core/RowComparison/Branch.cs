@@ -40,4 +40,7 @@ internal sealed record CatalogRelation(uint Oid, string Schema, string Name, boo
 {
     /// <summary>True if Primacy's role may read the rows.</summary>
     public bool IsReadable { get; init; }
+
+    /// <summary>True for a catalog that belongs to all databases.</summary>
+    public bool IsShared => File.Database == 0;
 }

@@ -14,10 +14,6 @@ namespace Primacy.RowComparison;
 /// </remarks>
 internal sealed class BranchChanges
 {
-    /// <summary>The first number that is not used by system catalogs.</summary>
-    const uint FirstUserFile = 16384;
-
-    const uint LargeObjects = 2613;
     const int RecentFiles = 256;
 
     readonly Lsn _start;
@@ -45,7 +41,7 @@ internal sealed class BranchChanges
 
     public IReadOnlyDictionary<RelationFile, BranchFile> Files => _files;
 
-    /// <summary>Number of committed transactions that changed rows, or created or dropped tables.</summary>
+    /// <summary>Number of committed transactions that changed rows or definitions.</summary>
     public long Commits { get; private set; }
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
@@ -57,9 +53,14 @@ internal sealed class BranchChanges
     /// <summary>True if more rows were changed than may be kept in memory. Later records are not counted.</summary>
     public bool IsOverLimit { get; private set; }
 
-    /// <summary>The databases whose tables or sequences were changed.</summary>
+    /// <summary>The databases whose rows, definitions or sequences were changed; 0 for shared catalogs.</summary>
     public IEnumerable<uint> Databases =>
-        _files.Keys.Concat(_removed.Keys).Select(file => file.Database).Where(id => id != 0).Distinct();
+        _files
+            .Values.Where(file => !CatalogFiles.IsInitial(file.Id.Number) || !file.Rows.IsEmpty)
+            .Select(file => file.Id)
+            .Concat(_removed.Keys)
+            .Select(file => file.Database)
+            .Distinct();
 
     /// <summary>
     /// From now on, counts only commits in this database that a snapshot contains, so that the result matches what
@@ -151,11 +152,12 @@ internal sealed class BranchChanges
     void AddHeap(uint id, int operation, BlockReference block, uint oldBlock, ReadOnlySpan<byte> main)
     {
         var file = block.File;
-        if (IsCatalog(file))
+        if (CatalogFiles.IsInitial(file.Number))
         {
-            if (file.Number == HeapRecord.Relations)
+            if (IsHousekeeping(file))
+                return;
+            if (file.Number == CatalogFiles.Relations)
                 AddCatalogEntry(id, isNew: operation == HeapRecord.Insert);
-            return;
         }
         if (file.Number != 0 && HeapRecord.TryRead(operation, main, oldBlock, block.Block, out var from, out var to))
             Add(id, file, from, to);
@@ -167,7 +169,7 @@ internal sealed class BranchChanges
     {
         var content = WalRecordContent.Of(record);
         var file = content.First.File;
-        if (IsCatalog(file))
+        if (IsHousekeeping(file))
             return;
         var rows = HeapRecord.ReadOffsets(record, content.Main, out var count);
         if (count < 0)
@@ -258,15 +260,10 @@ internal sealed class BranchChanges
             _committed.Add(transaction, at);
     }
 
-    /// <summary>Apart from shared catalogs, a transaction changes one database only.</summary>
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)
     {
-        var file =
-            transaction is { Rows: [var row, ..] } ? row.File.Id
-            : transaction?.Created is [var created, ..] ? created.Id
-            : end.FileCount > 0 ? end.File(0)
-            : default;
-        return !_snapshots.TryGetValue(file.Database, out var snapshot) || snapshot.Contains(end.TransactionId);
+        var database = transaction?.FindDatabase() ?? (end.FileCount > 0 ? end.File(0).Database : 0);
+        return !_snapshots.TryGetValue(database, out var snapshot) || snapshot.Contains(end.TransactionId);
     }
 
     void RemoveFiles(in TransactionEnd end, OpenTransaction? transaction, Lsn at)
@@ -279,7 +276,7 @@ internal sealed class BranchChanges
 
     void Remove(RelationFile id, Lsn at, bool isRewrite)
     {
-        if (IsCatalog(id))
+        if (IsHousekeeping(id))
             return;
         _removed[id] = at;
         if (!_files.TryGetValue(id, out var file))
@@ -336,9 +333,7 @@ internal sealed class BranchChanges
         return _recentFiles[id.Number % RecentFiles] = file;
     }
 
-    /// <summary>
-    /// Large objects are data of users, although they are stored in a catalog. An unreadable record has the number 0.
-    /// </summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    static bool IsCatalog(RelationFile file) => file.Number is > 0 and < FirstUserFile and not LargeObjects;
+    /// <summary>ANALYZE changes planner statistics, and Primacy's fence the options of databases.</summary>
+    static bool IsHousekeeping(RelationFile file) =>
+        CatalogFiles.IsStatistics(file.Number) || file.Number == CatalogFiles.Databases;
 }

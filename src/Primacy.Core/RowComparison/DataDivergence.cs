@@ -16,6 +16,9 @@ internal sealed record DataDivergence
     /// <summary>The sequences that differ, by name.</summary>
     public EquatableArray<DivergedSequence> Sequences { get; init; }
 
+    /// <summary>The objects that each side has created, altered or dropped, by side and name.</summary>
+    public EquatableArray<DefinitionChange> Definitions { get; init; }
+
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public EquatableArray<string> Gaps { get; init; }
 
@@ -57,6 +60,7 @@ internal sealed record DataDivergence
                         .OrderBy(group => group.Key)
                         .Select(DivergedSequence.Combine),
                 ],
+                Definitions = DefinitionChange.Sort(pairs.SelectMany(pair => pair.Definitions).Distinct()),
                 Gaps = [.. pairs.SelectMany(pair => pair.Gaps).Distinct()],
             };
 }
@@ -64,7 +68,7 @@ internal sealed record DataDivergence
 /// <summary>One side of a split.</summary>
 /// <param name="Fork">The last common position with another side.</param>
 /// <param name="To">The position up to which its WAL was read.</param>
-/// <param name="Commits">Number of transactions since the fork that changed rows, or created or dropped tables.</param>
+/// <param name="Commits">Number of transactions since the fork that changed rows or definitions.</param>
 internal sealed record DivergedSide(InstanceId Instance, Lsn Fork, Lsn To, long Commits)
 {
     public static DivergedSide Longest(IEnumerable<DivergedSide> same) => same.MinBy(side => side.Fork.Value)!;

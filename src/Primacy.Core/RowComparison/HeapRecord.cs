@@ -24,9 +24,6 @@ internal static class HeapRecord
     /// <summary>The operation that logs a whole page, as when pages are copied to another file.</summary>
     public const byte FullPage = 0xB0;
 
-    /// <summary>The initial file number of pg_class.</summary>
-    public const uint Relations = 1259;
-
     /// <summary>The page was empty before the operation.</summary>
     const byte InitializesPage = 0x80;
     const int OffsetsAt = 4;

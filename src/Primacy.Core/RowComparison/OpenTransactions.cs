@@ -89,6 +89,17 @@ internal sealed class OpenTransaction
         subtransaction.Created?.ForEach(AddCreated);
     }
 
+    /// <summary>Apart from shared catalogs, a transaction changes one database only. Null if it changed none.</summary>
+    public uint? FindDatabase()
+    {
+        foreach (var change in Rows)
+        {
+            if (change.File.Id.Database != 0)
+                return change.File.Id.Database;
+        }
+        return Created?[0].Id.Database;
+    }
+
     public void Clear() => (_count, Created) = (0, null);
 }
 

@@ -192,9 +192,6 @@ internal static class ClientChanges
     const byte Update = 0x20;
     const byte UpdateOnPage = 0x40;
 
-    /// <summary>Initial file number of pg_database.</summary>
-    const uint Databases = 1262;
-
     public static bool Contains(in WalRecord record) =>
         record.ResourceManager switch
         {
@@ -225,25 +222,12 @@ internal static class ClientChanges
     /// </summary>
     static bool IsDatabaseOption(in WalRecord record) =>
         (record.Operation & HeapOperations) is Update or UpdateOnPage
-        && WalRecordContent.Of(record).Relation == Databases;
+        && WalRecordContent.Of(record).Relation == CatalogFiles.Databases;
 
     /// <summary>
     /// Recognises changes by ANALYZE. After VACUUM FULL these catalogs have other file numbers, and the changes count
     /// as client data. See https://www.postgresql.org/docs/current/catalog-pg-statistic.html.
     /// </summary>
     static bool IsPlannerStatistics(in WalRecord record) =>
-        WalRecordContent.Of(record).Relation
-            is StatisticsCatalogs.Statistic
-                or StatisticsCatalogs.StatisticToast
-                or StatisticsCatalogs.ExtendedData
-                or StatisticsCatalogs.ExtendedDataToast;
-}
-
-/// <summary>Initial file numbers of the catalogs with planner statistics.</summary>
-internal static class StatisticsCatalogs
-{
-    public const uint Statistic = 2619;
-    public const uint StatisticToast = 2840;
-    public const uint ExtendedData = 3429;
-    public const uint ExtendedDataToast = 3430;
+        CatalogFiles.IsStatistics(WalRecordContent.Of(record).Relation);
 }

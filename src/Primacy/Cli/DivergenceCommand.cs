@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Text.Json;
 using Primacy.Configuration;
+using Primacy.Configuration.Libpq;
 using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -20,7 +22,10 @@ internal static class DivergenceCommand
 
     static readonly TimeSpan ServerTimeout = TimeSpan.FromSeconds(30);
 
-    static readonly Argument<string> Cluster = new("CLUSTER") { Description = "The name of the cluster." };
+    static readonly Argument<string> Cluster = new("CLUSTER")
+    {
+        Description = "The name of the cluster, or a CONNINFO to read its servers directly, without a service.",
+    };
 
     static readonly Option<string?> At = new("--at")
     {
@@ -36,7 +41,8 @@ internal static class DivergenceCommand
 
     static readonly Option<string?> Export = new("--export")
     {
-        Description = "Write the changed rows to this new directory, which only you can read. Requires --config.",
+        Description =
+            "Write the changed rows to this new directory, which only you can read. Requires CONNINFO or --config.",
         HelpName = "DIR",
     };
 
@@ -47,7 +53,7 @@ internal static class DivergenceCommand
             Show per table how many rows each side has inserted, updated and deleted since the fork.
         primacy divergence orders --config /etc/primacy.yaml --output json
             Read the servers directly, and print the result as JSON.
-        primacy divergence orders --config /etc/primacy.yaml --export orders-split
+        primacy divergence 'host=db1,db2,db3 user=primacy' --export orders-split
             Write the changed rows as JSON lines and SQL, too.
         primacy divergence orders --at orders/multiple-primaries/20260301T031200.000Z
             Show what was recorded during an earlier incident.
@@ -66,32 +72,62 @@ internal static class DivergenceCommand
 
     public static Command Create(CliServices services)
     {
-        var command = new CliCommand("divergence", "Show what each side of a split has written.", Examples, Exits)
+        var command = new CliCommand(
+            "divergence",
+            "Show what each side of a split has written.",
+            Examples,
+            Exits,
+            SharedOptions.Connections
+        )
         {
             Cluster,
             At,
             Config,
             Export,
+            SharedOptions.Timeout,
             ServiceConnection.Options,
             SharedOptions.Output,
         };
-        command.Validators.Add(result =>
-        {
-            if (result.GetValue(At) is not null && result.GetValue(Config) is not null)
-                result.AddError("--at requires a service, and cannot be combined with --config");
-            if (result.GetValue(Export) is not null && result.GetValue(Config) is null)
-                result.AddError("--export requires --config FILE, because a service does not return rows");
-            if (result.GetValue(Export) is "")
-                result.AddError("--export requires the name of a new directory, got ''");
-        });
+        command.Validators.Add(Validate);
         command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
         return command;
     }
 
+    static void Validate(CommandResult result)
+    {
+        var isConnection = result.GetResult(Cluster)?.Tokens is [var cluster] && IsConnectionString(cluster.Value);
+        var hasFile = result.GetValue(Config) is not null;
+        if (isConnection && hasFile)
+            result.AddError("--config requires the name of a cluster, and cannot be combined with a CONNINFO");
+        if (result.GetValue(At) is not null && (isConnection || hasFile))
+            result.AddError("--at requires a service, and cannot be combined with a CONNINFO or --config");
+        if (result.GetValue(Export) is not null && !isConnection && !hasFile)
+            result.AddError(
+                "--export requires --config FILE, or a CONNINFO such as 'host=db1,db2 user=primacy' instead of the "
+                    + "name, because a service does not return rows"
+            );
+        if (result.GetValue(SharedOptions.Timeout) is not null && !isConnection && !hasFile)
+            result.AddError("--timeout requires a CONNINFO or --config, because a service has its own");
+        if (result.GetValue(Export) is "")
+            result.AddError("--export requires the name of a new directory, got ''");
+    }
+
+    /// <summary>The name of a cluster contains no equals sign and no colon.</summary>
+    static bool IsConnectionString(string cluster) =>
+        cluster.Contains('=', StringComparison.Ordinal) || ConnectionStringParser.IsUri(cluster);
+
+    static DivergenceSource FindSource(ParseResult arguments) =>
+        arguments.GetValue(Export) is not null ? DivergenceSource.Export
+        : arguments.GetValue(At) is not null ? DivergenceSource.Record
+        : arguments.GetValue(Config) is not null || IsConnectionString(arguments.GetRequiredValue(Cluster))
+            ? DivergenceSource.Servers
+        : DivergenceSource.Service;
+
     static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
-        var report = arguments.GetValue(Config) is { } file
-            ? await ReadServersAsync(arguments, file, services, cancellation)
+        var source = FindSource(arguments);
+        var report = source is DivergenceSource.Servers or DivergenceSource.Export
+            ? await ReadServersAsync(arguments, services, cancellation)
             : await RequestAsync(arguments, cancellation);
         if (report is null)
             return ExitCodes.Failed;
@@ -99,12 +135,7 @@ internal static class DivergenceCommand
         if (SharedOptions.IsJson(arguments))
             output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.DataDivergenceReport));
         else
-            DivergenceOutput.Write(
-                new ConsoleOutput(output),
-                report,
-                isRecorded: arguments.GetValue(At) is not null,
-                isExported: arguments.GetValue(Export) is not null
-            );
+            DivergenceOutput.Write(new ConsoleOutput(output), report, source);
         return !report.Complete ? ExitCodes.Incomplete
             : report.Sides.Count == 0 ? ExitCodes.NotDiverged
             : ExitCodes.Success;
@@ -121,19 +152,22 @@ internal static class DivergenceCommand
     /// <summary>Returns the report; null after printing an error.</summary>
     static async Task<DataDivergenceReport?> ReadServersAsync(
         ParseResult arguments,
-        string file,
         CliServices services,
         CancellationToken cancellation
     )
     {
         var error = arguments.InvocationConfiguration.Error;
-        var loaded = new ConfigurationSource(
-            new CommandLineSettings { ConfigFile = file },
-            services.Environment
-        ).Load();
+        var (given, file) = (arguments.GetRequiredValue(Cluster), arguments.GetValue(Config));
+        var settings = new CommandLineSettings
+        {
+            ConfigFile = file,
+            Connections = file is null ? [given] : [],
+            Timeout = arguments.GetValue(SharedOptions.Timeout),
+        };
+        var loaded = new ConfigurationSource(settings, services.Environment).Load();
         if (ConfigurationMessages.Print(loaded, error) is not { } options)
             return null;
-        var name = arguments.GetRequiredValue(Cluster);
+        var name = file is null ? options.Clusters[0].Name : given;
         if (options.Clusters.FirstOrDefault(cluster => cluster.Name == name) is not { } cluster)
         {
             var names = options.Clusters.Select(one => one.Name).ToArray();

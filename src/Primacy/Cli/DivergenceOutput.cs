@@ -7,7 +7,7 @@ namespace Primacy.Cli;
 /// <summary>Prints a divergence report for a terminal.</summary>
 internal static class DivergenceOutput
 {
-    public static void Write(ConsoleOutput screen, DataDivergenceReport report, bool isRecorded, bool isExported)
+    public static void Write(ConsoleOutput screen, DataDivergenceReport report, DivergenceSource source)
     {
         var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
         if (instances.Length > 0)
@@ -22,7 +22,7 @@ internal static class DivergenceOutput
                 $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
                     + HumanReadable.Count(side.Commits, "transaction")
             );
-        if (isRecorded)
+        if (source is DivergenceSource.Record)
             screen.Line(
                 string.Create(
                     CultureInfo.InvariantCulture,
@@ -48,18 +48,32 @@ internal static class DivergenceOutput
             screen.Line();
             screen.Table(["SEQUENCE", .. instances], report.Sequences.Select(sequence => Row(sequence, report.Sides)));
         }
+        screen.Section(
+            "Definitions:",
+            [.. (report.Definitions ?? []).Select(change => $"{change.Instance} {DivergenceSummary.Describe(change)}")]
+        );
         var command = $"primacy divergence {ConsoleOutput.ShellQuoted(report.Cluster)}";
-        if (!isRecorded && !isExported && report.Tables.Count > 0)
-        {
-            screen.Line();
-            screen.Line($"To get the rows: {command} --config FILE --export DIR");
-        }
+        if (report.Tables.Count > 0)
+            screen.Section("To get the rows:", ExportAdvice(source, command));
         screen.Section("The report is incomplete:", report.NotCovered);
         screen.Section(
             "Other reports of this cluster, the newest first:",
             [.. (report.OtherReports ?? []).Select(key => $"{command} --at {ConsoleOutput.ShellQuoted(key)}")]
         );
     }
+
+    /// <summary>A connection string is not repeated, because it may contain a password.</summary>
+    static string[] ExportAdvice(DivergenceSource source, string command) =>
+        source switch
+        {
+            DivergenceSource.Service =>
+            [
+                $"{command} --config FILE --export DIR",
+                "or: primacy divergence 'host=HOST1,HOST2 user=USER' --export DIR",
+            ],
+            DivergenceSource.Servers => ["repeat this command with --export DIR"],
+            _ => [],
+        };
 
     static string[] Row(DivergedTableReport table, IReadOnlyList<DivergedSideReport> sides) =>
         [
@@ -83,4 +97,20 @@ internal static class DivergenceOutput
         side is { } && DivergenceSummary.Describe(side) is { Length: > 0 } text ? text : "-";
 
     static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+}
+
+/// <summary>The way in which a report was obtained.</summary>
+internal enum DivergenceSource
+{
+    /// <summary>A service has just read the servers.</summary>
+    Service,
+
+    /// <summary>A service has recorded it during an incident.</summary>
+    Record,
+
+    /// <summary>The command has read the servers.</summary>
+    Servers,
+
+    /// <summary>The command has read the servers, and exported their rows.</summary>
+    Export,
 }

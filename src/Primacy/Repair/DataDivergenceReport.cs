@@ -7,7 +7,7 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// The rows that each side of a split has changed, as the API returns it, <c>divergence --output json</c> prints it and
-/// the journal stores it. It contains numbers only, and no values of rows.
+/// the journal stores it. It contains names and numbers only, and no values of rows.
 /// </summary>
 internal sealed record DataDivergenceReport
 {
@@ -28,6 +28,9 @@ internal sealed record DataDivergenceReport
     public required IReadOnlyList<DivergedTableReport> Tables { get; init; }
 
     public required IReadOnlyList<DivergedSequenceReport> Sequences { get; init; }
+
+    /// <summary>The objects that a side has created, altered or dropped; null if recorded without them.</summary>
+    public IReadOnlyList<DefinitionChangeReport>? Definitions { get; init; }
 
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public required IReadOnlyList<string> NotCovered { get; init; }
@@ -66,6 +69,7 @@ internal sealed record DataDivergenceReport
             Sides = [.. divergence.Sides.Select(DivergedSideReport.From)],
             Tables = [.. divergence.Tables.Select(DivergedTableReport.From)],
             Sequences = [.. divergence.Sequences.Select(DivergedSequenceReport.From)],
+            Definitions = [.. divergence.Definitions.Select(DefinitionChangeReport.From)],
             NotCovered = divergence.Gaps,
         };
 }
@@ -74,7 +78,7 @@ internal sealed record DataDivergenceReport
 /// <param name="Instance">The name of the instance.</param>
 /// <param name="Fork">The last position that it has in common with another side.</param>
 /// <param name="To">The position up to which its WAL was read.</param>
-/// <param name="Commits">Number of transactions since the fork that changed rows, or created or dropped tables.</param>
+/// <param name="Commits">Number of transactions since the fork that changed rows or definitions.</param>
 internal sealed record DivergedSideReport(string Instance, string Fork, string To, long Commits)
 {
     public static DivergedSideReport From(DivergedSide side) =>
@@ -164,3 +168,30 @@ internal sealed record DivergedSequenceReport
 /// <param name="Instance">The name of the instance.</param>
 /// <param name="Value">The value; null if the sequence was not used yet or does not exist.</param>
 internal sealed record SequenceValueReport(string Instance, long? Value);
+
+/// <summary>An object that one side has created, altered or dropped since the fork.</summary>
+/// <param name="Instance">The name of the instance.</param>
+/// <param name="Database">The name of its database; null if it belongs to all, as a role does.</param>
+/// <param name="Change">created, altered or dropped.</param>
+/// <param name="Type">Its type, in the words of pg_identify_object, such as "table column".</param>
+/// <param name="Name">Its qualified name.</param>
+internal sealed record DefinitionChangeReport(
+    string Instance,
+    string? Database,
+    string Change,
+    string Type,
+    string Name
+)
+{
+    public static DefinitionChangeReport From(DefinitionChange change) =>
+        new(change.Instance.Name, change.Database, Word(change.Kind), change.Type, change.Name);
+
+    static string Word(DefinitionChangeKind kind) =>
+        kind switch
+        {
+            DefinitionChangeKind.Created => "created",
+            DefinitionChangeKind.Altered => "altered",
+            DefinitionChangeKind.Dropped => "dropped",
+            _ => throw new UnreachableException(),
+        };
+}

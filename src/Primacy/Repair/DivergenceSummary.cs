@@ -7,6 +7,7 @@ namespace Primacy.Repair;
 internal static class DivergenceSummary
 {
     const int TablesMax = 8;
+    const int DefinitionsMax = 3;
 
     /// <summary>Returns a line for each table, those with the most conflicts and changes first.</summary>
     public static IReadOnlyList<string> Describe(DataDivergenceReport? report)
@@ -25,6 +26,12 @@ internal static class DivergenceSummary
             );
         if (report is { Complete: true, Tables.Count: 0 })
             lines.Add("No side has changed any rows.");
+        foreach (var side in (report.Definitions ?? []).GroupBy(change => change.Instance))
+            lines.Add(
+                $"{side.Key} has changed {HumanReadable.Count(side.Count(), "definition")}: "
+                    + string.Join(", ", side.Take(DefinitionsMax).Select(Describe))
+                    + (side.Count() > DefinitionsMax ? " and others." : ".")
+            );
         if (!report.Complete)
             lines.Add($"This is incomplete. {report.NotCovered[0]}");
         return lines;
@@ -42,6 +49,10 @@ internal static class DivergenceSummary
         };
         return string.Join(", ", parts.OfType<string>());
     }
+
+    /// <summary>Returns the change of an object: "created index public.by_total in shop".</summary>
+    public static string Describe(DefinitionChangeReport change) =>
+        $"{change.Change} {change.Type} {change.Name}{(change.Database is { } database ? $" in {database}" : "")}";
 
     static string Describe(DivergedTableReport table)
     {

@@ -205,7 +205,7 @@ sealed class WalFuzzer(Random random)
     byte[] SmallNumbers(int count) =>
         [.. Enumerable.Range(0, 2 * count).Select(at => (byte)(at % 2 == 0 ? random.Next(5) : 0))];
 
-    uint NextRelation() => Pick<uint>(16384, 16384, 16385, HeapRecord.Relations);
+    uint NextRelation() => Pick<uint>(16384, 16384, 16385, CatalogFiles.Relations);
 
     uint NextTransaction() => Pick<uint>(0, 10, 11, 12, uint.MaxValue);
 

@@ -70,8 +70,33 @@ public sealed class DivergenceCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Divergence_EmptyExportPath_IsRejected() =>
-        AssertRun(1, "name of a new directory", await CliRun.Of(["divergence", "orders", "-c", "x", "--export", ""]));
+    public async Task Divergence_ConnectionString_ExportsWithoutFileOrService()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        var connection = ConnectionOf(servers.Lab, servers.Lab.Password);
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (4711)");
+        await servers.RunAsync(2, "CREATE INDEX by_x ON t (x)");
+
+        var counted = await RunDirectlyAsync(connection, "--timeout", "30s");
+        var exported = await RunDirectlyAsync(connection, "--timeout", "30s", "--export", _directory["rows"]);
+
+        AssertRun(0, "created index public.by_x in postgres", counted);
+        AssertRun(0, "repeat this command with --export DIR", counted);
+        Assert.DoesNotContain(servers.Lab.Password, counted.ToString(), StringComparison.Ordinal);
+        AssertRun(0, "1 inserted", exported);
+        var rows = Assert.Single(Directory.GetFiles(_directory["rows/postgres"], "*.jsonl"));
+        Assert.Equal(["""{"change":"insert","new":{"x":4711}}"""], await File.ReadAllLinesAsync(rows, Cancellation));
+    }
+
+    [Theory]
+    [InlineData("name of a new directory", "orders", "-c", "x", "--export", "")]
+    [InlineData("--export requires --config FILE, or a CONNINFO", "orders", "--export", "rows")]
+    [InlineData("cannot be combined with a CONNINFO", "host=db1,db2", "-c", "x")]
+    [InlineData("--timeout requires", "orders", "--timeout", "5s")]
+    [InlineData("--at requires a service", "postgresql://db1,db2/", "--at", "x")]
+    public async Task Divergence_InvalidArguments_AreRejected(string message, params string[] arguments) =>
+        AssertRun(1, message, await CliRun.Of(["divergence", .. arguments]));
 
     static void AssertRun(int exit, string text, CliRun run)
     {
@@ -79,11 +104,16 @@ public sealed class DivergenceCommandTests : IDisposable
         Assert.Contains(text, exit == 1 ? run.Error : run.Out, StringComparison.Ordinal);
     }
 
+    static string ConnectionOf(LabCluster lab, string password)
+    {
+        var hosts = string.Join(',', lab.Instances.Select(instance => instance.Host));
+        var ports = string.Join(',', lab.Instances.Select(instance => instance.RealPort));
+        return $"host={hosts} port={ports} user=primacy dbname=postgres password={password}";
+    }
+
     async Task<string> ConfigureAsync(LabCluster lab, string password)
     {
         var file = _directory["primacy.yaml"];
-        var hosts = string.Join(',', lab.Instances.Select(instance => instance.Host));
-        var ports = string.Join(',', lab.Instances.Select(instance => instance.RealPort));
         await File.WriteAllTextAsync(
             file,
             $"""
@@ -92,16 +122,18 @@ public sealed class DivergenceCommandTests : IDisposable
             clusters:
               - name: orders
                 timeout: 30s
-                connection: host={hosts} port={ports} user=primacy dbname=postgres password={password}
+                connection: {ConnectionOf(lab, password)}
             """,
             Cancellation
         );
         return file;
     }
 
-    async Task<CliRun> RunAsync(LabCluster lab, string password, params string[] options)
+    async Task<CliRun> RunAsync(LabCluster lab, string password, params string[] options) =>
+        await RunDirectlyAsync(["orders", "-c", await ConfigureAsync(lab, password), .. options]);
+
+    static async Task<CliRun> RunDirectlyAsync(params string[] arguments)
     {
-        var file = await ConfigureAsync(lab, password);
         using var output = new StringWriter();
         using var error = new StringWriter();
         var services = new CliServices
@@ -111,12 +143,7 @@ public sealed class DivergenceCommandTests : IDisposable
             Watch = (_, _) => throw new NotSupportedException(),
             Check = SingleCheck.RunAsync,
         };
-        var exit = await CommandLine.RunAsync(
-            ["divergence", "orders", "-c", file, .. options],
-            services,
-            output,
-            error
-        );
+        var exit = await CommandLine.RunAsync(["divergence", .. arguments], services, output, error);
         return new CliRun(exit, output.ToString(), error.ToString());
     }
 }

@@ -82,11 +82,24 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
     {
         var plan = await GetAsync("/api/v1/clusters/orders/plan");
         Assert.Equal(_incident, plan.GetProperty("divergence").GetProperty("incident").GetString());
+        var page = await _server.Client.GetStringAsync("/clusters/orders", Cancellation);
         Assert.Contains(
             "shop, public.orders: db1 2 inserted, 1 deleted; db2 5 updated; 3 conflicts; 1 clashing key.",
-            await _server.Client.GetStringAsync("/clusters/orders", Cancellation),
+            page,
             StringComparison.Ordinal
         );
+        Assert.Contains("db1 has changed 1 definition: created role anna.", page, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Divergence_RecordedWithoutDefinitions_IsShown()
+    {
+        _server.Journal.Divergences.Save(_incident, Report() with { Definitions = null });
+
+        var run = await CliRun.Of($"divergence orders --url {_server.Client.BaseAddress} --at {_incident}");
+
+        Assert.True(run.Exit == 0, run.ToString());
+        Assert.DoesNotContain("Definitions", run.Out, StringComparison.Ordinal);
     }
 
     async Task<JsonElement> GetAsync(string path) =>
@@ -104,6 +117,7 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
                     new(new InstanceId("db1"), Lsn.Parse("0/5000000"), Lsn.Parse("0/6000000"), 2),
                     new(new InstanceId("db2"), Lsn.Parse("0/5000000"), Lsn.Parse("0/6000000"), 3),
                 ],
+                Definitions = [new(new InstanceId("db1"), null, DefinitionChangeKind.Created, "role", "anna")],
                 Tables =
                 [
                     new DivergedTable

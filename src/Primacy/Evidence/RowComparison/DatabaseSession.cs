@@ -56,7 +56,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
                coalesce(nullif(c.reltablespace, 0), d.dattablespace)::int8,
                coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid), 0)::int8,
                c.relkind = 'r' AND c.relpersistence = 'p' AND c.relam <> 2,
-               has_table_privilege(c.oid, 'SELECT')
+               has_table_privilege(c.oid, 'SELECT'), c.relisshared
           FROM pg_class AS c
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           JOIN pg_database AS d ON d.datname = current_database()
@@ -67,6 +67,13 @@ internal sealed class DatabaseSession : IAsyncDisposable
         SELECT c.oid::regclass::text FROM pg_class AS c
          WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND pg_relation_size(c.oid) > 0
          ORDER BY 1
+        """;
+
+    /// <summary>With a working synchronous standby, each commit waits for a moment.</summary>
+    const string WaitingSql = """
+        SELECT FROM pg_stat_activity
+         WHERE wait_event = 'SyncRep' AND datname = current_database() AND query_start < now() - interval '1 second'
+         LIMIT 1
         """;
 
     const string SequencesSql = """
@@ -130,7 +137,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
         await foreach (var row in ReadAsync(RelationsSql))
         {
             var (schema, name) = (row.GetString(1), row.GetString(2));
-            var file = new RelationFile((uint)row.GetInt64(4), Oid, (uint)row.GetInt64(5));
+            var file = new RelationFile((uint)row.GetInt64(4), row.GetBoolean(8) ? 0 : Oid, (uint)row.GetInt64(5));
             relations.Add(
                 new CatalogRelation((uint)row.GetInt64(0), schema, name, row.GetBoolean(3), file)
                 {
@@ -151,6 +158,9 @@ internal sealed class DatabaseSession : IAsyncDisposable
             tables.Add(row.GetString(0));
         return tables;
     }
+
+    /// <summary>Checks for commits that are in the WAL, but not visible until a synchronous standby has them.</summary>
+    public async Task<bool> HasWaitingCommitsAsync() => await ReadAsync(WaitingSql).AnyAsync();
 
     /// <summary>Reads the last values of all sequences; false for those that the role may not read.</summary>
     public async Task<IReadOnlyList<(string Schema, string Name, bool IsReadable, long? Value)>> ReadSequencesAsync()

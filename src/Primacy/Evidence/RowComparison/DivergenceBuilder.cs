@@ -29,13 +29,18 @@ internal sealed class DivergenceBuilder(
     readonly List<string> _gaps = [];
     readonly List<DivergedTable> _tables = [];
     readonly List<DivergedSequence> _sequences = [];
+    readonly List<DefinitionChange> _definitions = [];
+
+    /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
+    bool _needsSharedCatalogs;
 
     public async Task<DataDivergence> BuildAsync(CancellationToken cancellation)
     {
         var databases = await FindDatabasesAsync(cancellation);
         var changed = one.Changes.Databases.Concat(other.Changes.Databases).ToHashSet();
+        _needsSharedCatalogs = changed.Contains(0);
         foreach (var (oid, name) in databases.OrderByDescending(one => changed.Contains(one.Oid)).Take(DatabasesMax))
-            await CompareAsync(oid, name, changed.Contains(oid), cancellation);
+            await CompareAsync(oid, name, changed.Contains(oid) || _needsSharedCatalogs, cancellation);
         if (databases.Count > DatabasesMax)
             _gaps.Add($"There are {databases.Count} databases, of which {DatabasesMax} were read.");
         return new DataDivergence
@@ -44,6 +49,7 @@ internal sealed class DivergenceBuilder(
             Sides = [Describe(one), Describe(other)],
             Tables = [.. _tables.OrderBy(table => (table.Database, table.Schema, table.Name))],
             Sequences = [.. _sequences.OrderBy(sequence => (sequence.Database, sequence.Schema, sequence.Name))],
+            Definitions = DefinitionChange.Sort(_definitions),
             Gaps = [.. one.FindGaps(), .. other.FindGaps(), .. _gaps.Distinct()],
         };
     }
@@ -89,8 +95,8 @@ internal sealed class DivergenceBuilder(
         await using var second = sessions[1];
         try
         {
-            await FindUnloggedTablesAsync(one, first);
-            await FindUnloggedTablesAsync(other, second);
+            await FindHiddenChangesAsync(one, first);
+            await FindHiddenChangesAsync(other, second);
             if (isChanged)
                 await CompareAsync(first, second, cancellation);
         }
@@ -114,10 +120,16 @@ internal sealed class DivergenceBuilder(
         }
     }
 
-    async Task FindUnloggedTablesAsync(BranchReader side, DatabaseSession? session)
+    /// <summary>Adds gaps for changes that queries or WAL do not show.</summary>
+    async Task FindHiddenChangesAsync(BranchReader side, DatabaseSession? session)
     {
         if (session is null)
             return;
+        if (await session.HasWaitingCommitsAsync())
+            _gaps.Add(
+                $"Commits in database {session.Name} of {side.Instance} wait for a synchronous standby. Their rows and "
+                    + "keys cannot be read until it answers or their sessions are ended."
+            );
         foreach (var table in await session.ReadUnloggedTablesAsync())
             _gaps.Add(
                 $"{table} in database {session.Name} of {side.Instance} is unlogged: WAL does not have its changes."
@@ -132,10 +144,9 @@ internal sealed class DivergenceBuilder(
         (ones, others) = (ones ?? others, others ?? ones);
         if (ones is null || others is null)
             return;
-        var (tables, gaps) = BranchComparer.Compare(
-            new Branch(one.Instance, one.Changes, [ones]),
-            new Branch(other.Instance, other.Changes, [others])
-        );
+        var oneBranch = new Branch(one.Instance, one.Changes, [ones]);
+        var otherBranch = new Branch(other.Instance, other.Changes, [others]);
+        var (tables, gaps) = BranchComparer.Compare(oneBranch, otherBranch);
         _gaps.AddRange(gaps);
         var keys = first is null || second is null ? null : new KeyComparer(first, second);
         var exporter = CreateExporter(first, second);
@@ -158,8 +169,18 @@ internal sealed class DivergenceBuilder(
         }
         _gaps.AddRange(keys?.FindGaps() ?? []);
         _gaps.AddRange(exporter?.Gaps ?? []);
-        if (first is { } && second is { })
-            await CompareSequencesAsync(first, second);
+        if (first is null || second is null)
+            return;
+        await CompareSequencesAsync(first, second);
+        await ReadDefinitionsAsync(new DefinitionReader(oneBranch, first, otherBranch, second));
+        await ReadDefinitionsAsync(new DefinitionReader(otherBranch, second, oneBranch, first));
+        _needsSharedCatalogs = false;
+    }
+
+    async Task ReadDefinitionsAsync(DefinitionReader reader)
+    {
+        _definitions.AddRange(await reader.ReadAsync(_needsSharedCatalogs));
+        _gaps.AddRange(reader.Gaps);
     }
 
     RowExporter? CreateExporter(DatabaseSession? first, DatabaseSession? second)

@@ -1,6 +1,6 @@
 namespace Primacy.Evidence.RowComparison;
 
-/// <summary>Builds statements that repeat changes of rows on another server, if the rows have their old values.</summary>
+/// <summary>Builds statements that repeat changes on another server, if the rows have their old values.</summary>
 /// <param name="source">The table on the side that changed the rows.</param>
 /// <param name="target">The table on the other side, which has the old values, and may have another name.</param>
 internal sealed class RowStatements(RowSource source, RowSource target)

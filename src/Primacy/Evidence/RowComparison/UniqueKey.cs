@@ -63,7 +63,7 @@ internal sealed record UniqueKey(string Index, string Text, string Filter, bool 
         );
     }
 
-    /// <summary>Gives equal values the same text, such as 1.0 and 1.00. Unlike a cast, concat runs no user's code.</summary>
+    /// <summary>Gives equal values the same text. Unlike a cast, concat runs no function of a user.</summary>
     static string Normalize(KeyColumn column)
     {
         var value = column.Expression;

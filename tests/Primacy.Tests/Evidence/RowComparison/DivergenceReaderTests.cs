@@ -1,5 +1,6 @@
 using Primacy.Evidence.RowComparison;
 using Primacy.RowComparison;
+using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;
 using Xunit;
@@ -28,7 +29,7 @@ public sealed class DivergenceReaderTests
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, segmentMebibytes: segmentMebibytes);
         Assert.Equal($"{segmentMebibytes}MB", await servers.QueryAsync(1, "SHOW wal_segment_size"));
-        await ConfigureAsync(servers, 2, 1);
+        await ConfigureAsync(servers, ["wal_compression = on"], 2, 1);
         await servers.RunAsync(1, Schema);
         await using var open = await servers.ConnectAsync(1);
         await WalEvidenceLab.RunAsync(
@@ -40,7 +41,7 @@ public sealed class DivergenceReaderTests
             "BEGIN; INSERT INTO accounts (id) VALUES (9001); DELETE FROM accounts WHERE id = 501; PREPARE TRANSACTION 'p'"
         );
         await servers.SplitAsync(2);
-        var atFork = await DumpAsync(servers, 2);
+        var atFork = await TableDump.ReadAsync(servers, 2, Tables);
         await WalEvidenceLab.RunAsync(open, "COMMIT");
         await servers.RunAsync(1, "COMMIT PREPARED 'p'");
         await servers.RunAsync(2, "ROLLBACK PREPARED 'p'");
@@ -77,10 +78,10 @@ public sealed class DivergenceReaderTests
     public async Task Read_TwinPromotion_EqualsComparisonOfTables(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, instances: 3);
-        await ConfigureAsync(servers, 3, 2, 1);
+        await ConfigureAsync(servers, ["wal_compression = on"], 3, 2, 1);
         await servers.RunAsync(1, Schema);
         await servers.SplitAsync(2, 3);
-        var atFork = await DumpAsync(servers, 2);
+        var atFork = await TableDump.ReadAsync(servers, 2, Tables);
         await servers.RunAsync(2, Work(1));
         await servers.RunAsync(3, Work(2));
 
@@ -208,6 +209,30 @@ public sealed class DivergenceReaderTests
     }
 
     [Fact]
+    public async Task Read_CommitWaitsForSynchronousStandby_IsCountedButIncomplete()
+    {
+        const string Waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "ALTER SYSTEM SET synchronous_standby_names = '*'");
+        await servers.Lab.StopAsync(1, Cancellation);
+        await servers.Lab.StartAsync(1, Cancellation);
+        await servers.SplitAsync(2);
+        var commit = servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await LabPolling.UntilAsync(async () =>
+            await servers.QueryAsync(1, $"SELECT count(*)::text {Waiting} AND query_start < now() - interval '1s'")
+            == "1"
+        );
+
+        var result = await ReadAsync(servers, 1, 2);
+        await servers.RunAsync(1, $"SELECT pg_cancel_backend(pid) {Waiting}");
+        await commit;
+
+        Assert.Equal(1, Find(result, "t").Sides[0].Inserted);
+        Assert.Contains("wait for a synchronous standby", Assert.Single(result.Gaps), StringComparison.Ordinal);
+        Assert.Equal([], (await ReadAsync(servers, 1, 2)).Gaps);
+    }
+
+    [Fact]
     public async Task Session_ManyPositions_DoesNotScanTheTable()
     {
         await using var servers = await WalEvidenceLab.StartAsync(instances: 1);
@@ -234,7 +259,7 @@ public sealed class DivergenceReaderTests
         );
     }
 
-    static async Task AssertExactAsync(
+    internal static async Task AssertExactAsync(
         WalEvidenceLab servers,
         DataDivergence result,
         TableDump[] atFork,
@@ -243,8 +268,10 @@ public sealed class DivergenceReaderTests
     )
     {
         Assert.Equal([], result.Gaps);
-        var (ones, others) = (await DumpAsync(servers, one), await DumpAsync(servers, other));
-        foreach (var (number, name) in Tables.Index())
+        var names = atFork.Select(dump => dump.Name).ToArray();
+        var ones = await TableDump.ReadAsync(servers, one, names);
+        var others = await TableDump.ReadAsync(servers, other, names);
+        foreach (var (number, name) in names.Index())
         {
             var table = Find(result, name);
             Assert.Equal((name, ones[number].ChangesSince(atFork[number])), (name, Counts(table.Sides[0])));
@@ -254,15 +281,14 @@ public sealed class DivergenceReaderTests
         }
     }
 
-    /// <summary>Allows prepared transactions, and compresses page images. A standby must not allow fewer.</summary>
-    static async Task ConfigureAsync(WalEvidenceLab servers, params int[] standbysFirst)
+    /// <summary>Changes settings, and allows prepared transactions. A standby must not allow fewer.</summary>
+    internal static async Task ConfigureAsync(WalEvidenceLab servers, string[] settings, params int[] standbysFirst)
     {
         foreach (var number in standbysFirst)
         {
             await servers.RunAsync(
                 number,
-                "ALTER SYSTEM SET max_prepared_transactions = 10",
-                "ALTER SYSTEM SET wal_compression = on"
+                [.. settings.Append("max_prepared_transactions = 10").Select(setting => $"ALTER SYSTEM SET {setting}")]
             );
             await servers.Lab.StopAsync(number, Cancellation);
             await servers.Lab.StartAsync(number, Cancellation);
@@ -337,14 +363,6 @@ public sealed class DivergenceReaderTests
             directory,
             Cancellation
         );
-
-    static async Task<TableDump[]> DumpAsync(WalEvidenceLab servers, int number)
-    {
-        var dumps = new List<TableDump>();
-        foreach (var table in Tables)
-            dumps.Add(await TableDump.ReadAsync(servers, number, table));
-        return [.. dumps];
-    }
 
     static DivergedTable Find(DataDivergence result, string name) =>
         Assert.Single(result.Tables, table => table.Name == name);

@@ -1,6 +1,8 @@
 using System.Runtime.Versioning;
 using System.Text.Json;
 using Primacy.Evidence.RowComparison;
+using Primacy.Lab;
+using Primacy.RowComparison;
 using Primacy.Tests.Monitoring;
 using Xunit;
 
@@ -52,21 +54,11 @@ public sealed class RowExportTests
             "DELETE FROM odd WHERE id = 40"
         );
         using var temporary = new TemporaryDirectory();
-        var directory = ExportDirectory.Create(temporary["rows"]);
 
-        var result = await new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout).ReadAsync(
-            [
-                (WalEvidenceLab.Id(1), WalEvidenceLab.Settings(servers.Lab, 1)),
-                (WalEvidenceLab.Id(2), WalEvidenceLab.Settings(servers.Lab, 2)),
-            ],
-            directory,
-            Cancellation
-        );
+        var (_, files) = await ExportAsync(servers, temporary);
 
-        Assert.Equal([], result.Gaps);
-        var files = Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories);
         Assert.All(files, file => Assert.Equal(OwnerOnly, File.GetUnixFileMode(file)));
-        Assert.Equal(OwnerOnly | UnixFileMode.UserExecute, File.GetUnixFileMode(directory.Path));
+        Assert.Equal(OwnerOnly | UnixFileMode.UserExecute, File.GetUnixFileMode(temporary["rows"]));
         var lines = files
             .Where(file => file.EndsWith(".jsonl", StringComparison.Ordinal))
             .SelectMany(File.ReadAllLines);
@@ -115,7 +107,10 @@ public sealed class RowExportTests
             "CREATE TABLE deferred (x int UNIQUE DEFERRABLE)",
             "CREATE TABLE no_columns ()",
             "INSERT INTO no_columns DEFAULT VALUES",
-            "CREATE TABLE former_name AS SELECT 1 AS x"
+            "CREATE TABLE former_name AS SELECT 1 AS x",
+            "CREATE TABLE vacuumed WITH (fillfactor = 50) AS SELECT generate_series(1, 2000) AS x",
+            "VACUUM vacuumed",
+            $"GRANT SELECT ON pg_largeobject TO {LabCluster.MonitorRole}"
         );
         await servers.SplitAsync(2);
         await servers.RunAsync(
@@ -130,16 +125,18 @@ public sealed class RowExportTests
             "INSERT INTO deferred VALUES (1)",
             "DELETE FROM no_columns",
             "INSERT INTO no_columns SELECT FROM generate_series(1, 2)",
+            "DELETE FROM vacuumed WHERE x = 1000",
+            "UPDATE vacuumed SET x = 0 WHERE x = 1500",
             "UPDATE former_name SET x = 2",
             "ALTER TABLE former_name RENAME TO new_name",
             "SELECT lo_from_bytea(0, 'large')"
         );
         using var temporary = new TemporaryDirectory();
 
-        await ApplyAsync(servers, await ExportAsync(servers, temporary), from: 1, to: 2);
+        await ApplyAsync(servers, (await ExportAsync(servers, temporary)).Files, from: 1, to: 2);
 
         await servers.RunAsync(2, "ALTER TABLE former_name RENAME TO new_name");
-        await AssertEqualAsync(servers, "typed", "reused", "deferred", "no_columns", "new_name");
+        await AssertEqualAsync(servers, "typed", "reused", "deferred", "no_columns", "vacuumed", "new_name");
     }
 
     [Fact]
@@ -152,7 +149,7 @@ public sealed class RowExportTests
         await servers.RunAsync(2, "INSERT INTO t VALUES (11)");
         using var temporary = new TemporaryDirectory();
 
-        await ApplyAsync(servers, await ExportAsync(servers, temporary), from: 1, to: 2);
+        await ApplyAsync(servers, (await ExportAsync(servers, temporary)).Files, from: 1, to: 2);
 
         Assert.Equal("{1,11,12}", await servers.QueryAsync(2, "SELECT array_agg(x ORDER BY x)::text FROM t"));
         Assert.Single(await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.conflicts.jsonl"], Cancellation));
@@ -234,12 +231,16 @@ public sealed class RowExportTests
         Assert.All(names, name => Assert.InRange(name.Length, 1, 200));
     }
 
-    /// <summary>Returns the files of a complete export to the directory "rows".</summary>
-    internal static async Task<string[]> ExportAsync(WalEvidenceLab servers, TemporaryDirectory temporary)
+    /// <summary>Exports to the directory "rows", and requires a complete result.</summary>
+    internal static async Task<(DataDivergence Result, string[] Files)> ExportAsync(
+        WalEvidenceLab servers,
+        TemporaryDirectory temporary
+    )
     {
         var directory = ExportDirectory.Create(temporary["rows"]);
-        Assert.Equal([], (await DivergenceReaderTests.ReadAsync(servers, 1, 2, directory)).Gaps);
-        return Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories);
+        var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2, directory);
+        Assert.Equal([], result.Gaps);
+        return (result, Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories));
     }
 
     internal static async Task AssertEqualAsync(WalEvidenceLab servers, params string[] tables)

@@ -7,9 +7,19 @@ namespace Primacy.Tests.Evidence.RowComparison;
 /// The content of a table at one moment. Each row has an ID that is never changed or used again, and xmin changes with
 /// every update, so that two dumps show exactly what happened between them.
 /// </summary>
-sealed class TableDump(Dictionary<string, string> rows)
+sealed class TableDump(string name, Dictionary<string, string> rows)
 {
-    public static async Task<TableDump> ReadAsync(WalEvidenceLab servers, int number, string table)
+    public string Name => name;
+
+    public static async Task<TableDump[]> ReadAsync(WalEvidenceLab servers, int number, IEnumerable<string> tables)
+    {
+        var dumps = new List<TableDump>();
+        foreach (var table in tables)
+            dumps.Add(await ReadAsync(servers, number, table));
+        return [.. dumps];
+    }
+
+    static async Task<TableDump> ReadAsync(WalEvidenceLab servers, int number, string table)
     {
         await using var session = await servers.ConnectAsync(number);
         await using var command = new NpgsqlCommand($"SELECT uid::text, xmin::text FROM {table}", session);
@@ -17,7 +27,7 @@ sealed class TableDump(Dictionary<string, string> rows)
         var rows = new Dictionary<string, string>();
         while (await reader.ReadAsync(TestContext.Current.CancellationToken))
             rows.Add(reader.GetString(0), reader.GetString(1));
-        return new TableDump(rows);
+        return new TableDump(table, rows);
     }
 
     public (long Inserted, long Updated, long Deleted) ChangesSince(TableDump earlier) =>

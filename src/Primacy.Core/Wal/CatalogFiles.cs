@@ -1,0 +1,23 @@
+namespace Primacy.Wal;
+
+/// <summary>The initial file numbers of system catalogs, which they have until VACUUM FULL rewrites them.</summary>
+internal static class CatalogFiles
+{
+    /// <summary>pg_class.</summary>
+    public const uint Relations = 1259;
+
+    /// <summary>pg_database.</summary>
+    public const uint Databases = 1262;
+
+    const uint Statistic = 2619;
+    const uint StatisticToast = 2840;
+    const uint ExtendedData = 3429;
+    const uint ExtendedDataToast = 3430;
+    const uint FirstUserFile = 16384;
+
+    public static bool IsInitial(uint number) => number < FirstUserFile;
+
+    /// <summary>Checks for the catalogs with planner statistics.</summary>
+    public static bool IsStatistics(uint number) =>
+        number is Statistic or StatisticToast or ExtendedData or ExtendedDataToast;
+}
