@@ -1,10 +1,12 @@
 using System.Buffers;
+using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Npgsql;
+using Primacy.Topology;
 
 namespace Primacy.Postgres;
 
@@ -23,6 +25,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     CancellationTokenRegistration _abort;
     Stream _stream = new NetworkStream(socket, ownsSocket: true);
     volatile bool _isAborted;
+    ConnectionFailureException? _silence;
 
     /// <summary>The address of the server; null for a Unix socket.</summary>
     public IPEndPoint? RemoteEndPoint => socket.RemoteEndPoint as IPEndPoint;
@@ -35,6 +38,12 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// rows of users' tables need more than the default.
     /// </summary>
     public int MessageBytesMax { get; set; } = 1 << 20;
+
+    /// <summary>
+    /// The time for which the server may be silent during a query; null if the caller has a deadline. A server that is
+    /// frozen or cut off does not enforce its statement_timeout.
+    /// </summary>
+    public TimeSpan? SilenceMax { get; set; }
 
     /// <summary>Messages to be sent next.</summary>
     public ArrayBufferWriter<byte> Output { get; private set; } = new();
@@ -53,7 +62,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, new(SessionKind.Queries, timeout, timeout), TimeProvider.System, cancellation);
+    ) => OpenAsync(settings, SessionKind.Queries, timeout, cancellation);
 
     /// <summary>Opens a connection that accepts the commands of the replication protocol, besides queries.</summary>
     /// <param name="settings">The connection settings.</param>
@@ -63,7 +72,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, new(SessionKind.Replication, timeout, timeout), TimeProvider.System, cancellation);
+    ) => OpenAsync(settings, SessionKind.Replication, timeout, cancellation);
 
     /// <summary>Opens a connection like that of a standby, which accepts no queries.</summary>
     /// <param name="settings">The connection settings.</param>
@@ -73,7 +82,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, new(SessionKind.Standby, timeout, timeout), TimeProvider.System, cancellation);
+    ) => OpenAsync(settings, SessionKind.Standby, timeout, cancellation);
 
     /// <summary>Opens a connection.</summary>
     /// <param name="settings">The connection settings.</param>
@@ -89,6 +98,19 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     {
         var connection = await new ConnectionStartup(settings, session, time).OpenAsync(cancellation);
         connection._abort = connection.AbortOn(cancellation);
+        return connection;
+    }
+
+    static async Task<PostgresConnection> OpenAsync(
+        ConnectionSettings settings,
+        SessionKind kind,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        var connection = await OpenAsync(settings, new(kind, timeout, timeout), TimeProvider.System, cancellation);
+        // A server that works reports its own timeout first, which leaves the connection usable.
+        connection.SilenceMax = 2 * timeout;
         return connection;
     }
 
@@ -131,7 +153,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         PostgresException? error = null;
         while (true)
         {
-            switch (await ReadMessageAsync(error))
+            switch (await ReadAnswerAsync(error))
             {
                 case 'T':
                     columns = RowDescription.Parse(Message.Span).Names;
@@ -160,7 +182,10 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// <summary>Sends the messages in <see cref="Output"/>.</summary>
     public async Task SendAsync()
     {
-        await _stream.WriteAsync(Output.WrittenMemory);
+        if (_silence is { })
+            throw _silence;
+        var sending = _stream.WriteAsync(Output.WrittenMemory);
+        await (sending.IsCompleted || SilenceMax is not { } limit ? sending : new(WaitAsync(sending.AsTask(), limit)));
         Output.ResetWrittenCount();
     }
 
@@ -196,6 +221,20 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         return type;
     }
 
+    /// <summary>Reads the next message of the answer to a query, within <see cref="SilenceMax"/>.</summary>
+    /// <inheritdoc cref="ReadMessageAsync"/>
+    public ValueTask<char> ReadAnswerAsync(PostgresException? error)
+    {
+        var reading = ReadMessageAsync(error);
+        return reading.IsCompleted || SilenceMax is not { } limit ? reading : new(WithinAsync(reading.AsTask(), limit));
+
+        async Task<char> WithinAsync(Task<char> message, TimeSpan timeout)
+        {
+            await WaitAsync(message, timeout);
+            return await message;
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _abort.DisposeAsync();
@@ -203,6 +242,26 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
             await SendTerminateAsync();
         _isAborted = true;
         await _stream.DisposeAsync();
+    }
+
+    /// <summary>Aborts the connection if an operation takes too long. Later queries fail with the same error.</summary>
+    async Task WaitAsync(Task operation, TimeSpan limit)
+    {
+        try
+        {
+            await operation.WaitAsync(limit);
+        }
+        catch (TimeoutException)
+        {
+            var server = RemoteEndPoint?.ToString() ?? "the server";
+            _silence = new ConnectionFailureException(
+                ProbeFailure.TimedOut,
+                string.Create(CultureInfo.InvariantCulture, $"{server} did not answer for {limit.TotalSeconds:0.#} s")
+            );
+            Abort();
+            await operation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw _silence;
+        }
     }
 
     /// <summary>Without this message, the server would log a lost connection.</summary>

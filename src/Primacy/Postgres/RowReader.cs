@@ -55,7 +55,7 @@ internal sealed class RowReader(PostgresConnection connection)
         PostgresException? error = null;
         while (true)
         {
-            switch (await connection.ReadMessageAsync(error))
+            switch (await connection.ReadAnswerAsync(error))
             {
                 case 'D':
                     _row.Read(statement.Columns ?? RowDescription.None, connection.Message, statement.Texts);

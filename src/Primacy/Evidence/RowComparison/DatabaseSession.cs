@@ -15,6 +15,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// <summary>
     /// row_security makes a query fail that would otherwise hide rows. Views cannot be read, so that a table that was
     /// replaced by one does not run functions with Primacy's rights. Settings that the version lacks are skipped.
+    /// The session is idle while the other side is read, but must not hold back VACUUM forever if Primacy is cut off.
     /// </summary>
     const string Begin = """
         BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
@@ -26,7 +27,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
         SET LOCAL extra_float_digits = 1;
         SET LOCAL lock_timeout = '1s';
         SET LOCAL max_parallel_workers_per_gather = 0;
-        SET LOCAL idle_in_transaction_session_timeout = 0;
+        SET LOCAL idle_in_transaction_session_timeout = '10min';
         SELECT set_config(s.name, own.value, true)
           FROM pg_settings AS s
           JOIN (VALUES ('restrict_nonsystem_relation_kind', 'view, foreign-table'),
