@@ -86,7 +86,7 @@ internal sealed class ChangeFiles : IDisposable
         if (from.Changes.Fate is TableFate.Truncated)
             yield return $"{from.Side} has truncated this table. These statements only insert its new rows.";
         foreach (var column in _statements.MissingColumns)
-            yield return $"{to.Side} does not have the column {column}. Add it first.";
+            yield return $"{to.Side} does not have the column {column}. Add it, or use its former name in this file.";
         if (clashes == 0)
             yield break;
         yield return $"{HumanReadable.Count(clashes, "key")} {(clashes == 1 ? "belongs" : "belong")} to another row on "

@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Postgres;
 using Primacy.RowComparison;
+using Primacy.Topology;
 
 namespace Primacy.Evidence.RowComparison;
 
@@ -30,6 +32,9 @@ internal sealed class DivergenceBuilder(
     readonly List<DivergedTable> _tables = [];
     readonly List<DivergedSequence> _sequences = [];
     readonly List<DefinitionChange> _definitions = [];
+
+    /// <summary>The sides that did not answer in time. Each further database would wait as long.</summary>
+    readonly ConcurrentDictionary<BranchReader, Exception> _timeouts = new();
 
     /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
     bool _needsSharedCatalogs;
@@ -109,13 +114,24 @@ internal sealed class DivergenceBuilder(
     /// <summary>Returns null if the side does not let us read the database, as after a fence.</summary>
     async Task<DatabaseSession?> OpenAsync(BranchReader side, uint oid, string name, CancellationToken cancellation)
     {
+        if (_timeouts.TryGetValue(side, out var earlier))
+            return Fail(earlier);
         try
         {
             return await DatabaseSession.OpenAsync(side.Settings, oid, name, timeout, time, cancellation);
         }
         catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
         {
-            _gaps.Add($"Database {name} of {side.Instance} could not be read: {ConnectionErrors.Describe(e)}.");
+            if (ProbeFailureClassifier.Classify(e, "").Failure is ProbeFailure.TimedOut)
+                _timeouts[side] = e;
+            return Fail(e);
+        }
+
+        DatabaseSession? Fail(Exception error)
+        {
+            // Both sides are opened at the same time.
+            lock (_gaps)
+                _gaps.Add($"Database {name} of {side.Instance} could not be read: {ConnectionErrors.Describe(error)}.");
             return null;
         }
     }

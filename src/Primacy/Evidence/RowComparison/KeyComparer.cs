@@ -38,23 +38,15 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because there are too many.");
             return null;
         }
-        await Task.WhenAll(one.BeginTableAsync(), other.BeginTableAsync());
-        try
-        {
-            var clashes = new List<KeyClash>();
-            foreach (var key in await ReadKeysAsync(first, second))
-                await FindAsync(key, table, clashes);
-            return clashes;
-        }
-        catch (PostgresException e)
-        {
-            _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared: {DatabaseSession.Describe(e)}.");
-            return null;
-        }
-        finally
-        {
-            await Task.WhenAll(one.EndTableAsync(), other.EndTableAsync());
-        }
+        var (keys, clashes) = (Enumerable.Empty<UniqueKey>(), new List<KeyClash>());
+        var isComplete = await TryAsync(
+            $"{table.Schema}.{table.Name}",
+            async () => keys = await ReadKeysAsync(first, second)
+        );
+        // A key fails if the other side lacks its column. The remaining ones still count.
+        foreach (var key in keys)
+            isComplete &= await TryAsync($"index {key.Index}", () => FindAsync(key, table, clashes));
+        return isComplete || clashes.Count > 0 ? clashes : null;
     }
 
     /// <summary>Returns what could not be compared, one sentence each.</summary>
@@ -67,6 +59,26 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             );
 
     static bool HasNew(TableChanges changes) => changes.Inserted + changes.Updated > 0;
+
+    /// <summary>Runs queries on both sides. Returns false after adding a gap if a server reports an error.</summary>
+    async Task<bool> TryAsync(string subject, Func<Task> read)
+    {
+        await Task.WhenAll(one.BeginTableAsync(), other.BeginTableAsync());
+        try
+        {
+            await read();
+            return true;
+        }
+        catch (PostgresException e)
+        {
+            _gaps.Add($"New keys of {subject} were not compared: {DatabaseSession.Describe(e)}.");
+            return false;
+        }
+        finally
+        {
+            await Task.WhenAll(one.EndTableAsync(), other.EndTableAsync());
+        }
+    }
 
     async Task FindAsync(UniqueKey key, ComparedTable table, List<KeyClash> clashes)
     {

@@ -7,13 +7,16 @@ namespace Primacy.Evidence.RowComparison;
 internal sealed class RowSource
 {
     /// <summary>
-    /// The operator = takes literals of booleans, numbers, strings, times, addresses, bits, bytea, uuid and jsonb, also
-    /// in domains, and of enums. Other types may lack it, or take different values as equal.
+    /// The fields of <see cref="RowColumn"/>. The categories are those whose operator = takes a literal: numbers,
+    /// strings, times, intervals, addresses and bits.
     /// </summary>
     const string ColumnsSql = """
         SELECT attname::text, base::int8, format_type(atttypid, atttypmod), attgenerated <> '',
-               typcategory IN ('B', 'N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
-                   OR base IN ('bytea'::regtype, 'uuid'::regtype, 'jsonb'::regtype) OR typtype = 'e'
+               (base = ANY ('{bool,int2,int4,int8,text,varchar,bytea,uuid,date,time,timestamp,timestamptz}'::regtype[])
+                   OR base = ANY ('{numeric,bpchar}'::regtype[]) AND atttypmod >= 0 OR typtype = 'e')
+                   AND NOT EXISTS (SELECT FROM pg_collation WHERE oid = attcollation AND NOT collisdeterministic),
+               typcategory IN ('N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
+                   AND EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisprimary AND attnum = ANY (indkey))
           FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid, coalesce(nullif(typbasetype, 0), t.oid) AS base
          WHERE attnum > 0 AND NOT attisdropped AND attrelid =
         """;
@@ -52,7 +55,8 @@ internal sealed class RowSource
                 (uint)row.GetInt64(1),
                 row.GetString(2),
                 row.GetBoolean(3),
-                row.GetBoolean(4)
+                row.GetBoolean(4),
+                row.GetBoolean(5)
             ))
             .ToListAsync();
         var keys = await session
@@ -98,8 +102,16 @@ internal sealed class RowSource
 /// <param name="Type">OID of its type; for a domain, of the underlying type.</param>
 /// <param name="TypeName">The name of its type, as SQL.</param>
 /// <param name="IsGenerated">True if its value is computed and cannot be assigned.</param>
-/// <param name="HasEquality">True if it can be compared with a literal by =.</param>
-internal sealed record RowColumn(string Name, uint Type, string TypeName, bool IsGenerated, bool HasEquality)
+/// <param name="HasExactEquality">True if = takes a literal and is exact, unlike 1.0 = 1.00.</param>
+/// <param name="IsIndexed">True if it is part of the primary key, whose index finds a literal by =.</param>
+internal sealed record RowColumn(
+    string Name,
+    uint Type,
+    string TypeName,
+    bool IsGenerated,
+    bool HasExactEquality,
+    bool IsIndexed
+)
 {
     /// <summary>bool, int8, int2, int4, oid, float4, float8 and numeric.</summary>
     public bool IsNumberOrBoolean => Type is 16 or 20 or 21 or 23 or 26 or 700 or 701 or 1700;

@@ -50,15 +50,18 @@ internal sealed class RowStatements(RowSource source, RowSource target)
         return target.HasPrimaryKey ? values : $"ctid = (SELECT ctid FROM ONLY {target.Name} WHERE {values} LIMIT 1)";
     }
 
+    /// <summary>Other types are compared by their output, which concat also gives for NULL, as an empty text.</summary>
     static string Compare(RowColumn column, string? value)
     {
         var (name, literal) = (SqlText.QuoteIdentifier(column.Name), SqlText.QuoteLiteral(value));
-        return (column.HasEquality, value) switch
+        if (column.HasExactEquality)
+            return value is null ? $"{name} IS NULL" : $"{name} = {literal}";
+        var output = $"concat({name}) COLLATE \"C\" = concat({literal}::{column.TypeName})";
+        return value switch
         {
-            (true, null) => $"{name} IS NULL",
-            (true, _) => $"{name} = {literal}",
-            (false, null) => $"{name}::text IS NULL",
-            (false, _) => $"{name}::text = {literal}::{column.TypeName}::text",
+            null => $"{name}::text IS NULL",
+            "" => $"{name}::text IS NOT NULL AND {output}",
+            _ => column.IsIndexed ? $"{name} = {literal} AND {output}" : output,
         };
     }
 }

@@ -8,8 +8,8 @@ namespace Primacy.Evidence.RowComparison;
 /// <param name="Text">An expression whose text is equal for rows that the index takes as equal.</param>
 /// <param name="Filter">Selects the rows that can clash.</param>
 /// <param name="UsesOwnFunctions">
-/// True if the index uses functions, operators or domains that are not part of PostgreSQL. Such a key is not read,
-/// because they would run with the rights of Primacy's role.
+/// True if the index uses functions or operators that are not part of PostgreSQL, or a type that may contain a domain
+/// with a check. Such a key is not read, because they would run with the rights of Primacy's role.
 /// </param>
 internal sealed record UniqueKey(string Index, string Text, string Filter, bool UsesOwnFunctions)
 {
@@ -24,7 +24,9 @@ internal sealed record UniqueKey(string Index, string Text, string Filter, bool 
                         WHERE d.classid = 'pg_class'::regclass AND d.objid = i.indexrelid
                           AND (d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
                                OR d.refclassid = 'pg_type'::regclass
-                                  AND d.refobjid IN (SELECT oid FROM pg_type WHERE typtype = 'd')))
+                                  AND EXISTS (SELECT FROM pg_type AS t
+                                                JOIN pg_type AS e ON e.oid IN (t.oid, t.typelem)
+                                               WHERE t.oid = d.refobjid AND e.typtype NOT IN ('b', 'e'))))
           FROM pg_index AS i, generate_series(1, i.indnkeyatts) AS k
          WHERE i.indisunique AND i.indisvalid AND i.indrelid =
         """;

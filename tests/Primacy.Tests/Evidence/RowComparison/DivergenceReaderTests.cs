@@ -209,6 +209,46 @@ public sealed class DivergenceReaderTests
     }
 
     [Fact]
+    public async Task Read_UniqueColumnOfOneSide_KeepsTheClashesOfOtherKeys()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "ALTER TABLE t ADD PRIMARY KEY (x)");
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "ALTER TABLE t ADD code text UNIQUE", "INSERT INTO t VALUES (1)");
+
+        var result = await ReadAsync(servers, 1, 2);
+
+        Assert.Equal(1, Find(result, "t").ClashingKeys);
+        Assert.Contains("t_code_key", Assert.Single(result.Gaps), StringComparison.Ordinal);
+    }
+
+    /// <summary>The check of a domain runs when a literal is parsed, also in an array or a composite type.</summary>
+    [Theory]
+    [InlineData("checked[]", "'{1}'")]
+    [InlineData("wrapped", "'(1)'::wrapped")]
+    public async Task Read_IndexWithCheckedLiteral_DoesNotRunTheCheck(string type, string literal)
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(
+            1,
+            "CREATE FUNCTION own(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS "
+                + "$$ BEGIN IF current_user <> 'postgres' THEN RAISE 'it was called'; END IF; RETURN true; END $$",
+            "CREATE DOMAIN checked AS int CHECK (own(VALUE))",
+            "CREATE TYPE wrapped AS (x checked)",
+            $"ALTER TABLE t ADD y {type}",
+            $"CREATE UNIQUE INDEX ON t (x) WHERE y <> {literal}"
+        );
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (1)");
+
+        var result = await ReadAsync(servers, 1, 2);
+
+        Assert.Contains("uses own functions", Assert.Single(result.Gaps), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Read_CommitWaitsForSynchronousStandby_IsCountedButIncomplete()
     {
         const string Waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";

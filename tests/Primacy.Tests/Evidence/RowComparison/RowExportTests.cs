@@ -89,6 +89,11 @@ public sealed class RowExportTests
     public async Task Export_OwnTypesAndReusedKeys_IsAppliedCompletely(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);
+        // Not every build of PostgreSQL supports xml. Its output drops this declaration, and a cast keeps it.
+        var build = await servers.QueryAsync(1, "SELECT setting FROM pg_config WHERE name = 'CONFIGURE'");
+        var document = build.Contains("--with-libxml", StringComparison.Ordinal)
+            ? "'<?xml version=\"1.0\" encoding=\"UTF-8\"?><a/>'"
+            : "NULL";
         await servers.RunAsync(
             1,
             "CREATE TYPE mood AS ENUM ('sad', 'fine')",
@@ -97,13 +102,18 @@ public sealed class RowExportTests
             "CREATE DOMAIN own_json AS json",
             "CREATE DOMAIN flag AS bool",
             "CREATE TABLE typed (id int PRIMARY KEY, x int, m mood, om own_mood, oj own_json, f flag, p pair, "
-                + "ps pair[], path jsonpath, r regclass, ip inet, c char(5), bits bit(3), span int4range, b box)",
+                + "ps pair[], path jsonpath, r regclass, ip inet, c char(5), bits bit(3), span int4range, b box, doc xml)",
             "INSERT INTO typed SELECT n, 0, 'sad', 'fine', '{\"a\": 1}', true, ROW(1, '[]')::pair, "
-                + "ARRAY[ROW(2, '1')::pair], '$.a', 't', '10.0.0.1', 'ab', '101', '[1,2)', '(1,1),(0,0)' "
+                + "ARRAY[ROW(2, '1')::pair], '$.a', 't', '10.0.0.1', 'ab', '101', '[1,2)', '(1,1),(0,0)', "
+                + $"{document} "
                 + "FROM generate_series(1, 4) AS n",
             "UPDATE typed SET p = CASE id WHEN 2 THEN ROW(NULL, NULL)::pair END WHERE id IN (2, 3)",
             "CREATE TABLE reused (id int PRIMARY KEY, v text)",
             "INSERT INTO reused VALUES (1, 'deleted'), (2, 'moved'), (3, 'deleted'), (4, 'moved')",
+            "CREATE EXTENSION citext",
+            "CREATE TABLE alike (e citext, n numeric, v tsvector)",
+            "INSERT INTO alike VALUES ('Anna', 1, ''), ('anna', 1.0, ''), ('anna', 1, NULL), ('anna', 1, '')",
+            "CREATE TABLE loose_key AS SELECT 'Anna'::citext AS e, 1.0 AS n; ALTER TABLE loose_key ADD PRIMARY KEY (e, n)",
             "CREATE TABLE deferred (x int UNIQUE DEFERRABLE)",
             "CREATE TABLE no_columns ()",
             "INSERT INTO no_columns DEFAULT VALUES",
@@ -122,6 +132,8 @@ public sealed class RowExportTests
             "UPDATE reused SET id = 3 WHERE id = 4",
             "UPDATE reused SET id = 20 WHERE id = 2",
             "INSERT INTO reused VALUES (2, 'new')",
+            "DELETE FROM alike WHERE ctid = '(0,4)'",
+            "UPDATE loose_key SET e = 'anna'",
             "INSERT INTO deferred VALUES (1)",
             "DELETE FROM no_columns",
             "INSERT INTO no_columns SELECT FROM generate_series(1, 2)",
@@ -136,7 +148,17 @@ public sealed class RowExportTests
         await ApplyAsync(servers, (await ExportAsync(servers, temporary)).Files, from: 1, to: 2);
 
         await servers.RunAsync(2, "ALTER TABLE former_name RENAME TO new_name");
-        await AssertEqualAsync(servers, "typed", "reused", "deferred", "no_columns", "vacuumed", "new_name");
+        await AssertEqualAsync(
+            servers,
+            "typed",
+            "reused",
+            "alike",
+            "loose_key",
+            "deferred",
+            "no_columns",
+            "vacuumed",
+            "new_name"
+        );
     }
 
     [Fact]
@@ -247,7 +269,7 @@ public sealed class RowExportTests
     {
         foreach (var table in tables)
         {
-            var sql = $"SELECT string_agg(r::text, E'\\n' ORDER BY r::text) FROM {table} AS r";
+            var sql = $"SELECT string_agg(whole::text, E'\\n' ORDER BY whole::text) FROM {table} AS whole";
             Assert.Equal(await servers.QueryAsync(1, sql), await servers.QueryAsync(2, sql));
         }
     }
