@@ -180,11 +180,29 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// </summary>
     public IAsyncEnumerable<ResultRow> ReadAsync(string sql) => new RowReader(_connection).ReadAllAsync(sql);
 
-    /// <summary>Describes an error without the values that messages about invalid data contain.</summary>
-    public static string Describe(PostgresException error) =>
-        error.SqlState.StartsWith("22", StringComparison.Ordinal)
-            ? $"the server reports error {error.SqlState}"
-            : error.MessageText;
+    /// <summary>
+    /// Reads a table on both sides, which stay usable if a query fails. Returns the error of a server, without the
+    /// values that messages about invalid data contain; null if there is none.
+    /// </summary>
+    public static async Task<string?> TryReadTableAsync(DatabaseSession one, DatabaseSession other, Func<Task> read)
+    {
+        await Task.WhenAll(one.BeginTableAsync(), other.BeginTableAsync());
+        try
+        {
+            await read();
+            return null;
+        }
+        catch (PostgresException error)
+        {
+            return error.SqlState.StartsWith("22", StringComparison.Ordinal)
+                ? $"the server reports error {error.SqlState}"
+                : error.MessageText;
+        }
+        finally
+        {
+            await Task.WhenAll(one.EndTableAsync(), other.EndTableAsync());
+        }
+    }
 
     /// <summary>
     /// Marks the start of reading a table, which <see cref="EndTableAsync"/> ends. With its usual costs, the planner
@@ -196,7 +214,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// Releases the lock of a table, for which its clients might wait, and makes the transaction usable again after a
     /// query has failed.
     /// </summary>
-    public Task EndTableAsync() => _connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
+    Task<QueryResult> EndTableAsync() => _connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
 
     public ValueTask DisposeAsync() => _connection.DisposeAsync();
 

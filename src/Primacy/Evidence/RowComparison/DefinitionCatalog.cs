@@ -13,8 +13,8 @@ internal sealed record DefinitionCatalog(string Name)
         {
             Relation = "coalesce((SELECT indrelid FROM pg_index WHERE indexrelid = c.oid), c.oid)",
             Content =
-                "relname, relnamespace, relowner, relacl, reloptions, reltablespace, relpersistence, relreplident, "
-                + "relrowsecurity, relforcerowsecurity, relispartition",
+                "ROW(relname, relnamespace, relowner, relacl, reloptions, reltablespace, relpersistence, relreplident, "
+                + "relrowsecurity, relforcerowsecurity, relispartition)",
         },
         new("pg_attribute")
         {
@@ -23,8 +23,8 @@ internal sealed record DefinitionCatalog(string Name)
             Column = "attnum",
             Relation = "attrelid",
             Content =
-                "attname, atttypid, atttypmod, attcollation, attnotnull, attidentity, attgenerated, attstorage, "
-                + "attstattarget, attacl, attoptions",
+                "ROW(attname, atttypid, atttypmod, attcollation, attnotnull, attidentity, attgenerated, attstorage, "
+                + "attstattarget, attacl, attoptions)",
         },
         new("pg_constraint") { Relation = "conrelid" },
         new("pg_policy") { Relation = "polrelid" },
@@ -82,7 +82,7 @@ internal sealed record DefinitionCatalog(string Name)
     string Relation { get; init; } = "0";
 
     /// <summary>The columns that define the object, if maintenance such as TRUNCATE changes others.</summary>
-    string? Content { get; init; }
+    string Content { get; init; } = "NULL";
 
     /// <summary>
     /// Selects a row's position, object, relation and content, and the object's type and name. Temporary and internal
@@ -90,10 +90,7 @@ internal sealed record DefinitionCatalog(string Name)
     /// </summary>
     public string Sql =>
         $"""
-            SELECT c.ctid, coalesce(d.id, 0)::int8, d.relation::int8, {(
-                Content is null ? "NULL" : $"ROW({Content})"
-            )}::text,
-                   o.type, o.identity
+            SELECT c.ctid, coalesce(d.id, 0)::int8, d.relation::int8, {Content}::text, o.type, o.identity
               FROM {Name} AS c
              CROSS JOIN LATERAL (SELECT '{Class}'::regclass, ({Object})::oid, ({Column})::int4, ({Relation})::oid)
                    AS d (class, id, attnum, relation)

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -70,19 +69,14 @@ internal sealed class DefinitionReader(
             AddGap($"Primacy's role may not read {catalog.Name}. Grant it pg_read_all_data");
         else
         {
-            await Task.WhenAll(ownSession.BeginTableAsync(), otherSession.BeginTableAsync());
-            try
-            {
-                await ReadAsync(catalog, table, rows, other.Find(counterpart.File)?.Rows);
-            }
-            catch (PostgresException e)
-            {
-                AddGap(DatabaseSession.Describe(e));
-            }
-            finally
-            {
-                await Task.WhenAll(ownSession.EndTableAsync(), otherSession.EndTableAsync());
-            }
+            var otherRows = other.Find(counterpart.File)?.Rows;
+            var error = await DatabaseSession.TryReadTableAsync(
+                ownSession,
+                otherSession,
+                () => ReadAsync(catalog, table, rows, otherRows)
+            );
+            if (error is { })
+                AddGap(error);
         }
     }
 
@@ -142,9 +136,11 @@ internal sealed class DefinitionReader(
         IEnumerable<RowPosition?> positions
     )
     {
-        var wanted = SqlText.TidArray(positions.OfType<RowPosition>().Select(position => position.ToString()));
+        var wanted = positions.OfType<RowPosition>().Select(position => position.ToString()).ToArray();
         var rows = new Dictionary<RowPosition, CatalogRow>();
-        await foreach (var row in session.ReadAsync($"{catalog.Sql} WHERE c.ctid = ANY ({wanted})"))
+        if (wanted.Length == 0)
+            return rows;
+        await foreach (var row in session.ReadAsync($"{catalog.Sql} WHERE c.ctid = ANY ({SqlText.TidArray(wanted)})"))
             rows[RowPosition.Parse(row.GetString(0))] = new CatalogRow(
                 (uint)row.GetInt64(1),
                 (uint)row.GetInt64(2),

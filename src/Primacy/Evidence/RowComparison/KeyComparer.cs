@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Analysis;
 using Primacy.RowComparison;
 
@@ -63,21 +62,10 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
     /// <summary>Runs queries on both sides. Returns false after adding a gap if a server reports an error.</summary>
     async Task<bool> TryAsync(string subject, Func<Task> read)
     {
-        await Task.WhenAll(one.BeginTableAsync(), other.BeginTableAsync());
-        try
-        {
-            await read();
+        if (await DatabaseSession.TryReadTableAsync(one, other, read) is not { } error)
             return true;
-        }
-        catch (PostgresException e)
-        {
-            _gaps.Add($"New keys of {subject} were not compared: {DatabaseSession.Describe(e)}.");
-            return false;
-        }
-        finally
-        {
-            await Task.WhenAll(one.EndTableAsync(), other.EndTableAsync());
-        }
+        _gaps.Add($"New keys of {subject} were not compared: {error}.");
+        return false;
     }
 
     async Task FindAsync(UniqueKey key, ComparedTable table, List<KeyClash> clashes)

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Analysis;
 using Primacy.RowComparison;
 
@@ -34,26 +33,25 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
             _gaps.Add($"Rows of {name} were not exported, because the table was rewritten.");
             return;
         }
-        await Task.WhenAll(one.Session.BeginTableAsync(), other.Session.BeginTableAsync());
-        try
-        {
-            var first = await OpenAsync(one, table.One);
-            var second = await OpenAsync(other, table.Other);
-            var conflicts = table.Conflicts.ToHashSet();
-            var missing = await ExportAsync(name, first, second, conflicts, [.. clashes.Select(clash => clash.One)]);
-            missing += await ExportAsync(name, second, first, conflicts, [.. clashes.Select(clash => clash.Other)]);
-            await ExportConflictsAsync(table, first.Rows, second.Rows, conflicts, clashes);
-            if (missing > 0)
-                _gaps.Add($"{HumanReadable.Count(missing, "row")} of {name} could not be read any more.");
-        }
-        catch (PostgresException e)
-        {
-            _gaps.Add($"Rows of {name} were not exported completely: {DatabaseSession.Describe(e)}.");
-        }
-        finally
-        {
-            await Task.WhenAll(one.Session.EndTableAsync(), other.Session.EndTableAsync());
-        }
+        var error = await DatabaseSession.TryReadTableAsync(
+            one.Session,
+            other.Session,
+            () => ExportAsync(name, table, clashes)
+        );
+        if (error is { })
+            _gaps.Add($"Rows of {name} were not exported completely: {error}.");
+    }
+
+    async Task ExportAsync(string name, ComparedTable table, IReadOnlyList<KeyClash> clashes)
+    {
+        var first = await OpenAsync(one, table.One);
+        var second = await OpenAsync(other, table.Other);
+        var conflicts = table.Conflicts.ToHashSet();
+        var missing = await ExportSideAsync(name, first, second, conflicts, [.. clashes.Select(clash => clash.One)]);
+        missing += await ExportSideAsync(name, second, first, conflicts, [.. clashes.Select(clash => clash.Other)]);
+        await ExportConflictsAsync(table, first.Rows, second.Rows, conflicts, clashes);
+        if (missing > 0)
+            _gaps.Add($"{HumanReadable.Count(missing, "row")} of {name} could not be read any more.");
     }
 
     static async Task<ExportedTable> OpenAsync(ExportedSide side, TableChanges changes) =>
@@ -68,7 +66,7 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
     /// <param name="to">The other side, which has the old values.</param>
     /// <param name="conflicts">The positions at the fork of rows that both sides have changed.</param>
     /// <param name="clashes">The present positions of this side's rows with a clashing key.</param>
-    async Task<int> ExportAsync(
+    async Task<int> ExportSideAsync(
         string name,
         ExportedTable from,
         ExportedTable to,

@@ -8,6 +8,11 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     readonly (int Index, RowColumn Column)[] _assigned = [.. Stored(source)];
     readonly (int Index, RowColumn Column)[] _guarded = [.. Stored(target)];
 
+    readonly string _assignedNames = string.Join(
+        ", ",
+        Stored(source).Select(one => SqlText.QuoteIdentifier(one.Column.Name))
+    );
+
     readonly Dictionary<string, int> _oldIndexes = target
         .Columns.Index()
         .ToDictionary(column => column.Item.Name, column => column.Index);
@@ -18,9 +23,9 @@ internal sealed class RowStatements(RowSource source, RowSource target)
 
     public string Insert(string?[] row)
     {
-        var names = string.Join(", ", _assigned.Select(one => SqlText.QuoteIdentifier(one.Column.Name)));
         var values = string.Join(", ", _assigned.Select(one => SqlText.QuoteLiteral(row[one.Index])));
-        var content = _assigned.Length == 0 ? "DEFAULT VALUES" : $"({names}) OVERRIDING SYSTEM VALUE VALUES ({values})";
+        var content =
+            _assigned.Length == 0 ? "DEFAULT VALUES" : $"({_assignedNames}) OVERRIDING SYSTEM VALUE VALUES ({values})";
         // PostgreSQL rejects ON CONFLICT for a table with a deferrable key.
         return $"INSERT INTO {target.Name} {content}{(target.HasDeferrableKey ? "" : " ON CONFLICT DO NOTHING")};";
     }
@@ -37,7 +42,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
 
     public string Delete(string?[] old) => $"DELETE FROM ONLY {target.Name} WHERE {Guard(old)};";
 
-    static IEnumerable<(int, RowColumn)> Stored(RowSource table) =>
+    static IEnumerable<(int Index, RowColumn Column)> Stored(RowSource table) =>
         table.Columns.Index().Where(column => !column.Item.IsGenerated);
 
     /// <summary>Selects the row by all of its old values; without a primary key, one of several equal rows.</summary>
