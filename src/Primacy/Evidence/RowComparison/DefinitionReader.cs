@@ -66,7 +66,10 @@ internal sealed class DefinitionReader(
         else if (rows is null or { IsEmpty: true })
             return;
         else if (!table.IsReadable || !counterpart.IsReadable)
-            AddGap($"Primacy's role may not read {catalog.Name}. Grant it pg_read_all_data");
+            AddGap(
+                $"Primacy's role may not read {catalog.Name}",
+                "Grant it pg_read_all_data, or connect as a superuser"
+            );
         else
         {
             var otherRows = other.Find(counterpart.File)?.Rows;
@@ -151,8 +154,10 @@ internal sealed class DefinitionReader(
         return rows;
     }
 
-    void AddGap(string reason) =>
-        _gaps.Add($"Definitions of {own.Instance} in database {ownSession.Name} were not all read: {reason}.");
+    void AddGap(string reason, string remedy = "Compare the output of 'pg_dumpall --schema-only' of both servers") =>
+        _gaps.Add(
+            $"Definitions of {own.Instance} in database {ownSession.Name} were not all read: {reason}. {remedy}."
+        );
 
     /// <summary>A result of <see cref="DefinitionCatalog.Sql"/>.</summary>
     sealed record CatalogRow(uint Id, uint Relation, string? Content, string? Type, string? Name);

@@ -107,7 +107,10 @@ internal sealed class DivergenceBuilder(
         }
         catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
         {
-            _gaps.Add($"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}.");
+            _gaps.Add(
+                $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}. "
+                    + "Try again when both servers answer."
+            );
         }
     }
 
