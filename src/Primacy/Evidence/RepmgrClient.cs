@@ -27,10 +27,19 @@ internal sealed class RepmgrClient(
     /// </summary>
     static readonly string Query = string.Create(
         CultureInfo.InvariantCulture,
-        $"SELECT node_name::text, type::text, active, left(conninfo, 2000) FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}"
+        $"""
+        SELECT node_name::text, type::text, active, left(conninfo, 2000),
+            has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE')
+        FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}
+        """
     );
 
+    /// <summary>Ten minutes of polls. Each failed call is an error in the server's log.</summary>
+    const int PollsAfterPauseError = 300;
+
     readonly ReconnectingConnection _connection = new(settings, timeout, time);
+
+    int _pollsWithoutPause;
 
     RepmgrEventReader Events => field ??= new(_connection, time);
 
@@ -44,6 +53,7 @@ internal sealed class RepmgrClient(
             return nodes.Count > 0
                 ? CreateReport(queriedAt, nodes, null) with
                 {
+                    IsPaused = result.Rows[0] is [_, _, _, _, "t"] && await IsPausedAsync(cancellation),
                     Promotion = await Events.ReadAsync(nodes, cancellation),
                 }
                 : CreateReport(
@@ -59,6 +69,23 @@ internal sealed class RepmgrClient(
     }
 
     public ValueTask DisposeAsync() => _connection.DisposeAsync();
+
+    /// <summary>Reads the pause of this member's repmgrd, which is null if the library is not preloaded.</summary>
+    async Task<bool> IsPausedAsync(CancellationToken cancellation)
+    {
+        if (_pollsWithoutPause > 0 && --_pollsWithoutPause > 0)
+            return false;
+        try
+        {
+            return (await _connection.QueryAsync("SELECT repmgr.repmgrd_is_paused()", cancellation)).Rows is [["t"]];
+        }
+        // The library is missing or has another version, so repmgrd cannot run here either.
+        catch (PostgresException e) when (e.SqlState is ['4', '2', ..] or ['5', '8', ..] or ['X', 'X', ..])
+        {
+            _pollsWithoutPause = PollsAfterPauseError;
+            return false;
+        }
+    }
 
     static ReportedMember ReadMember(string?[] row)
     {

@@ -46,6 +46,33 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
     }
 
     [Fact]
+    public async Task Report_RepmgrdPaused_IsPausedUnlessForbidden()
+    {
+        const string Function = "EXECUTE ON FUNCTION repmgr.repmgrd_is_paused()";
+        var primary = await GrantedAsync();
+        Assert.False((await ReadReportAsync(primary)).IsPaused);
+        await _cluster.ExecuteAsync(primary, "SELECT repmgr.repmgrd_pause(true)", Cancellation);
+        try
+        {
+            Assert.True((await ReadReportAsync(primary)).IsPaused);
+
+            await _cluster.ExecuteAsync(primary, $"REVOKE {Function} FROM PUBLIC", Cancellation);
+
+            Assert.True(await ReadReportAsync(primary) is { Error: null, IsPaused: false });
+            Assert.DoesNotContain(
+                "permission denied for function",
+                await _cluster.ReadLogAsync(primary, Cancellation),
+                StringComparison.Ordinal
+            );
+        }
+        finally
+        {
+            await _cluster.ExecuteAsync(primary, $"GRANT {Function} TO PUBLIC", Cancellation);
+            await _cluster.ExecuteAsync(primary, "SELECT repmgr.repmgrd_pause(false)", Cancellation);
+        }
+    }
+
+    [Fact]
     public async Task Report_MissingPrivileges_ErrorContainsGrants()
     {
         var primary = await GrantedAsync();
