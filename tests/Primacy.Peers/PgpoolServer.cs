@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
 using Primacy.Lab;
 
@@ -7,6 +8,8 @@ namespace Primacy.Peers;
 /// <summary>A pgpool in front of a lab cluster.</summary>
 internal sealed class PgpoolServer : IAsyncDisposable
 {
+    public const string PcpUser = "admin";
+
     readonly PeerEnvironment _environment;
     readonly LabCluster _lab;
     readonly bool _detachesServers;
@@ -17,6 +20,12 @@ internal sealed class PgpoolServer : IAsyncDisposable
         (_environment, _lab, Port, _detachesServers) = (environment, lab, port, detachesServers);
 
     public int Port { get; }
+
+    public int PcpPort { get; private init; }
+
+    /// <summary>The commands that pgpool has run, such as "failover 0", with the numbers of the backends.</summary>
+    public string[] Commands =>
+        File.Exists(_environment["commands"]) ? File.ReadAllLines(_environment["commands"]) : [];
 
     /// <summary>
     /// Starts a pgpool. With <paramref name="detachesServers"/>, it detaches a server after the first failed health
@@ -29,7 +38,7 @@ internal sealed class PgpoolServer : IAsyncDisposable
     )
     {
         var ports = PeerEnvironment.Ports(2);
-        var pgpool = new PgpoolServer(PeerEnvironment.Create(), lab, ports[0], detachesServers);
+        var pgpool = new PgpoolServer(PeerEnvironment.Create(), lab, ports[0], detachesServers) { PcpPort = ports[1] };
         try
         {
             pgpool.Write(ports[1]);
@@ -71,7 +80,8 @@ internal sealed class PgpoolServer : IAsyncDisposable
     void Write(int controlPort)
     {
         _environment.Write("pgpool.conf", Configuration(controlPort));
-        _environment.Write("pcp.conf", "");
+        var hash = Convert.ToHexStringLower(MD5.HashData(Encoding.UTF8.GetBytes(_lab.Password)));
+        _environment.Write("pcp.conf", $"{PcpUser}:{hash}\n");
         _environment.Write("pool_hba.conf", "host all all 127.0.0.1/32 scram-sha-256\n");
         _environment.Write("pool_passwd", $"{LabCluster.MonitorRole}:TEXT{_lab.Password}\n");
     }
@@ -126,6 +136,7 @@ internal sealed class PgpoolServer : IAsyncDisposable
                 health_check_user = '{LabCluster.MonitorRole}'
                 health_check_password = 'TEXT{_lab.Password}'
                 health_check_database = 'postgres'
+                failover_command = 'echo failover %d >> {_environment["commands"]}'
 
                 """
             )

@@ -27,7 +27,7 @@ internal sealed record ManagerReport
     /// </summary>
     public bool CanHaveQuorum { get; init; }
 
-    /// <summary>True if the manager does not control the servers at the moment (Patroni's pause mode).</summary>
+    /// <summary>True if the manager does not control the servers at the moment (Patroni, repmgrd).</summary>
     public bool IsPaused { get; init; }
 
     /// <summary>
@@ -40,6 +40,12 @@ internal sealed record ManagerReport
     /// True if the manager runs a standby cluster, which replicates from another cluster and has no primary.
     /// </summary>
     public bool IsStandbyCluster { get; init; }
+
+    /// <summary>True if clients connect through this manager, as they do through pgpool.</summary>
+    public bool IsRouter { get; init; }
+
+    /// <summary>True if a repair has a login with which it can point this router to another primary.</summary>
+    public bool CanBeMoved { get; init; }
 
     /// <summary>Servers known to the manager.</summary>
     public EquatableArray<ReportedMember> Members { get; init; }

@@ -177,6 +177,7 @@ internal static class FilePermissions
         var files = Connections(clusters, discovered)
             .Select(connection => connection.PasswordFile ?? connection.PassFile)
             .Concat(clusters.Select(cluster => cluster.RepairLogin?.PasswordFile))
+            .Concat(clusters.Select(cluster => cluster.Managers.Pcp?.PasswordFile))
             .Append(discovered?.RepairLogin?.PasswordFile)
             .OfType<string>();
         foreach (var file in files.Distinct())

@@ -8,12 +8,20 @@ internal sealed record ManagerOptions
 {
     public static ManagerOptions None { get; } = new();
 
+    /// <summary>
+    /// True for <c>managers: none</c>, the statement that there is no HA manager. False if the key is missing.
+    /// </summary>
+    public bool IsNone { get; init; }
+
     public PatroniOptions? Patroni { get; init; }
 
     public RepmgrOptions? Repmgr { get; init; }
 
     /// <summary>All pgpool instances; each is queried separately.</summary>
     public EquatableArray<ConnectionSettings> Pgpools { get; init; }
+
+    /// <summary>The login with which repairs move every pgpool; null if they cannot.</summary>
+    public PcpOptions? Pcp { get; init; }
 
     public PgAutoFailoverOptions? PgAutoFailover { get; init; }
 
@@ -53,12 +61,21 @@ internal sealed record PatroniOptions
     public string? KeyFile { get; init; }
 
     /// <summary>
-    /// User name for basic authentication. Patroni requires none for reading, but a proxy in front of it may.
+    /// User name for basic authentication. Patroni requires it for changes, and a proxy in front of it may for reading.
     /// </summary>
     public string? Username { get; init; }
 
     /// <summary>File that contains only the password; read for every request.</summary>
     public string? PasswordFile { get; init; }
+}
+
+/// <summary>The login at the administration port of pgpool, the same on the host of each.</summary>
+/// <param name="Port">The value of pcp_port.</param>
+/// <param name="User">A user in pcp.conf.</param>
+/// <param name="PasswordFile">File that contains only the password; read for every connection.</param>
+internal sealed record PcpOptions(int Port, string User, string PasswordFile)
+{
+    public const int PortDefault = 9898;
 }
 
 /// <summary>Location of repmgr's metadata, the same on every member.</summary>

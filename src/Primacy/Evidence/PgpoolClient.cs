@@ -14,6 +14,9 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
 {
     readonly ReconnectingConnection _connection = new(settings, timeout, time);
 
+    /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
+    public bool CanBeMoved { get; init; }
+
     public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
     {
         var queriedAt = time.GetUtcNow();
@@ -69,6 +72,8 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
             Manager = "pgpool",
             Source = string.Create(CultureInfo.InvariantCulture, $"{settings.Host}:{settings.Port}"),
             At = queriedAt,
+            IsRouter = true,
+            CanBeMoved = CanBeMoved,
             Members = members,
             Error = fault,
         };

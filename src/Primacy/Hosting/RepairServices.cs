@@ -12,6 +12,7 @@ using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;
+using Primacy.Repair.Routers;
 using Primacy.Storage;
 using Primacy.Web;
 using Primacy.Web.Api;
@@ -117,6 +118,7 @@ internal static class RepairServices
         {
             Rejoiners = [.. provider.GetServices<IRejoiner>()],
         });
+        services.AddSingleton<PgpoolRouter>();
         services.AddSingleton<RepairReadinessCheck>();
     }
 

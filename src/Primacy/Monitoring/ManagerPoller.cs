@@ -103,7 +103,10 @@ internal sealed class ManagerPoller : IAsyncDisposable
             }
         }
         foreach (var pgpool in managers.Pgpools)
-            yield return new HostAliasResolver(new PgpoolClient(pgpool, timeout, time), managers.HostAliases);
+            yield return new HostAliasResolver(
+                new PgpoolClient(pgpool, timeout, time) { CanBeMoved = managers.Pcp is not null },
+                managers.HostAliases
+            );
         if (managers.PgAutoFailover is { } monitor)
             yield return new PgAutoFailoverClient(monitor, timeout, time);
     }

@@ -48,6 +48,12 @@ internal sealed record StoredManagerReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStandbyCluster { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRouter { get; init; }
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool CanBeMoved { get; init; }
+
     public required IReadOnlyList<StoredReportedMember> Members { get; init; }
 
     public string? Fault { get; init; }
@@ -63,6 +69,8 @@ internal sealed record StoredManagerReport
             IsPaused = report.IsPaused,
             IsPartial = report.IsPartial,
             IsStandbyCluster = report.IsStandbyCluster,
+            IsRouter = report.IsRouter,
+            CanBeMoved = report.CanBeMoved,
             Members = [.. report.Members.Select(StoredReportedMember.Of)],
             Fault = report.Error,
         };
@@ -78,6 +86,8 @@ internal sealed record StoredManagerReport
             IsPaused = IsPaused,
             IsPartial = IsPartial,
             IsStandbyCluster = IsStandbyCluster,
+            IsRouter = IsRouter,
+            CanBeMoved = CanBeMoved,
             Members = Members.Select(member => member.ToMember()).ToEquatableArray(),
             Error = Fault,
         };

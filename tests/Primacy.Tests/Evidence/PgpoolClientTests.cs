@@ -37,7 +37,7 @@ public sealed class PgpoolClientTests : IClassFixture<PgpoolFixture>
 
         Assert.Equal("pgpool", report.Manager);
         Assert.Equal($"127.0.0.1:{_fixture.Pgpool.Port}", report.Source);
-        Assert.False(report.HasQuorum);
+        Assert.True(report is { HasQuorum: false, IsRouter: true, CanBeMoved: false });
         Assert.Equal(["node 0", "node 1", "node 2"], report.Members.Select(member => member.Name));
         Assert.Equal(
             [ServerRole.Primary, ServerRole.Standby, ServerRole.Standby],

@@ -21,6 +21,13 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
     /// <param name="layers">The connection parameters of the members, in order of precedence.</param>
     public ManagerOptions Read(YamlNode? item, IReadOnlyList<ConnectionLayer> layers)
     {
+        if (item is YamlNode.Text { Value: "none" })
+            return new ManagerOptions { IsNone = true };
+        if (item is YamlNode.Text { Value: var value })
+        {
+            problems.Add(item.At, $"'managers' must be none, or a mapping such as {{ repmgr: true }}, got '{value}'");
+            return ManagerOptions.None;
+        }
         if (item is null || MappingReader.Open(item, "'managers'", problems) is not { } reader)
             return ManagerOptions.None;
         var managers = new ManagerOptions
@@ -30,8 +37,27 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
             Pgpools = ReadPgpools(reader.TakeList("pgpool"), layers),
             PgAutoFailover = ReadPgAutoFailover(reader.Take("pgAutoFailover"), layers),
         };
+        var pcp = ReadPcp(reader.Take("pcp"), reader.Has("pgpool"), managers.Pgpools);
         reader.ReportUnknownKeys();
-        return managers;
+        return managers with { Pcp = pcp };
+    }
+
+    PcpOptions? ReadPcp(YamlNode? item, bool hasPgpool, EquatableArray<ConnectionSettings> pgpools)
+    {
+        if (item is null || MappingReader.Open(item, "'pcp'", problems) is not { } reader)
+            return null;
+        if (!hasPgpool)
+            problems.Add(reader.At, "'pcp' requires 'pgpool', which lists the hosts");
+        else if (pgpools.DistinctBy(pgpool => pgpool.Host).Count() < pgpools.Count)
+            problems.Add(reader.At, "'pcp' has one port, so each pgpool must have a host of its own");
+        var (port, user, file) = (reader.TakeText("port"), reader.TakeText("user"), reader.TakeText("passwordFile"));
+        reader.ReportUnknownKeys();
+        ushort number = PcpOptions.PortDefault;
+        if (port is { } && !(ushort.TryParse(port.Value, CultureInfo.InvariantCulture, out number) && number > 0))
+            problems.Add(port.At, $"'port' must be a number from 1 to 65535, got '{port.Value}'");
+        if (!reader.Has("user") || !reader.Has("passwordFile"))
+            problems.Add(reader.At, "'pcp' requires 'user' and 'passwordFile': a login in pgpool's pcp.conf");
+        return user is null || file is null ? null : new PcpOptions(number, user.Value, Absolute(file)!);
     }
 
     PatroniOptions? ReadPatroni(YamlNode? item)

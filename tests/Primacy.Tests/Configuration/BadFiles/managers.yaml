@@ -28,3 +28,12 @@ clusters:
     host: e1
     managers:
       pgAutoFailover: { monitor: "host=m1,m2", group: first }
+  - name: f
+    host: f1
+    managers:
+      pcp: { port: 0, user: me, password: x }
+  - name: g
+    host: g1
+    managers:
+      pgpool: [host=pool1, host=pool1 port=9998]
+      pcp: { user: me, passwordFile: pcp.password }

@@ -1,0 +1,228 @@
+using Primacy.Evidence;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Routers;
+
+/// <summary>Changes the backends that the pgpools of a cluster use.</summary>
+/// <remarks>
+/// The primary is changed by a promotion in pgpool's state, not by detaching the former one. That would run
+/// failover_command, which usually promotes the attached backend with the lowest number, even if it is a standby.
+/// </remarks>
+internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
+{
+    const string NoLogin =
+        "Primacy cannot move pgpool without a login: set 'user' and 'passwordFile' under 'managers: pcp'.";
+
+    /// <summary>From 4.3 on, pgpool pings each backend that it reports, for 10 s by default.</summary>
+    static readonly TimeSpan SessionTimeout = TimeSpan.FromSeconds(30);
+
+    static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Logs in at every pgpool, and returns why that fails, as a sentence; null if it works.</summary>
+    public async Task<string?> FindObstacleAsync(string cluster, CancellationToken cancellation)
+    {
+        if (directory.FindCluster(cluster) is not { Managers.Pgpools.Count: > 0 } options)
+            return null;
+        if (options.Managers.Pcp is null)
+            return NoLogin;
+        var errors = await Task.WhenAll(
+            options.Managers.Pgpools.Select(pgpool => UseAsync(options, pgpool, null, cancellation))
+        );
+        return errors.FirstOrDefault(error => error is not null);
+    }
+
+    /// <summary>Makes every pgpool send writes to a member, and reads to no other primary.</summary>
+    public Task<StepResult> PointToAsync(
+        ClusterView view,
+        InstanceId primary,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary).Next, objection, cancellation);
+
+    /// <summary>Attaches a standby in every pgpool that has detached it.</summary>
+    public Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation) =>
+        ChangeAllAsync(view, () => backends => NextForStandby(backends, standby), () => null, cancellation);
+
+    static Change NextForStandby(Backend[] backends, InstanceId standby) =>
+        backends.FirstOrDefault(one => one.Member?.Id == standby) switch
+        {
+            null => Change.Done($"has no backend for {standby}"),
+            { State.IsAttached: true } => Change.Done($"has {standby} attached"),
+            // pgpool would search for a primary, and handle no other request meanwhile.
+            _ when !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true }) => Change.Failed(
+                $"has no primary, so {standby} was not attached: attach the primary first with pcp_attach_node"
+            ),
+            var backend => Change.Of(PcpRequest.Attach, backend),
+        };
+
+    /// <summary>Changes one pgpool after the other, since a watchdog passes each change on to the others.</summary>
+    async Task<StepResult> ChangeAllAsync(
+        ClusterView view,
+        Func<Func<Backend[], Change>> createGoal,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        if (directory.FindCluster(view.Cluster) is not { Managers.Pgpools.Count: > 0 } cluster)
+            return StepResult.Done("No pgpool is configured.");
+        if (cluster.Managers.Pcp is null)
+            return StepResult.Failed(NoLogin);
+        var results = new List<StepResult>();
+        foreach (var pgpool in cluster.Managers.Pgpools)
+        {
+            var goal = createGoal();
+            Change Next(PcpBackend[] all) => goal([.. all.Select(one => Identify(view, cluster.Managers, one))]);
+            results.Add(await ChangeAsync(cluster, pgpool, Next, objection, cancellation));
+        }
+        return new(results.All(one => one.IsDone), string.Join(' ', results.Select(one => one.Outcome)));
+    }
+
+    /// <summary>Reads the backends and requests the next change, until there is none.</summary>
+    async Task<StepResult> ChangeAsync(
+        ClusterOptions cluster,
+        ConnectionSettings pgpool,
+        Func<PcpBackend[], Change> findNext,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        var (started, failures) = (time.GetTimestamp(), 0);
+        var (tried, accepted) = (new List<Change>(), new List<Change>());
+        Change? next = null;
+        async Task StepAsync(PcpConnection connection, CancellationToken deadline)
+        {
+            next = findNext(await connection.ReadBackendsAsync(deadline));
+            // pgpool may have changed its backends while they were read one by one.
+            if (next.Result is not null && tried.Count > 0)
+                next = findNext(await connection.ReadBackendsAsync(deadline));
+            if (next.Result is not null || accepted.Contains(next))
+                return;
+            if (objection() is { } reason)
+            {
+                next = Change.Failed($"was not asked to {next}: {reason.TrimEnd('.')}");
+                return;
+            }
+            // Without an answer, it is unknown whether pgpool has queued the request.
+            if (!tried.Contains(next))
+                tried.Add(next);
+            await connection.RequestAsync(next.Request, next.Id, deadline);
+            accepted.Add(next);
+        }
+        while (true)
+        {
+            var error = await UseAsync(cluster, pgpool, StepAsync, cancellation);
+            var requests = tried.Count == 0 ? "Nothing was changed." : $"Requests: {string.Join(", ", tried)}.";
+            if (next?.Result is { } result)
+                return result with { Outcome = $"{NameOf(cluster, pgpool)} {result.Outcome}. {requests}" };
+            // pgpool restarts its pcp process after each change, and rejects a request that has become needless.
+            if ((error is not null && ++failures == 3) || time.GetElapsedTime(started) > ChangeTimeout)
+            {
+                error ??=
+                    $"{NameOf(cluster, pgpool)} has not carried out the last request within a minute, and may do so "
+                    + "later. See its log, and search_primary_node_timeout.";
+                return next is { IsOptional: true }
+                    ? StepResult.Done($"Writes go to the primary, but the request to {next} failed. {error} {requests}")
+                    : StepResult.Failed($"{error} {requests}");
+            }
+            await Task.Delay(PollInterval, time, cancellation);
+        }
+    }
+
+    /// <summary>Runs a session, and returns its error as a sentence; null if there is none.</summary>
+    async Task<string?> UseAsync(
+        ClusterOptions cluster,
+        ConnectionSettings pgpool,
+        Func<PcpConnection, CancellationToken, Task>? use,
+        CancellationToken cancellation
+    )
+    {
+        var pcp = cluster.Managers.Pcp!;
+        var remedy = "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
+        using var deadline = new CancellationTokenSource(use is null ? cluster.Timeout : SessionTimeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        try
+        {
+            var password = CredentialFiles.ReadPassword(pcp.PasswordFile);
+            var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
+            var socket = await ServerSocket.ConnectAsync(pgpool with { Port = pcp.Port }, session, time, linked.Token);
+            using var connection = new PcpConnection(socket);
+            await connection.LogInAsync(pcp.User, password, linked.Token);
+            remedy = "See its log";
+            if (use is not null)
+                await use(connection, linked.Token);
+            await connection.CloseAsync(linked.Token);
+            return null;
+        }
+        catch (Exception e) when (!cancellation.IsCancellationRequested)
+        {
+            if (e is ManagerClientException && e.Message.Contains("authenticat", StringComparison.Ordinal))
+                remedy = $"Put {pcp.User} into pcp.conf, with the MD5 hash of the password in {pcp.PasswordFile}";
+            var cause = deadline.IsCancellationRequested ? "no answer in time" : e.Message.TrimEnd('.');
+            return $"The session with {NameOf(cluster, pgpool)} failed: {cause}. {remedy}.";
+        }
+    }
+
+    static string NameOf(ClusterOptions cluster, ConnectionSettings pgpool) =>
+        $"pgpool ({pgpool.Host}, pcp port {cluster.Managers.Pcp!.Port})";
+
+    static Backend Identify(ClusterView view, ManagerOptions managers, PcpBackend backend)
+    {
+        var host = managers.HostAliases.FirstOrDefault(alias => alias.Matches(backend.Host))?.Host ?? backend.Host;
+        return new(backend, view.FindMember(new ReportedMember($"node {backend.Id}", host, backend.Port, null, "")));
+    }
+
+    sealed record Backend(PcpBackend State, Member? Member);
+
+    /// <summary>The next request, or the result if there is none.</summary>
+    sealed record Change(PcpRequest Request, int Id, string Name, StepResult? Result)
+    {
+        /// <summary>True if writes go to the right backend without it, so that its failure does not end a repair.</summary>
+        public bool IsOptional { get; init; }
+
+        public static Change Of(PcpRequest request, Backend backend) =>
+            new(request, backend.State.Id, backend.Member!.Id.Name, null);
+
+        public static Change Done(string outcome) => new(PcpRequest.None, 0, "", StepResult.Done(outcome));
+
+        public static Change Failed(string outcome) => new(PcpRequest.None, 0, "", StepResult.Failed(outcome));
+
+        public override string ToString() => $"{Request.ToString().ToLowerInvariant()} {Name} (node {Id})";
+    }
+
+    /// <summary>The steps that point one pgpool to a primary.</summary>
+    sealed class PrimaryMove(ClusterView view, InstanceId primary)
+    {
+        /// <summary>The backends that were attached at first. A promotion detaches them.</summary>
+        int[]? _attached;
+
+        public Change Next(Backend[] backends)
+        {
+            _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
+            if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
+                return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
+            if (!keep.State.IsAttached)
+                return Change.Of(PcpRequest.Attach, keep);
+            if (!keep.State.IsPrimary)
+                return Change.Of(PcpRequest.Promote, keep);
+            var followers = view.FollowersOf(keep.Member!).Where(member => member.State is not null).ToArray();
+            // Other primaries come first: after each attachment, pgpool chooses again among the attached primaries.
+            if (backends.FirstOrDefault(one => one != keep && IsAttachedPrimary(one)) is { } other)
+                return Change.Of(PcpRequest.Detach, other) with { IsOptional = true };
+            return
+                backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member)) is { } standby
+                ? Change.Of(PcpRequest.Attach, standby) with
+                {
+                    IsOptional = true,
+                }
+                : Change.Done($"sends writes to {primary}");
+        }
+
+        bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);
+
+        static bool IsAttachedPrimary(Backend backend) =>
+            backend is { State.IsAttached: true, Member.State.Role: ServerRole.Primary };
+    }
+}

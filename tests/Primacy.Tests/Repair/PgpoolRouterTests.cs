@@ -1,0 +1,236 @@
+using System.Net;
+using System.Net.Sockets;
+using Primacy.Evidence;
+using Primacy.Lab;
+using Primacy.Monitoring;
+using Primacy.Peers;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Repair.Routers;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Monitoring;
+using Primacy.Topology;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>Moves of a real pgpool, judged by a client that commits through it.</summary>
+[Trait("Category", "Slow")]
+public sealed class PgpoolRouterTests : IAsyncDisposable
+{
+    LabCluster? _lab;
+    PgpoolServer? _pgpool;
+    ClusterOptions _cluster = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    LabCluster Lab => _lab!;
+
+    PgpoolRouter Router => new(new RepairDirectory(() => [_cluster], (_, _) => null), TimeProvider.System);
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task PointTo_LoserRunsWithLowerNumber_MovesWritesAndKeepsStandby(bool allowsFailover)
+    {
+        await StartAsync(allowsFailover);
+        await SplitAsync(keep: 3, follower: 2);
+
+        var refused = await Router.PointToAsync(await ViewAsync(), Id(3), () => "Repairs are off.", Cancellation);
+        Assert.False(refused.IsDone);
+        Assert.EndsWith("Repairs are off. Nothing was changed.", refused.Outcome, StringComparison.Ordinal);
+        Assert.Equal(1, await CommitAsync());
+        await Lab.ExecuteAsync(1, "ALTER SYSTEM SET default_transaction_read_only = on", Cancellation);
+        await Lab.ExecuteAsync(1, "SELECT pg_reload_conf()", Cancellation);
+        await PointToAsync(3);
+
+        Assert.Equal(3, await CommitAsync());
+        Assert.Equal([false, true, true], await ReadAttachedAsync());
+        Assert.Empty(_pgpool!.Commands);
+        Assert.EndsWith("Nothing was changed.", await PointToAsync(3), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task PointTo_PrimaryIsDetached_AttachesItAndLaterTheRejoinedLoser()
+    {
+        await StartAsync();
+        await DetachAsync(2);
+        await SplitAsync(keep: 2, follower: 3);
+
+        await PointToAsync(2);
+
+        Assert.Equal(2, await CommitAsync());
+        Assert.Equal([false, true, true], await ReadAttachedAsync());
+
+        await Lab.RejoinAsync(1, primaryNumber: 2, Cancellation);
+        var attached = await Router.AttachAsync(await ViewAsync(), Id(1), Cancellation);
+
+        Assert.True(attached.IsDone, attached.Outcome);
+        Assert.Equal([true, true, true], await ReadAttachedAsync());
+        Assert.Equal(2, await CommitAsync());
+    }
+
+    [Fact]
+    public async Task PointTo_AllBackendsDetached_AttachesOnlyThePrimary()
+    {
+        await StartAsync();
+        for (var number = 3; number >= 1; number--)
+            await DetachAsync(number);
+        await SplitAsync(keep: 2, follower: 3);
+        Assert.False((await Router.AttachAsync(await ViewAsync(), Id(3), Cancellation)).IsDone);
+
+        await PointToAsync(2);
+
+        Assert.Equal(2, await CommitAsync());
+        Assert.Equal([false, true, false], await ReadAttachedAsync());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task PointTo_OtherPrimaryIsAttachedAsStandby_DetachesItIfAllowed(bool allowsFailover)
+    {
+        await StartAsync(allowsFailover);
+        await Lab.PromoteAsync(3, Cancellation);
+
+        var outcome = await PointToAsync(1);
+
+        Assert.Equal(1, await CommitAsync());
+        Assert.Equal([true, true, !allowsFailover], await ReadAttachedAsync());
+        Assert.Equal(!allowsFailover, outcome.Contains("failover is disallowed", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task FindObstacle_LoginFails_NamesCauseAndRemedy()
+    {
+        await StartAsync();
+        var pcp = _cluster.Managers.Pcp!;
+        var wrong = Path.Combine(Lab.Directory, "wrong.password");
+        await File.WriteAllTextAsync(wrong, "wrong", Cancellation);
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+        Assert.Null(await Router.FindObstacleAsync(_cluster.Name, Cancellation));
+
+        await AssertObstacleAsync(pcp with { PasswordFile = wrong }, "Put admin into pcp.conf");
+        await AssertObstacleAsync(pcp with { PasswordFile = $"{wrong}.missing" }, "password file");
+        await AssertObstacleAsync(pcp with { Port = PeerEnvironment.Ports(1)[0] }, "pcp_listen_addresses");
+        await AssertObstacleAsync(null, "managers: pcp");
+
+        var port = ((IPEndPoint)silent.LocalEndpoint).Port;
+        var managers = _cluster.Managers with { Pcp = pcp with { Port = port } };
+        _cluster = _cluster with { Managers = managers, Timeout = TimeSpan.FromMilliseconds(200) };
+        Assert.Contains("no answer", await Router.FindObstacleAsync("orders", Cancellation), StringComparison.Ordinal);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_pgpool is not null)
+            await _pgpool.DisposeAsync();
+        if (_lab is not null)
+            await _lab.DisposeAsync();
+    }
+
+    static InstanceId Id(int number) => new(LabInstance.NameOf(number));
+
+    async Task AssertObstacleAsync(PcpOptions? pcp, string expected)
+    {
+        _cluster = _cluster with { Managers = _cluster.Managers with { Pcp = pcp } };
+        var result = await Router.PointToAsync(await ViewAsync(), Id(1), () => null, Cancellation);
+
+        Assert.Contains(expected, await Router.FindObstacleAsync("orders", Cancellation), StringComparison.Ordinal);
+        Assert.False(result.IsDone);
+        Assert.Contains(expected, result.Outcome, StringComparison.Ordinal);
+    }
+
+    async Task StartAsync(bool allowsFailover = true)
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        _lab = await LabCluster.StartAsync(new LabOptions { Name = $"router-{Guid.NewGuid().ToString("N")[..12]}" });
+        _pgpool = await PgpoolServer.StartAsync(Lab, Cancellation, allowsFailover);
+        var passwordFile = Path.Combine(Lab.Directory, "pcp.password");
+        await File.WriteAllTextAsync(passwordFile, $"{Lab.Password}\n", Cancellation);
+        _cluster = new ClusterOptions
+        {
+            Name = "orders",
+            Timeout = TimeSpan.FromSeconds(15),
+            Instances =
+            [
+                .. Lab.Instances.Select(server => new InstanceOptions(
+                    new Instance(Id(server.Number), server.Host, server.Port),
+                    Settings(server.Port)
+                )),
+            ],
+            Managers = new ManagerOptions
+            {
+                Pgpools = [Settings(_pgpool.Port)],
+                Pcp = new PcpOptions(_pgpool.PcpPort, PgpoolServer.PcpUser, passwordFile),
+            },
+        };
+    }
+
+    ConnectionSettings Settings(int port) => ProbeExtensions.Settings(port) with { Password = Lab.Password };
+
+    async Task SplitAsync(int keep, int follower)
+    {
+        await Lab.PromoteAsync(keep, Cancellation);
+        await Lab.FollowAsync(follower, keep, Cancellation);
+        await Eventually.Holds(
+            async () => await ViewAsync() is var view && view.FollowersOf(view[Id(keep)]!).Any(),
+            "the standby follows the new primary"
+        );
+    }
+
+    async Task<ClusterView> ViewAsync() =>
+        (
+            await SingleCheck.RunAsync(
+                _cluster with
+                {
+                    Managers = ManagerOptions.None,
+                },
+                TimeProvider.System,
+                Cancellation
+            )
+        ).View;
+
+    async Task<string> PointToAsync(int number)
+    {
+        var result = await Router.PointToAsync(await ViewAsync(), Id(number), () => null, Cancellation);
+        TestContext.Current.TestOutputHelper?.WriteLine(result.Outcome);
+        Assert.True(result.IsDone, result.Outcome);
+        return result.Outcome;
+    }
+
+    /// <summary>Commits a transaction through pgpool, and returns the number of the server that got it.</summary>
+    async Task<int> CommitAsync()
+    {
+        await using var client = new ReconnectingConnection(
+            Settings(_pgpool!.Port),
+            _cluster.Timeout,
+            TimeProvider.System
+        );
+        var result = await client.QueryAsync("SELECT current_setting('port'), lo_create(0)", Cancellation);
+        return Lab.Instances.Single(server => $"{server.RealPort}" == result.Rows[0][0]).Number;
+    }
+
+    async Task DetachAsync(int number)
+    {
+        using (var connection = await ConnectAsync())
+            await connection.RequestAsync(PcpRequest.Detach, number - 1, Cancellation);
+        await Eventually.Holds(async () => !(await ReadAttachedAsync())[number - 1], "the backend is detached");
+    }
+
+    async Task<List<bool>> ReadAttachedAsync()
+    {
+        using var connection = await ConnectAsync();
+        return [.. (await connection.ReadBackendsAsync(Cancellation)).Select(backend => backend.IsAttached)];
+    }
+
+    async Task<PcpConnection> ConnectAsync()
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, _pgpool!.PcpPort, Cancellation);
+        var connection = new PcpConnection(socket);
+        await connection.LogInAsync(PgpoolServer.PcpUser, Lab.Password, Cancellation);
+        return connection;
+    }
+}
