@@ -132,6 +132,20 @@ internal sealed partial class LabCluster : IAsyncDisposable
         await ExecuteAsync(primary, $"CREATE DATABASE {ShopDatabase} OWNER {ShopRole}", cancellationToken);
     }
 
+    /// <summary>Grants the monitoring role the fence by settings. Before PostgreSQL 15 it does nothing.</summary>
+    public Task AllowFenceBySettingsAsync(int primary, CancellationToken cancellationToken) =>
+        PostgresMajor < 15
+            ? Task.CompletedTask
+            : ExecuteAsync(
+                primary,
+                $"""
+                GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {MonitorRole};
+                GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {MonitorRole};
+                GRANT pg_signal_backend TO {MonitorRole}
+                """,
+                cancellationToken
+            );
+
     /// <summary>
     /// Returns the first column of the first row, as superuser and without the proxy; default when it is missing or
     /// null.

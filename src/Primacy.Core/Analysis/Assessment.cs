@@ -7,6 +7,9 @@ namespace Primacy.Analysis;
 /// <param name="Findings">One result per detector, ordered by severity.</param>
 internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Findings)
 {
+    /// <summary>The verdict about conflicting primaries; null if there are none.</summary>
+    public Verdict? Split => (Of(VerdictCode.MultiplePrimaries) as Detection.Present)?.Verdict;
+
     public Detection Of(VerdictCode code)
     {
         foreach (var finding in Findings)

@@ -14,13 +14,19 @@ internal static class MemberEvidence
             followers.Length > 0 ? $"followed by {HumanReadable.List(followers)}"
             : state.IsReplicationHidden ? "the monitoring role may not see its standbys"
             : "no standby follows it";
-        var readOnly = state.IsReadOnly ? ", read-only by default (which a session can override)" : "";
+        var readOnly = DescribeRestriction(state);
         return new(
             member.Id,
             $"{member.Id} is a primary on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}{readOnly}; "
                 + $"{HumanReadable.Clients(state.Clients)}; {followed}."
         );
     }
+
+    /// <summary>Describes what keeps clients from writing, with a leading comma; empty if nothing does.</summary>
+    public static string DescribeRestriction(ServerState state) =>
+        state.IsFenced ? $", and {FenceDescription.Of(state)}"
+        : state.IsReadOnly ? ", read-only by default (which a session can override)"
+        : "";
 
     /// <summary>Describes a member without an answer: the reason and its last known state.</summary>
     public static EvidenceItem Unanswered(Member member) =>

@@ -48,6 +48,9 @@ internal enum RecommendationBasis
     /// <summary>A majority of the declared members; clients have committed on several sides.</summary>
     Majority,
 
+    /// <summary>The others were down while it was promoted, and it has served clients since.</summary>
+    Returned,
+
     /// <summary>No client transaction is lost with any other primary.</summary>
     NothingLost,
 
@@ -65,9 +68,9 @@ internal static class PrimarySelection
     static readonly TimeSpan ComparisonAgeMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Applies the rules in this order: quorum of an HA manager, no data loss, majority of the declared members. As
-    /// long as a quorum has not been queried or the WAL has not been compared, the weaker rules wait, because the
-    /// answer could overrule them a moment later.
+    /// Applies the rules in this order: quorum of an HA manager, no data loss, successor of a returned primary,
+    /// majority of the declared members. As long as a quorum has not been queried or the WAL has not been compared, the
+    /// weaker rules wait, because the answer could overrule them a moment later.
     /// </summary>
     public static PrimaryRecommendation Choose(
         ClusterView view,
@@ -77,6 +80,7 @@ internal static class PrimarySelection
     ) =>
         ByQuorum(votes)
         ?? AwaitQuorum(view, candidates)
+        ?? ByReturn(view, candidates, divergences, votes)
         ?? AwaitComparison(view, candidates, divergences)
         ?? ByNothingLost(view, candidates, divergences, votes)
         ?? ByMajority(view, candidates, divergences, votes)
@@ -99,6 +103,22 @@ internal static class PrimarySelection
                 Basis = RecommendationBasis.Quorum,
             }
             : null;
+
+    /// <summary>
+    /// A successor with client work is kept whatever the other side has, so this need not wait for that count.
+    /// </summary>
+    static PrimaryRecommendation.Keep? ByReturn(
+        ClusterView view,
+        IReadOnlyList<Member> candidates,
+        EquatableArray<Divergence> divergences,
+        EquatableArray<Vote> votes
+    )
+    {
+        if (ReturnedPrimary.Recommend(view, divergences) is not { } successor)
+            return null;
+        var lossless = ByNothingLost(view, candidates, divergences, votes) as PrimaryRecommendation.Keep;
+        return lossless?.Instance == successor.Instance ? lossless : successor;
+    }
 
     static PrimaryRecommendation.Undecidable? AwaitQuorum(ClusterView view, IReadOnlyList<Member> candidates) =>
         ManagerVotes.PendingQuorum(view, candidates) is { } manager

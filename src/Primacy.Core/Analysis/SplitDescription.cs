@@ -1,10 +1,27 @@
 using System.Globalization;
+using Primacy.Topology;
 
 namespace Primacy.Analysis;
 
 /// <summary>Describes a split in sentences.</summary>
 internal static class SplitDescription
 {
+    /// <summary>Names the sides that accept writes and the fenced ones, as the beginning of the summary.</summary>
+    public static string Writers(EquatableArray<SplitSide> sides)
+    {
+        InstanceId[] open = [.. sides.Where(side => !side.IsFenced).Select(side => side.Instance)];
+        InstanceId[] fenced = [.. sides.Where(side => side.IsFenced).Select(side => side.Instance)];
+        var writers = open switch
+        {
+            [] => "no primary accepts writes",
+            [var only] => $"only {only} accepts writes",
+            _ => $"{HumanReadable.List(open)} {(open.Length == 2 ? "both" : "all")} accept writes",
+        };
+        return fenced.Length == 0
+            ? writers
+            : $"{HumanReadable.List(fenced)} {(fenced.Length == 1 ? "is" : "are")} fenced, and {writers}";
+    }
+
     /// <summary>Describes the divergence, as the end of the summary's first sentence.</summary>
     public static string Outcome(EquatableArray<Divergence> divergences) =>
         divergences.OrderByDescending(d => d.State).ThenByDescending(d => d.IsExact).First() switch

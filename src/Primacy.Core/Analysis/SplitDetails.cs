@@ -56,6 +56,9 @@ internal sealed record SplitSide
     /// <summary>Time at which the promotion was observed; null if it was not.</summary>
     public DateTimeOffset? PromotedAt { get; init; }
 
+    /// <summary>True if a fence keeps clients from writing there.</summary>
+    public bool IsFenced { get; init; }
+
     /// <summary>True if discarding this side is proven to lose no client transactions.</summary>
     public bool NothingLost { get; init; }
 }

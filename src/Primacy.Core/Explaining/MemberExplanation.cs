@@ -16,7 +16,7 @@ internal static class MemberExplanation
         var (mark, foreign) = isForeign
             ? (ExplanationMark.Grave, $", of another database system ({state.System})")
             : (ExplanationMark.Plain, "");
-        var readOnly = state.IsReadOnly ? ", read-only by default (which a session can override)" : "";
+        var readOnly = MemberEvidence.DescribeRestriction(state);
         return new(
             $"{member.Id} answers as a {RoleName(state.Role)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
                 + $"{readOnly}{foreign}.",

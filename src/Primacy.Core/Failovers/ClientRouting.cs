@@ -9,32 +9,76 @@ namespace Primacy.Failovers;
 /// <param name="IsKnown">False if the evidence does not decide; the member then is the last one that was right.</param>
 internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 {
+    /// <summary>The last primary that was right, if it no longer accepts writes; otherwise null.</summary>
+    Member? Former { get; init; }
+
     public static ClientRouting Of(ClusterView view, EquatableArray<Incident> open, PrimarySuccession succession)
     {
         // The incident outlasts the verdict, so the other side gets no clients while the kept one misses a probe.
         var split = open.FirstOrDefault(incident => incident.Code is VerdictCode.MultiplePrimaries)?.Verdict;
+        var routing = Choose(view, split, succession);
+        return routing.Primary is { State.IsFenced: true } fenced
+            ? new(null, IsKnown: true) { Former = fenced }
+            : routing;
+    }
+
+    /// <summary>Returns the standbys that have the history of the primary and lag by at most these bytes.</summary>
+    /// <param name="acceptsLast">Includes those that followed it until it failed, and no longer stream.</param>
+    public IEnumerable<Member> Replicas(ClusterView view, ulong lagMax, bool acceptsLast = false)
+    {
+        if ((Primary ?? (acceptsLast ? Former : null)) is not { LastKnown: { } last } source)
+            return [];
+        var mayBeIdle = acceptsLast && source.State is null;
+        return view.Standbys.Where(standby =>
+            standby.State is { ClosedDatabases: null } state
+            && (mayBeIdle || state.Upstream is { IsStreaming: true })
+            && (view.Replication.RootOf(standby)?.Id ?? standby.LastKnown?.FollowedPrimary) == source.Id
+            && last.Lsn.BytesSince(state.Lsn) <= lagMax
+            && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == source.Id)
+        );
+    }
+
+    static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
+    {
         var keep = split?.Recommendation as PrimaryRecommendation.Keep;
-        if (split is { } && keep is null && view is { Primaries: [var left], PossiblyWritablePrimaries: [] })
+        if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
             return new(left, IsKnown: true);
         if ((keep?.Instance ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))
             return new(null, IsKnown: true);
         if (view.Primaries.Contains(member))
-            return new(member, IsKnown: keep is { } || (split is null && view.Primaries.Count == 1));
-        return view.UnreachablePrimaries.Contains(member) ? new(member, IsKnown: false) : new(null, IsKnown: true);
+            return new(member, IsKnown: keep is { } || StaysInService(view, member, split));
+        return view.UnreachablePrimaries.Contains(member)
+            ? new(member, IsKnown: false)
+            : new(null, IsKnown: true) { Former = member };
     }
 
-    /// <summary>Returns the standbys that stream the history of the primary and lag by at most these bytes.</summary>
-    public IEnumerable<Member> Replicas(ClusterView view, ulong lagMax) =>
-        Primary is not { LastKnown: { } primary }
-            ? []
-            : view.Standbys.Where(standby =>
-                standby.State is { Upstream.IsStreaming: true } state
-                && (view.Replication.RootOf(standby)?.Id ?? standby.LastKnown?.FollowedPrimary) == Primary.Id
-                && primary.Lsn.BytesSince(state.Lsn) <= lagMax
-                && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == Primary.Id)
-            );
+    /// <summary>Returns the primary that is left because the others are fenced or, without a decision, down.</summary>
+    static Member? FindLastWritable(ClusterView view, bool isDecided) =>
+        view.PossiblyWritablePrimaries.Count == 0
+        && (!isDecided || view.Primaries.Count > 1)
+        && view.Primaries.Where(one => !one.State!.IsFenced).ToArray() is [var only]
+            ? only
+            : null;
+
+    /// <summary>
+    /// Checks whether the last undisputed primary keeps its clients while there is no recommendation. A load balancer
+    /// ends all sessions of a server that fails one check, and two members never have a majority.
+    /// </summary>
+    static bool StaysInService(ClusterView view, Member established, Verdict? split)
+    {
+        if (split is null)
+            return view.Primaries.Count == 1;
+        if (view.PossiblyWritablePrimaries.Count > 0)
+            return false;
+        if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
+            return true;
+        // A quorum is about to name the promoted one, and every commit until then would be lost.
+        return split.Recommendation is { IsPending: true }
+            ? !view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum && report.IsFresh(view.At))
+            : view.Members.Count == 2;
+    }
 
     /// <summary>Checks whether a quorum has since elected a member that Primacy cannot reach.</summary>
     static bool IsReplaced(ClusterView view, Member member) =>

@@ -26,7 +26,8 @@ internal sealed record AutomationCountdown
 
     TimeSpan SteadyFor { get; init; }
 
-    public bool NeedsAnnouncement => SteadyFor >= SteadyTime && Decision!.Basis != Announced?.Basis;
+    public bool NeedsAnnouncement =>
+        SteadyFor >= SteadyTime && !Decision!.IsWaiting && Decision.Basis != Announced?.Basis;
 
     /// <param name="isDelivered">True if a receiver has accepted the last announcement.</param>
     public AutomationCountdown Next(AutomationDecision decision, DateTimeOffset at, bool isDelivered)
@@ -43,13 +44,19 @@ internal sealed record AutomationCountdown
 
     public AutomationCountdown AfterAnnouncement() => this with { Announced = Decision, NotifiedFor = null };
 
-    /// <summary>Returns the plan if it is to be started now. Without a veto time, no delivery is awaited.</summary>
+    /// <summary>Returns the plan if it is to be started now.</summary>
     public RepairPlan? FindDue(TimeSpan vetoTime) =>
-        SteadyFor >= SteadyTime
-        && !NeedsAnnouncement
-        && (vetoTime == TimeSpan.Zero || NotifiedFor >= vetoTime)
+        IsDue(vetoTime)
         // The first client transaction may be in the newest WAL, which is counted a moment later.
         && Decision!.Plan is { Case.LoserSide: { NothingLost: true } or { ClientCommits: > 0 } } plan
             ? plan
             : null;
+
+    /// <summary>Returns the fence if it is to be set now.</summary>
+    public FenceOrder? FindDueFence(TimeSpan vetoTime) =>
+        Decision?.Fence is { } fence && (fence.IsUrgent || IsDue(vetoTime)) ? fence : null;
+
+    /// <summary>Without a veto time, no delivery is awaited.</summary>
+    bool IsDue(TimeSpan vetoTime) =>
+        SteadyFor >= SteadyTime && !NeedsAnnouncement && (vetoTime == TimeSpan.Zero || NotifiedFor >= vetoTime);
 }

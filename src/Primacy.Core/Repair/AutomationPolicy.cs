@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Topology;
 
@@ -24,91 +25,173 @@ internal static class AutomationPolicy
         Func<RepairCase, AvailableActions?> findActions
     )
     {
+        if (context.Mode is RepairMode.Protect && ProtectionPolicy.Decide(context, view, assessment) is { } fencing)
+            return fencing;
         var found = RepairCaseFinder.Find(view, assessment, incidents);
         if (found is not RepairCaseResult.Open { Case: var repairCase })
             return Decline(((RepairCaseResult.Refused)found).Refusals);
-        var split = ((Detection.Present)assessment.Of(VerdictCode.MultiplePrimaries)).Verdict;
-        EquatableArray<string> objections =
+        EquatableArray<Objection> objections =
         [
             .. context.Objections,
             .. CheckHistory(context.LastRun, repairCase.Incident, view.At),
-            .. CheckEvidence(view, split, repairCase),
-            .. CheckManagers(view, assessment),
-            .. CheckLoss(context.Options, view, repairCase),
+            .. CheckEvidence(context, view, assessment.Split!, repairCase),
+            .. CheckManagers(context, view, assessment),
+            .. CheckLoss(context, view, repairCase),
         ];
         if (objections.Count > 0)
             return new(null, objections);
         return findActions(repairCase) is { } actions
             ? Plan(context, repairCase, actions)
-            : new(null, ["The available fences are being checked."]);
+            : new(null, [Objection.Waiting(ObjectionCodes.Checking, "The available fences are being checked.")]);
     }
 
     /// <summary>Returns why an earlier automatic repair prevents another one.</summary>
     /// <param name="incident">The key of the current incident; null if there is none.</param>
-    public static IEnumerable<string> CheckHistory(AutomaticRun? last, string? incident, DateTimeOffset now)
+    public static IEnumerable<Objection> CheckHistory(AutomaticRun? last, string? incident, DateTimeOffset now)
     {
         if (last is null)
             yield break;
         if (last.HasFailed)
-            yield return "A step of the last automatic repair failed or has an unknown result: automation is off until it is re-armed.";
+            yield return new(
+                ObjectionCodes.Disarmed,
+                "A step of the last automatic repair failed or has an unknown result: automation is off until it is re-armed."
+            );
         else if (last.Incident == incident)
-            yield return "An automatic repair was already started for this incident.";
+            yield return new(ObjectionCodes.RecentRepair, "An automatic repair was already started for this incident.");
         else if (now - last.StartedAt < BlockTime)
-            yield return $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC.";
+            yield return new(
+                ObjectionCodes.RecentRepair,
+                $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC."
+            );
     }
 
-    static IEnumerable<string> CheckEvidence(ClusterView view, Verdict split, RepairCase repairCase)
+    public static IEnumerable<Objection> CheckManagers(
+        AutomationContext context,
+        ClusterView view,
+        Assessment assessment
+    )
     {
-        // A recommendation stands while its manager does not answer, which is not enough to act.
-        var isConclusive =
-            split.Recommendation!.LosesNothing
-            || split.Split!.Votes.Any(vote => vote.Weight is VoteWeight.Quorum && vote.For == repairCase.Keep.Instance);
-        if (!isConclusive)
-            yield return $"No HA manager with a quorum decides, and {repairCase.Loser.Instance} may hold client transactions.";
-        var seen = view.Primaries.Concat(view.Standbys).Count(one => RepairCaseFinder.HasRecentAnswer(view, one));
-        if (view.Members.Count < MembersMin)
-            yield return $"The cluster has fewer than {MembersMin} members.";
-        else if (seen * 2 <= view.Members.Count)
-            yield return $"Only {seen} of {view.Members.Count} members answer.";
-        if (repairCase.Others.Count + view.PossiblyWritablePrimaries.Count > 0)
-            yield return "There may be more than two primaries.";
-    }
-
-    static IEnumerable<string> CheckManagers(ClusterView view, Assessment assessment)
-    {
+        if (context.Managers.Check(view, context.Mode) is { } unknown)
+            yield return unknown;
         foreach (var report in view.Evidence.ManagerReports)
         {
             if (report.IsPaused)
-                yield return $"{report.DisplayName} is paused.";
+                yield return new(ObjectionCodes.ManagerPaused, $"{report.DisplayName} is paused.");
             else if (report.CanHaveQuorum && !report.IsFresh(view.At))
-                yield return $"{report.DisplayName} does not answer, and may support the other primary.";
+                yield return new(
+                    ObjectionCodes.ManagerSilent,
+                    $"{report.DisplayName} does not answer, and may support the other primary."
+                );
         }
+        // After a start of Primacy, the first report may still be on its way.
+        if (view.Evidence.ManagerReports.Count < context.Managers.Reports)
+            yield return Objection.Waiting(ObjectionCodes.Checking, "The HA managers are being asked.");
         if (assessment.Of(VerdictCode.SwitchoverInProgress) is Detection.Present)
-            yield return "A switchover is in progress.";
+            yield return Objection.Waiting(ObjectionCodes.Switchover, "A switchover is in progress.");
     }
 
-    static IEnumerable<string> CheckLoss(RepairOptions options, ClusterView view, RepairCase repairCase)
+    /// <summary>A recommendation stands while its manager does not answer, which is not enough to act.</summary>
+    public static bool HasQuorum(Verdict split, InstanceId keep) =>
+        ManagerVotes.QuorumChoice(split.Split!.Votes)?.Instance == keep;
+
+    public static Objection Inconclusive(InstanceId loser) =>
+        new(
+            ObjectionCodes.Inconclusive,
+            $"No HA manager with a quorum decides, and {loser} may hold client transactions."
+        );
+
+    static IEnumerable<Objection> CheckEvidence(
+        AutomationContext context,
+        ClusterView view,
+        Verdict split,
+        RepairCase repairCase
+    )
     {
-        var loser = repairCase.Loser.Instance;
+        var objections =
+            context.Mode is RepairMode.Protect
+                ? ProtectionPolicy.CheckEvidence(context, view, split, repairCase.Loser.Instance)
+                : CheckMajority(context, view, split, repairCase);
+        return repairCase.Others.Count + view.PossiblyWritablePrimaries.Count > 0
+            ? objections.Append(new(ObjectionCodes.MorePrimaries, "There may be more than two primaries."))
+            : objections;
+    }
+
+    static IEnumerable<Objection> CheckMajority(
+        AutomationContext context,
+        ClusterView view,
+        Verdict split,
+        RepairCase repairCase
+    )
+    {
+        var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
+        if (!HasQuorum(split, keep))
+        {
+            // A manager that has just promoted the loser expects clients to follow.
+            var mayBeFailover =
+                context.Managers.Listed is not HaManagers.None && ProtectionPolicy.IsNew(view, keep, loser);
+            if (!split.Recommendation!.LosesNothing)
+                yield return Inconclusive(loser);
+            else if (mayBeFailover && !context.HasRouterStayed)
+                yield return ProtectionPolicy.AwaitRouter(context, keep, loser);
+        }
+        var seen = view.Primaries.Concat(view.Standbys).Count(one => RepairCaseFinder.HasRecentAnswer(view, one));
+        if (view.Members.Count < MembersMin)
+            yield return new(ObjectionCodes.TooFewMembers, $"The cluster has fewer than {MembersMin} members.");
+        else if (seen * 2 <= view.Members.Count)
+            yield return new(ObjectionCodes.TooFewMembers, $"Only {seen} of {view.Members.Count} members answer.");
+    }
+
+    static IEnumerable<Objection> CheckLoss(AutomationContext context, ClusterView view, RepairCase repairCase)
+    {
+        var (options, loser) = (context.Options, repairCase.Loser.Instance);
         var comparison = view.WalComparisonOf(view[loser]!, view[repairCase.Keep.Instance]!);
         var isRecent = comparison is not null && (view.At - comparison.At).Duration() <= CountAgeMax;
+        var fencesOverLimit =
+            context.Mode is RepairMode.Protect ? !repairCase.LoserSide.IsFenced : options.FencesOverLimit;
         if (repairCase.LoserSide.ClientCommits is not { } lost || !(isRecent || repairCase.LoserSide.NothingLost))
-            yield return $"The transactions of {loser} are not counted.";
-        else if (lost > options.MaxLostTransactions && !options.FencesOverLimit)
-            yield return $"Client transactions on {loser}: {lost}, but 'maxLostTransactions' is {options.MaxLostTransactions}.";
+            yield return new(ObjectionCodes.NotCounted, $"The transactions of {loser} are not counted.")
+            {
+                IsTransient = comparison is null || (isRecent && comparison.UnknownReason is null),
+            };
+        else if (lost > options.MaxLostTransactions && !fencesOverLimit)
+            yield return new(
+                ObjectionCodes.OverLimit,
+                $"Client transactions on {loser}: {lost}, but 'maxLostTransactions' is {options.MaxLostTransactions}."
+            );
+        else if (lost > 0 && context.MissingRows is { } missing)
+            yield return missing;
     }
 
     static AutomationDecision Plan(AutomationContext context, RepairCase repairCase, AvailableActions actions)
     {
         var (lost, limit) = (repairCase.LoserSide.ClientCommits, context.Options.MaxLostTransactions);
+        var protects = context.Mode is RepairMode.Protect;
+        if (protects)
+            actions = actions with { Rejoins = [.. actions.Rejoins.Where(way => !way.IsManagersOwn)] };
         var rejoins =
-            context.Mode is RepairMode.Rejoin
+            context.Mode is not RepairMode.Fence
             && lost <= limit
+            // Without a fence that leaves the server running, its rows cannot be saved first.
+            && (!protects || lost == 0 || repairCase.LoserSide.IsFenced)
             && SelectedActions.From(actions, lost == 0).Rejoin is not null;
+        if (protects && !rejoins && repairCase.LoserSide.IsFenced)
+            return new(null, [NoRejoin(repairCase, actions)]);
         var result = Planner.Plan(repairCase, rejoins ? actions : OnlyFence(actions));
         return result is PlanResult.Ready { Plan: var plan }
-            ? new(rejoins ? plan with { LossLimit = plan.LossLimit ?? limit } : plan, [])
+            ? new(rejoins ? plan with { LossLimit = plan.LossLimit ?? limit, NeedsRows = protects } : plan, [])
             : Decline(((PlanResult.Refused)result).Refusals);
+    }
+
+    static Objection NoRejoin(RepairCase repairCase, AvailableActions actions)
+    {
+        var loser = repairCase.Loser.Instance;
+        var reasons = actions.Rejoins.Select(way => way.Availability).OfType<ActionAvailability.Impossible>();
+        return repairCase.IsUnderPatroni
+            ? new(ObjectionCodes.LeftToManager, $"Patroni rejoins {loser} as soon as it runs there.")
+            : new(
+                ObjectionCodes.NoRejoin,
+                $"There is no way to rejoin {loser}. {reasons.FirstOrDefault()?.Reason ?? "Set 'rejoinCommand' under 'repair'."}"
+            );
     }
 
     /// <summary>
@@ -118,55 +201,25 @@ internal static class AutomationPolicy
     {
         var harmless = actions.Fences.Where(fence => fence.Effect is not FenceEffect.RestartsServer).ToEquatableArray();
         var first = harmless.FirstOrDefault(fence => fence.Availability is ActionAvailability.Possible);
-        return new(actions.BranchRecording, first is null ? harmless : [first]);
+        return actions with { Fences = first is null ? harmless : [first], Rejoins = [] };
     }
 
     static AutomationDecision Decline(EquatableArray<Refusal> refusals) =>
-        new(null, [.. refusals.Select(refusal => refusal.Reason)]);
+        new(null, [.. refusals.Select(Objection.Of)]);
 }
 
-/// <summary>The plan that automation may carry out, or the reasons why an operator has to decide.</summary>
-internal sealed record AutomationDecision(RepairPlan? Plan, EquatableArray<string> Objections)
+/// <summary>The plan or fence that automation may carry out, or the reasons why it does not.</summary>
+internal sealed record AutomationDecision(RepairPlan? Plan, EquatableArray<Objection> Objections)
 {
-    /// <summary>The facts that must stay the same before automation acts; empty without a plan.</summary>
-    public EquatableArray<string> Basis => Plan?.Basis ?? [];
+    /// <summary>The fence that comes before any plan; null if there is none.</summary>
+    public FenceOrder? Fence { get; init; }
+
+    /// <summary>True if all objections are expected to pass without an operator.</summary>
+    public bool IsWaiting => Objections.Count > 0 && Objections.All(one => one.IsTransient);
+
+    /// <summary>The facts that must stay the same before automation acts or declines.</summary>
+    public EquatableArray<string> Basis =>
+        Fence is { } fence ? [$"fence {fence.Loser}, keep {fence.Keep}"]
+        : IsWaiting ? ["waiting"]
+        : Plan?.Basis ?? [];
 }
-
-/// <summary>The circumstances of an automatic repair that a view of the cluster does not show.</summary>
-internal sealed record AutomationContext(RepairMode Mode, RepairOptions Options)
-{
-    /// <summary>The last automatic repair since automation was re-armed; null if there was none.</summary>
-    public AutomaticRun? LastRun { get; init; }
-
-    /// <summary>The user who vetoed the repair of this incident; null if none did.</summary>
-    public string? VetoedBy { get; init; }
-
-    public bool IsInMaintenance { get; init; }
-
-    /// <summary>True if the incident is acknowledged or silenced, so that an announcement would not be sent.</summary>
-    public bool IsMuted { get; init; }
-
-    /// <summary>Another cluster that is split or being repaired; null if there is none.</summary>
-    public string? OtherCluster { get; init; }
-
-    /// <summary>The reason why this replica may not act; null if it may.</summary>
-    public string? Prohibition { get; init; }
-
-    /// <summary>The circumstances that forbid an automatic repair, one sentence each.</summary>
-    public IEnumerable<string> Objections =>
-        new[]
-        {
-            Mode < RepairMode.Fence ? "Automatic repair is not configured." : null,
-            VetoedBy is null ? null : $"{VetoedBy} vetoed it.",
-            Prohibition,
-            IsInMaintenance ? "A maintenance window is active." : null,
-            IsMuted ? "The incident is acknowledged or silenced." : null,
-            OtherCluster is null
-                ? null
-                : $"{OtherCluster} is split or being repaired too, so the network may be at fault.",
-        }.OfType<string>();
-}
-
-/// <summary>A repair that automation has started.</summary>
-/// <param name="HasFailed">True if a step failed or its result is unknown.</param>
-internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, bool HasFailed);

@@ -7,6 +7,9 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
 {
     /// <summary>Ways to make the fenced server a standby, the preferred one first.</summary>
     public EquatableArray<AvailableRejoin> Rejoins { get; init; }
+
+    /// <summary>Making the router send writes to the primary to keep.</summary>
+    public ActionAvailability Router { get; init; } = ActionAvailability.NotApplicable;
 }
 
 /// <summary>Effect of a fence.</summary>
@@ -31,6 +34,9 @@ internal sealed record AvailableRejoin(string Name, string? Fence, ActionAvailab
 {
     /// <summary>True if it keeps no copy of the old data, and so may only be used if clients lose nothing.</summary>
     public bool IsLosslessOnly { get; init; }
+
+    /// <summary>True if the HA manager rejoins the server by itself, as soon as it runs there.</summary>
+    public bool IsManagersOwn { get; init; }
 }
 
 /// <summary>Availability of an action on a particular server. Determining it has no side effects.</summary>

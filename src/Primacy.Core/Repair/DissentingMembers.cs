@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -10,32 +11,38 @@ namespace Primacy.Repair;
 internal static class DissentingMembers
 {
     public static IEnumerable<Refusal> Objections(ClusterView view, Verdict split, Member keep, Member loser) =>
-        Followers(split, keep).Concat(Managers(view, keep, loser));
+        Followers(view, split, keep).Concat(Managers(view, keep, loser));
 
-    /// <summary>
-    /// Checks members that follow another primary. Votes of the conflicting primaries for themselves are ignored.
-    /// </summary>
-    static IEnumerable<Refusal> Followers(Verdict split, Member keep) =>
-        from vote in split.Split!.Votes
-        where vote is { Weight: VoteWeight.Member, For: not null } && vote.For != keep.Id
-        where !split.Primaries.Any(candidate => candidate.Name == vote.Voter)
+    /// <summary>Returns the routers that answer and do not send writes to a member.</summary>
+    public static IEnumerable<ManagerReport> RoutersElsewhere(ClusterView view, InstanceId primary) =>
+        view.Evidence.ManagerReports.Where(report =>
+            report.IsRouter && report.IsFresh(view.At) && !view.IsNamedPrimary(report, primary)
+        );
+
+    /// <summary>Checks members that follow another primary, also those that have no vote yet.</summary>
+    static IEnumerable<Refusal> Followers(ClusterView view, Verdict split, Member keep) =>
+        from primary in split.Primaries
+        where primary != keep.Id
+        from follower in view.FollowersOf(view[primary]!)
         select new Refusal(
             RefusalCode.PartnersDisagree,
-            $"{vote.Voter} {vote.Reason}, which is not {keep.Id}, the primary to keep.",
-            $"Make {vote.Voter} follow {keep.Id} through its HA manager, or stop it, and request a new plan."
+            $"{follower.Id} {VoteCounting.DescribeFollower(view, follower, primary)}, which is not {keep.Id}, the primary to keep.",
+            $"Make {follower.Id} follow {keep.Id} through its HA manager, or stop it, and request a new plan."
         );
 
     static IEnumerable<Refusal> Managers(ClusterView view, Member keep, Member loser) =>
         from report in view.Evidence.ManagerReports
         // The losing primary's copy of a repmgr table is part of its branch and always names itself.
-        where report.IsFresh(view.At) && report.Source != loser.Id.Name
+        where report.IsFresh(view.At) && report.Source != loser.Id.Name && !report.CanBeMoved
         from reported in report.Members
         let how = Contradicts(view, reported, keep)
         where how is not null
         select new Refusal(
             RefusalCode.PartnersDisagree,
             $"{report.DisplayName} {how}, but {keep.Id} is the primary to keep.",
-            $"Make {keep.Id} the primary in {report.Manager}, and request a new plan."
+            report.IsRouter
+                ? $"Set 'pcp' under 'managers', so that the plan moves it, or make {keep.Id} the primary in {report.Manager}, and request a new plan."
+                : $"Make {keep.Id} the primary in {report.Manager}, and request a new plan."
         );
 
     static string? Contradicts(ClusterView view, ReportedMember reported, Member keep)

@@ -53,12 +53,18 @@ internal sealed record KeepDecision(InstanceId Keep, string Reason, bool IsOpera
                 RefusalCode.Undecidable,
                 SplitDescription.Recommendation(undecidable),
                 "Try again in a few seconds."
-            );
+            )
+            {
+                IsTransient = true,
+            };
         return new(
             RefusalCode.Undecidable,
             $"No primary can be recommended: {undecidable.Reason}.{tentativeChoice}",
             $"Check the data that would be lost on each side and choose: primacy plan {view.Cluster} --keep NAME."
-        );
+        )
+        {
+            IsTransient = undecidable.TentativeChoice is not null,
+        };
     }
 
     static Refusal Unknown(Verdict split, string name) =>

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -22,7 +23,7 @@ internal static class PlanValidator
         // An approved decision stays valid until the evidence names another primary.
         var isHeld =
             approvedCase.IsOperatorDecision
-            || MultiplePrimariesOf(assessment) is { Recommendation: PrimaryRecommendation.Undecidable };
+            || assessment.Split is { Recommendation: PrimaryRecommendation.Undecidable };
         var found = RepairCaseFinder.Find(view, assessment, incidents, isHeld ? keep.Name : null);
         return found switch
         {
@@ -46,6 +47,12 @@ internal static class PlanValidator
             : FindQuorumFor(view, plan.Case.Loser.Instance) ?? FindRelapse(plan, view);
     }
 
+    /// <summary>Returns why a primary must not be fenced without a plan at the moment; null if it may.</summary>
+    public static string? BeforeDirectFence(ClusterView view, InstanceId keep, TimelineId timeline, InstanceId loser) =>
+        IsWritablePrimary(view, keep, timeline)
+            ? FindQuorumFor(view, loser)
+            : $"{keep} does not accept writes, so {loser} may be the last primary.";
+
     /// <summary>Returns the client transactions of the losing primary; null unless counted up to a position.</summary>
     public static long? CountLoss(RepairCase repairCase, ClusterView view, Lsn upTo) =>
         view[repairCase.Loser.Instance] is { } loser
@@ -60,7 +67,7 @@ internal static class PlanValidator
         view.Primaries.Any(member =>
             member.Id == instance
             && member.State!.Timeline == timeline
-            && !member.State.IsReadOnly
+            && member.State is { IsReadOnly: false, IsFenced: false }
             && RepairCaseFinder.HasRecentAnswer(view, member)
         );
 
@@ -71,7 +78,7 @@ internal static class PlanValidator
         (
             from report in view.Evidence.ManagerReports
             where report is { HasQuorum: true, IsPaused: false } && report.IsFresh(view.At)
-            where report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance)
+            where view.IsNamedPrimary(report, instance)
             select $"{report.DisplayName} names {instance} as the primary, with a quorum."
         ).FirstOrDefault();
 
@@ -82,6 +89,8 @@ internal static class PlanValidator
         List<string> missing = [];
         if (view[keep]?.State is not { Role: ServerRole.Primary })
             missing.Add($"{keep} does not answer as a primary.");
+        else
+            missing.AddRange(FindCommitObstacles(view, view[keep]!));
         foreach (var other in view.Primaries.Concat(view.UnreachablePrimaries))
         {
             if (other.Id != keep && !plan.Case.Others.Any(approvedCase => approvedCase.Instance == other.Id))
@@ -99,8 +108,34 @@ internal static class PlanValidator
         return [.. missing];
     }
 
-    static Verdict? MultiplePrimariesOf(Assessment assessment) =>
-        (assessment.Of(VerdictCode.MultiplePrimaries) as Detection.Present)?.Verdict;
+    /// <summary>Returns a sentence if the losing primary has become the one that the cluster uses; otherwise null.</summary>
+    public static string? FindReversal(RepairPlan plan, ClusterView view)
+    {
+        var (keep, loser) = (plan.Case.Keep.Instance, plan.Case.Loser.Instance);
+        var hasWon =
+            view.Primaries is [var only]
+            && only.Id == loser
+            && (view[keep]?.State is { Role: ServerRole.Standby } || FindQuorumFor(view, loser) is not null);
+        return hasWon ? $"{loser} is now the only primary, in place of {keep}." : null;
+    }
+
+    /// <summary>Returns why a client could not commit on a primary by its usual route, one sentence each.</summary>
+    static IEnumerable<string> FindCommitObstacles(ClusterView view, Member primary)
+    {
+        var state = primary.State!;
+        var synchronous = state.Standbys.Count(one => one is { SyncState: "sync" or "quorum", HasRecentReply: true });
+        if (state.IsFenced || state.IsReadOnly)
+            yield return $"{primary.Id} refuses writes.";
+        else if (WritesBlocked.FindObstacle(view) is { } obstacle)
+            yield return obstacle.Text;
+        else if (
+            state is { Setup.CommitsWaitForStandbys: true, IsReplicationHidden: false }
+            && synchronous < WaitingCommits.CountRequired(state.SynchronousStandbyNames)
+        )
+            yield return $"Commits on {primary.Id} would wait for synchronous standbys.";
+        foreach (var router in DissentingMembers.RoutersElsewhere(view, primary.Id))
+            yield return $"{router.DisplayName} does not send writes to {primary.Id}.";
+    }
 
     /// <summary>
     /// Returns why the losing primary has to be stopped again, as a sentence; null if it has not returned as a primary.
@@ -110,7 +145,7 @@ internal static class PlanValidator
     {
         var loser = plan.Case.Loser;
         return view[loser.Instance]?.State is { Role: ServerRole.Primary } state && state.StartedAt != loser.StartedAt
-            ? $"{loser.Instance} was started again at {state.StartedAt:yyyy-MM-dd HH:mm:ss} UTC, is a primary and accepts writes."
+            ? $"{loser.Instance} was started again at {state.StartedAt:yyyy-MM-dd HH:mm:ss} UTC, is a primary and {(state.IsFenced ? "is still fenced" : "accepts writes")}."
             : null;
     }
 

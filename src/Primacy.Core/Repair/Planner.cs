@@ -15,9 +15,20 @@ internal static class Planner
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
             refusals.Add(NoFence(repairCase, actions));
+        if (
+            repairCase is { NeedsRouterMove: true, IsOperatorDecision: false }
+            && actions.Router is ActionAvailability.Impossible stuck
+        )
+            refusals.Add(
+                new(
+                    RefusalCode.PartnersDisagree,
+                    $"pgpool does not use {repairCase.Keep.Instance}, and cannot be moved. {stuck.Reason}",
+                    stuck.Remedy
+                )
+            );
         if (actions.BranchRecording is not ActionAvailability.Possible recording || refusals.Count > 0)
             return new PlanResult.Refused([.. refusals]);
-        EquatableArray<PlanStep> steps = [.. PlanStepBuilder.Of(repairCase, recording, fences, rejoin)];
+        EquatableArray<PlanStep> steps = [.. PlanStepBuilder.Of(repairCase, recording, fences, rejoin, actions.Router)];
         return new PlanResult.Ready(
             new RepairPlan
             {
@@ -64,7 +75,8 @@ internal static class PlanStepBuilder
         RepairCase repairCase,
         ActionAvailability.Possible branch,
         EquatableArray<AvailableFence> fences,
-        AvailableRejoin? rejoin
+        AvailableRejoin? rejoin,
+        ActionAvailability router
     )
     {
         var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
@@ -81,6 +93,14 @@ internal static class PlanStepBuilder
         var blocking = fences.TakeWhile(fence => fence.Effect is FenceEffect.BlocksWrites).ToArray();
         foreach (var fence in blocking)
             yield return Fence(repairCase, fence);
+        if (router is ActionAvailability.Possible move)
+            yield return new(
+                PlanStepKind.MoveRouter,
+                null,
+                $"{keep} accepts writes.",
+                move.Description,
+                $"pgpool sends writes to {keep}."
+            );
         yield return CountRows(loser, isBlocked: blocking.Length > 0);
         foreach (var fence in fences.Skip(blocking.Length))
             yield return Fence(repairCase, fence);
@@ -108,7 +128,7 @@ internal static class PlanStepBuilder
             PlanStepKind.Verify,
             null,
             "The recording is complete.",
-            $"Waits until {keep} is the only primary and {loser} streams from it.",
+            $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it.",
             repairCase.Others.Count == 0
                 ? $"{keep} is the only primary, and {loser} streams from it."
                 : $"{loser} streams from {keep}; the other primaries require separate plans."
@@ -144,12 +164,9 @@ internal static class PlanStepBuilder
             PlanStepKind.CountRows,
             null,
             isBlocked ? $"{loser} is fenced." : $"The WAL of {loser} is being recorded.",
-            Sentences(
-                isBlocked
-                    ? "Counts the rows that each side has changed."
-                    : "Takes the latest count of changed rows, without delaying the fence.",
-                "With 'exportRows', names their export."
-            ),
+            isBlocked
+                ? "Counts the rows that each side has changed, and exports them to the state directory."
+                : "Takes the latest count of changed rows, without delaying the fence. With 'exportRows', names their export.",
             "The journal has the counts, or a note that they are missing."
         );
 
@@ -192,28 +209,20 @@ internal static class PlanDescription
     )
     {
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
-        var isLossless = repairCase.LoserSide.NothingLost;
-        if (rejoin is not null)
+        var stops = fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites);
+        if (!repairCase.LoserSide.NothingLost)
         {
-            if (!isLossless)
-            {
-                yield return $"Before you approve, export the rows that only {loser} has: primacy divergence {keep.Cluster} --config FILE "
-                    + "--export DIR. Afterwards they are only in the recording, and in the old data directory if it is kept.";
-            }
+            yield return fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites)
+                ? $"Carry over the rows that only {loser} has, from the export that the step count-rows names."
+                : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
+                    + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }
-        else if (fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites))
-        {
-            if (!isLossless)
-                yield return $"Read the required data of {loser} from the recording, which needs a backup from before the fork.";
+        if (rejoin is null && stops)
             yield return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
-        }
-        else
+        else if (rejoin is null && repairCase.IsUnderPatroni)
+            yield return $"Start or resume Patroni on {loser}, which rewinds it and makes it a standby of {keep.Instance}.";
+        else if (rejoin is null)
         {
-            if (!isLossless)
-            {
-                yield return $"Read the data that only {loser} has before you rejoin it. To let superusers in and no other client, set "
-                    + "CONNECTION LIMIT 0 before ALLOW_CONNECTIONS true.";
-            }
             yield return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --primary "
                 + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
                 + $"the old directory, and makes it a standby of {keep.Instance}.";

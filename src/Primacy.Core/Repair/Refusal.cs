@@ -5,6 +5,9 @@ namespace Primacy.Repair;
 /// <param name="Remedy">The solution, as a sentence.</param>
 internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy)
 {
+    /// <summary>True if it is expected to pass within seconds.</summary>
+    public bool IsTransient { get; init; }
+
     /// <summary>The name in JSON: "partners-disagree".</summary>
     public string Slug =>
         Code switch

@@ -72,6 +72,8 @@ internal static class RepairCaseFinder
                     ? [.. DissentingMembers.Objections(view, split, kept, loser).Select(o => $"{o.Reason} {o.Remedy}")]
                     : [],
                 CanRewind = pair.IsNested,
+                IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
+                NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
                 LoserSide = split.Split.Sides.First(side => side.Instance == loser.Id),
             }
@@ -85,7 +87,13 @@ internal static class RepairCaseFinder
     {
         var kept = view[decision.Keep]!;
         var loser = view[split.Primaries.First(name => name != kept.Id)]!;
-        if (!HasRecentAnswer(view, kept) || kept.State!.IsReadOnly)
+        if (kept.State!.IsFenced)
+            yield return new(
+                RefusalCode.LastPrimary,
+                $"{kept.Id} is fenced: without {loser.Id}, no server would accept writes.",
+                $"Keep {loser.Id} with --keep {loser.Id}, or lift the fence: primacy plan {view.Cluster} --reopen"
+            );
+        else if (!HasRecentAnswer(view, kept) || kept.State.IsReadOnly)
             yield return LastPrimary(kept, loser);
         if (!HasRecentAnswer(view, loser))
         {
@@ -143,7 +151,9 @@ internal static class RepairCaseFinder
         return new(
             RefusalCode.NothingToMend,
             $"{view.Cluster} has no split to repair: {assessment.Headline.Summary}",
-            "Nothing has to be done. Plans only repair multiple-primaries."
+            view.Primaries.Any(one => one.State!.IsFenced)
+                ? $"Lift the fence: primacy plan {view.Cluster} --reopen"
+                : "Nothing has to be done. Plans only repair multiple-primaries."
         );
     }
 
@@ -172,7 +182,10 @@ internal static class RepairCaseFinder
                 { UnknownReason: not null } => $"Copy the data directory of {loser.Id}, and stop it by other means.",
                 _ => "Their WAL is being compared: try again in a few seconds.",
             }
-        );
+        )
+        {
+            IsTransient = comparison is null or { UnknownReason: null, MissingPrivileges.Count: 0 },
+        };
     }
 
     static RepairCaseResult.Refused Refused(params EquatableArray<Refusal> refusals) => new(refusals);

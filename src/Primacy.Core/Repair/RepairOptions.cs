@@ -1,3 +1,5 @@
+using Primacy.Wal;
+
 namespace Primacy.Repair;
 
 /// <summary>The commands and limits for repairs of a cluster.</summary>
@@ -10,6 +12,12 @@ internal sealed record RepairOptions
 
     /// <summary>Time from the delivery of the announcement to the start of an automatic repair.</summary>
     public TimeSpan VetoTime { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>
+    public TimeSpan RouterTime { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Tables that software writes by itself on every primary. Their changes decide nothing.</summary>
+    public EquatableArray<TablePattern> Bookkeeping { get; init; }
 
     /// <summary>The most client transactions that an automatic repair may discard.</summary>
     public long MaxLostTransactions { get; init; }

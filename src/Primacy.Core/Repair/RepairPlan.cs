@@ -18,6 +18,9 @@ internal sealed record RepairPlan
     /// </summary>
     public long? LossLimit { get; init; }
 
+    /// <summary>True if the losing primary may only be stopped or rejoined after all its rows are exported.</summary>
+    public bool NeedsRows { get; init; }
+
     /// <summary>Manual work after the repair, one sentence per item.</summary>
     public required EquatableArray<string> RemainingWork { get; init; }
 
@@ -43,6 +46,7 @@ internal sealed record PlanStep(PlanStepKind Kind, string? Means, string Precond
         {
             PlanStepKind.KeepBranch => "keep-branch",
             PlanStepKind.Fence => "fence",
+            PlanStepKind.MoveRouter => "move-router",
             PlanStepKind.CountRows => "count-rows",
             PlanStepKind.CompleteBranch => "complete-branch",
             PlanStepKind.Rejoin => "rejoin",
@@ -76,6 +80,12 @@ internal enum RepairMode
 
     /// <summary>The losing primary is fenced and made a standby automatically if the evidence is conclusive.</summary>
     Rejoin,
+
+    /// <summary>
+    /// A primary that has returned or was passed over is fenced at once. Its rows are saved, and it is made a standby if
+    /// little is lost.
+    /// </summary>
+    Protect,
 }
 
 /// <summary>The kinds of steps.</summary>
@@ -87,7 +97,10 @@ internal enum PlanStepKind
     /// <summary>Stops the losing primary.</summary>
     Fence,
 
-    /// <summary>Reports the rows that each side has changed, before the losing primary ends.</summary>
+    /// <summary>Makes the router send writes to the kept primary.</summary>
+    MoveRouter,
+
+    /// <summary>Counts and exports the rows that each side has changed, before the losing primary ends.</summary>
     CountRows,
 
     /// <summary>Waits until all WAL of the losing primary is recorded.</summary>

@@ -33,10 +33,7 @@ internal sealed record StandingOrder(InstanceId Loser, InstanceId Keep, Timeline
             : null;
 
     /// <summary>Returns why the server must stay open at the moment; null if it may be closed.</summary>
-    public string? FindObjection(ClusterView view) =>
-        PlanValidator.IsWritablePrimary(view, Keep, Timeline)
-            ? PlanValidator.FindQuorumFor(view, Loser)
-            : $"{Keep} does not accept writes, so {Loser} may be the last primary.";
+    public string? FindObjection(ClusterView view) => PlanValidator.BeforeDirectFence(view, Keep, Timeline, Loser);
 
     /// <summary>Returns why the order is obsolete; null if it still applies.</summary>
     public string? FindEnd(ClusterView view) =>

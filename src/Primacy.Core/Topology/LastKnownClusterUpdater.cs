@@ -98,9 +98,20 @@ internal static class LastKnownClusterUpdater
                 FindFollowedPrimary(lastKnown.Instances[i], view, previousCluster)
             );
             if (followed != standby.FollowedPrimary)
-                (changed ??= [.. lastKnown.Instances])[i] = standby with { FollowedPrimary = followed };
+                (changed ??= [.. lastKnown.Instances])[i] = standby.Following(followed, view.At);
         }
         return changed is null ? lastKnown : lastKnown with { Instances = [.. changed] };
+    }
+
+    static LastKnownState Following(this LastKnownState standby, InstanceId? primary, DateTimeOffset now)
+    {
+        var side = standby.FollowedPrimary ?? standby.Side;
+        return standby with
+        {
+            FollowedPrimary = primary,
+            Side = primary is null ? side : null,
+            SideChangedAt = primary is not null && side is not null && primary != side ? now : standby.SideChangedAt,
+        };
     }
 
     static InstanceId? FindFollowedPrimary(LastKnownState standby, ClusterView view, LastKnownCluster previousCluster)
@@ -194,6 +205,8 @@ internal static class LastKnownClusterUpdater
             SeenAt = newest.At,
             StartedAt = state.StartedAt,
             FollowedPrimary = previous?.FollowedPrimary,
+            Side = previous?.Side,
+            SideChangedAt = previous?.SideChangedAt,
             SameServerAs = previous?.SameServerAs,
             Address = state.Address ?? previous?.Address,
             ApplicationName =

@@ -106,6 +106,10 @@ internal static class ManagerReports
         return found;
     }
 
+    /// <summary>Checks whether a report names a member as a primary.</summary>
+    public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
+        report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);
+
     static bool IsAt(Member member, ReportedMember reported) =>
         reported.Host is { } host
         && (host == member.Instance.Host || host == (member.State?.Address ?? member.LastKnown?.Address))

@@ -73,6 +73,24 @@ internal sealed record ServerState
     /// <summary>The value of synchronous_standby_names.</summary>
     public string SynchronousStandbyNames { get; init; } = "";
 
+    /// <summary>The fence by settings; null if there is none.</summary>
+    public FenceSettings? FenceSettings => FenceSettings.Parse(SynchronousStandbyNames);
+
+    /// <summary>
+    /// The quoted names of the databases that refuse clients, if Primacy has closed them or no database of an
+    /// application is open; otherwise null.
+    /// </summary>
+    public string? ClosedDatabases { get; init; }
+
+    /// <summary>True if a database has the mark that Primacy sets when it closes one.</summary>
+    public bool HasMarkedDatabases { get; init; }
+
+    /// <summary>True if a fence or closed databases keep clients from writing.</summary>
+    public bool IsFenced => ClosedDatabases is not null || FenceSettings is not null;
+
+    /// <summary>The HA managers whose library or sessions are on the server.</summary>
+    public HaManagers Managers { get; init; }
+
     /// <summary>
     /// Seconds by which a standby may lag by design, from recovery_min_apply_delay and max_standby_streaming_delay;
     /// negative if there is no limit.
@@ -105,6 +123,16 @@ internal sealed record ServerState
     /// then prove nothing.
     /// </summary>
     public bool IsReplicationHidden => MissingPrivileges.Count > 0;
+}
+
+/// <summary>The HA managers that can be recognised on a server.</summary>
+[Flags]
+internal enum HaManagers
+{
+    None = 0,
+    Repmgr = 1,
+    Patroni = 2,
+    PgAutoFailover = 4,
 }
 
 /// <summary>The use of a server's connections by its clients.</summary>

@@ -69,7 +69,7 @@ internal sealed record WalComparison
 /// <param name="To">End of the count.</param>
 /// <param name="Commits">All committed transactions.</param>
 /// <param name="ClientCommits">
-/// Commits that changed more than planner statistics. These would be lost with the branch.
+/// Commits that changed more than bookkeeping. These would be lost with the branch.
 /// </param>
 /// <param name="FirstCommitAt">Time of the first client commit, by the server's clock.</param>
 /// <param name="LastCommitAt">Time of the last client commit, by the server's clock.</param>
@@ -84,6 +84,9 @@ internal sealed record TransactionCounts(
 {
     /// <summary>WAL in the counted range, including background activity.</summary>
     public ulong Bytes => To.BytesSince(From);
+
+    /// <summary>The longest time between two client commits.</summary>
+    public TimeSpan LongestPause { get; init; }
 }
 
 /// <summary>The relation between the WAL of two instances.</summary>

@@ -9,6 +9,9 @@ internal static class CatalogFiles
     /// <summary>pg_database.</summary>
     public const uint Databases = 1262;
 
+    /// <summary>pg_db_role_setting.</summary>
+    public const uint DefaultSettings = 2964;
+
     const uint Statistic = 2619;
     const uint StatisticToast = 2840;
     const uint ExtendedData = 3429;

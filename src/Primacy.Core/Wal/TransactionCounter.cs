@@ -16,6 +16,7 @@ internal sealed class TransactionCounter
 
     readonly HashSet<uint> _clientTransactions;
     readonly Lsn _start;
+    readonly IReadOnlySet<RelationFile>? _bookkeeping;
     uint _lastClientTransaction;
     uint? _next;
     bool _isFresh;
@@ -24,10 +25,13 @@ internal sealed class TransactionCounter
     long _clientCommits;
     DateTimeOffset? _firstAt;
     DateTimeOffset? _lastAt;
+    TimeSpan _longestPause;
 
     /// <param name="start">Start of reading; earlier changes are unknown.</param>
-    public TransactionCounter(Lsn start)
+    /// <param name="bookkeeping">Files that software changes by itself on every primary; null for none.</param>
+    public TransactionCounter(Lsn start, IReadOnlySet<RelationFile>? bookkeeping = null)
     {
+        _bookkeeping = bookkeeping is { Count: > 0 } ? bookkeeping : null;
         (_clientTransactions, _start, From, To) = ([], start, start, start);
     }
 
@@ -35,6 +39,7 @@ internal sealed class TransactionCounter
     {
         (_clientTransactions, _start, From, To) = ([.. parent._clientTransactions], parent._start, fork, fork);
         (_next, _isFresh, _isSaturated) = (parent._next, parent._isFresh, parent._isSaturated);
+        _bookkeeping = parent._bookkeeping;
     }
 
     /// <summary>Creates the count of the remaining part.</summary>
@@ -42,12 +47,13 @@ internal sealed class TransactionCounter
     {
         (_clientTransactions, _start, From, To) = (whole._clientTransactions, whole._start, beginning.To, whole.To);
         (_next, _isFresh, _isSaturated) = (whole._next, whole._isFresh, whole._isSaturated);
+        _bookkeeping = whole._bookkeeping;
         (_commits, _clientCommits) = (
             whole._commits - beginning._commits,
             whole._clientCommits - beginning._clientCommits
         );
         if (_clientCommits > 0)
-            (_firstAt, _lastAt) = (firstAt, whole._lastAt);
+            (_firstAt, _lastAt, _longestPause) = (firstAt, whole._lastAt, whole._longestPause);
     }
 
     public Lsn From { get; }
@@ -58,7 +64,8 @@ internal sealed class TransactionCounter
     /// <summary>True if the start of all following transactions is known.</summary>
     public bool HasBaseline => _next is { };
 
-    public TransactionCounts Counts => new(From, To, _commits, _clientCommits, _firstAt, _lastAt);
+    public TransactionCounts Counts =>
+        new(From, To, _commits, _clientCommits, _firstAt, _lastAt) { LongestPause = _longestPause };
 
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
     public TransactionCounter Branch(Lsn fork) => new(this, fork);
@@ -86,6 +93,7 @@ internal sealed class TransactionCounter
             record.TransactionId is var id and not 0
             && id != _lastClientTransaction
             && ClientChanges.Contains(record)
+            && _bookkeeping?.Contains(WalRecordContent.Of(record).First.File) is not true
         )
             AddClientTransaction(id);
     }
@@ -112,8 +120,11 @@ internal sealed class TransactionCounter
         if (!isClientCommit)
             return;
         _clientCommits++;
-        if (end.IsValid && Time(end.At) is { } at)
-            (_firstAt, _lastAt) = (_firstAt ?? at, at);
+        if (!end.IsValid || Time(end.At) is not { } at)
+            return;
+        if (at - _lastAt is { } pause && pause > _longestPause)
+            _longestPause = pause;
+        (_firstAt, _lastAt) = (_firstAt ?? at, at);
     }
 
     /// <summary>Checks that all changes of the transaction were read. Transaction IDs wrap around.</summary>
@@ -217,12 +228,16 @@ internal static class ClientChanges
         };
 
     /// <summary>
-    /// Recognises changes of database options, such as ALLOW_CONNECTIONS, with which Primacy's own fence closes a
+    /// Recognises changes of database options and default settings, with which Primacy's own fence closes and marks a
     /// database. They change no data of clients.
     /// </summary>
     static bool IsDatabaseOption(in WalRecord record) =>
-        (record.Operation & HeapOperations) is Update or UpdateOnPage
-        && WalRecordContent.Of(record).Relation == CatalogFiles.Databases;
+        WalRecordContent.Of(record).Relation switch
+        {
+            CatalogFiles.Databases => (record.Operation & HeapOperations) is Update or UpdateOnPage,
+            CatalogFiles.DefaultSettings => true,
+            _ => false,
+        };
 
     /// <summary>
     /// Recognises changes by ANALYZE. After VACUUM FULL these catalogs have other file numbers, and the changes count

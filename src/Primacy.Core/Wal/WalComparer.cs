@@ -22,9 +22,10 @@ internal sealed class WalComparer
     bool _hasCommonBackup;
 
     /// <param name="start">Start of a segment that both servers have.</param>
-    public WalComparer(Lsn start)
+    /// <param name="bookkeeping">Files whose changes are not the work of clients; null for none.</param>
+    public WalComparer(Lsn start, IReadOnlySet<RelationFile>? bookkeeping = null)
     {
-        _common = new TransactionCounter(start);
+        _common = new TransactionCounter(start, bookkeeping);
         (_one, _other) = (new BufferedWalStream(start), new BufferedWalStream(start));
     }
 

@@ -22,7 +22,7 @@ internal static class CommandLine
             """
             primacy check 'host=db1,db2,db3 user=primacy'     check a cluster once
             primacy watch 'host=db1,db2,db3 user=primacy'     monitor a cluster and send alerts
-            primacy lab split-brain                           demonstrate the detection of a split brain
+            primacy lab split-brain                           demonstrate the repair of a split brain
             primacy watch --help                              show help for a command
             """
         ),

@@ -32,7 +32,7 @@ internal static partial class LabCommand
     static readonly HelpSection Examples = new(
         "Examples",
         """
-        primacy lab split-brain                   demonstrate the detection of a split brain
+        primacy lab split-brain                   demonstrate the repair of a split brain
         primacy lab up                            start a primary (1) and two standbys (2, 3)
         primacy lab promote 2                     promote 2 beside 1, which causes a split brain
         primacy lab rejoin 2                      make 2 a standby of the remaining primary again

@@ -37,9 +37,12 @@ internal static class PlanCommand
 
     static readonly Option[] Controls = [.. RepairControl.All.Select(OptionOf)];
 
+    /// <summary>It ends an outage, so the command of an alert works as it is, without a reason.</summary>
+    static readonly Option Reopen = Controls.Single(option => option.Name == $"--{RepairControl.Reopen.Name}");
+
     static readonly Option<string?> Reason = new("--reason", "-m")
     {
-        Description = "The reason, for the audit log. Required for every change.",
+        Description = "The reason, for the audit log. Required for every change but --reopen.",
         HelpName = "TEXT",
     };
 
@@ -56,6 +59,8 @@ internal static class PlanCommand
             Show in advance what a repair would lack, and how to provide it.
         primacy plan orders --veto --reason 'db2 is a restore test'
             Prevent the announced automatic repair.
+        primacy plan orders --reopen
+            Lift the fence of a primary, as when the one that was kept is gone for good.
         """
     );
 
@@ -107,9 +112,9 @@ internal static class PlanCommand
         var change = Array.Find(given, option => option != Readiness);
         if (given.Length > 1)
             result.AddError($"{given[0].Name} cannot be combined with {given[1].Name}");
-        else if (given is [var other] && other != Execute && IsGiven(result, Keep))
+        else if (given is [var other] && other != Execute && other != Reopen && IsGiven(result, Keep))
             result.AddError($"--keep cannot be combined with {other.Name}");
-        else if (change is not null && string.IsNullOrWhiteSpace(result.GetValue(Reason)))
+        else if (change is not null && change != Reopen && string.IsNullOrWhiteSpace(result.GetValue(Reason)))
             result.AddError($"{change.Name} requires --reason TEXT, which is recorded in the audit log");
         else if (change is null && result.GetValue(Reason) is not null)
             result.AddError("--reason requires --execute HASH");
@@ -136,8 +141,8 @@ internal static class PlanCommand
     {
         var order = new RepairControlOrder
         {
-            Reason = arguments.GetRequiredValue(Reason)!,
-            Instance = control is Option<string> instance ? arguments.GetValue(instance) : null,
+            Reason = arguments.GetValue(Reason) ?? "none given",
+            Instance = control is Option<string> instance ? arguments.GetValue(instance) : arguments.GetValue(Keep),
         };
         var path = PathOf(arguments, $"repair/{control.Name.TrimStart('-')}");
         var request = ServiceRequest.Send(HttpMethod.Post, path, order, ApiJson.Compact.RepairControlOrder) with

@@ -12,13 +12,14 @@ using Primacy.Notifications.Muting;
 using Primacy.Notifications.Webhook;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Repair.Automation;
 using Primacy.Topology;
 using Primacy.Wal;
 using Spectre.Console;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy lab split-brain</c> causes a split brain on real servers and shows its detection.</summary>
+/// <summary><c>primacy lab split-brain</c> causes a split brain on real servers and shows its automatic repair.</summary>
 internal static class SplitBrainCommand
 {
     static readonly HelpSection Examples = new(
@@ -33,10 +34,10 @@ internal static class SplitBrainCommand
     static readonly HelpSection Steps = new(
         "Steps",
         """
-        Three PostgreSQL servers and a Primacy service are started, and server 2 is promoted while server 1 is still
-        the primary. The output shows the time to detection, the evidence for both sides, the point where their data
-        diverge, and the repair: Primacy records and stops server 2, and makes it a standby again. All servers and
-        files are removed at the end.
+        Three PostgreSQL servers and a Primacy service with 'repair: protect' are started. Server 1 is killed, server
+        2 takes over, and server 1 returns as a primary, with clients that still use it. Primacy detects the split,
+        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. All servers and files
+        are removed at the end.
         """
     );
 
@@ -119,11 +120,13 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
 {
     const int Primary = 1;
     const int Promoted = 2;
+    const int Standby = 3;
 
     /// <summary>The demonstration fails if a step takes longer.</summary>
-    static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(30);
+    static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(60);
 
-    static readonly Actor Operator = new("demonstration", "command line", "127.0.0.1");
+    /// <summary>Time for which the new primary is the only one, so that the failover is complete.</summary>
+    static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(1);
 
     readonly DemoOutput _output;
     readonly LabCluster _lab;
@@ -162,13 +165,23 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     public async Task RunAsync(CancellationToken cancellation)
     {
         await LabClients.PrepareAsync(_lab, Primary, cancellation);
-        _clients.Add(LabClients.Start(_lab, Primary, count: 3, TimeProvider.System));
+        await _lab.AllowFenceBySettingsAsync(Primary, cancellation);
+        var stale = StartClients(Primary, count: 2);
         var healthy = await UntilAsync(s => s.Assessment.Headline.Code is VerdictCode.Healthy, "healthy", cancellation);
+        await PollAsync(() => new(stale.Rows > 0), () => "no client could commit", cancellation);
         _output.WriteEvent("healthy", "green", healthy.Assessment.Headline.Summary);
 
-        var detected = await SplitAsync(cancellation);
-        await ExplainAsync(detected, cancellation);
-        await RepairAsync(detected, cancellation);
+        await FailOverAsync(cancellation);
+        var detected = await ReturnAsync(stale, cancellation);
+        await RejoinAsync(cancellation);
+        var healed = await UntilAsync(s => s.Assessment.Headline.Code is VerdictCode.Healthy, "healthy", cancellation);
+        _output.WriteEvent(
+            "healthy",
+            "green",
+            $"{healed.Assessment.Headline.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
+        );
+        await UntilAsync(s => s.Incidents.Count == 0, "resolved", cancellation);
+        _output.WriteEvent("resolved", "green", "The incident is resolved.");
     }
 
     /// <summary>Keeps everything running until it is cancelled.</summary>
@@ -181,7 +194,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         );
         foreach (
             var subcommand in (string[])
-                ["status", $"promote {Promoted}", $"rejoin {Promoted}", "freeze 1", "thaw 1", "partition 1"]
+                ["status", $"promote {Standby}", $"rejoin {Standby}", "freeze 2", "thaw 2", "partition 2"]
         )
             _output.WriteDetail($"primacy lab {subcommand} --name {_lab.Name}");
         _output.WriteDetail("Press Ctrl-C to stop and remove everything.");
@@ -198,126 +211,123 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         _output.WriteEvent("end", "blue", "Removed all servers and files.");
     }
 
-    async Task<ClusterSnapshot> SplitAsync(CancellationToken cancellation)
+    LabClients StartClients(int server, int count)
     {
-        _output.WriteEvent(
-            "promote",
-            "yellow",
-            $"Promoting {Name(Promoted)} while {Name(Primary)} is still the primary: SELECT pg_promote()"
+        _clients.Add(LabClients.Start(_lab, server, count, TimeProvider.System));
+        return _clients[^1];
+    }
+
+    /// <summary>Does what an HA manager and a router do when the primary dies.</summary>
+    async Task FailOverAsync(CancellationToken cancellation)
+    {
+        await _lab.KillAsync(Primary, cancellation);
+        _output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed. Two clients keep trying to reach it.");
+        // A standby that has more WAL than the new primary could not follow it.
+        await _lab.FollowAsync(Standby, Promoted, cancellation);
+        var successor = await _lab.QueryScalarAsync<string>(
+            Standby,
+            "SELECT pg_last_wal_replay_lsn()::text",
+            cancellation
+        );
+        var isLevel = await _lab.QueryScalarAsync<bool>(
+            Promoted,
+            $"SELECT pg_last_wal_receive_lsn() >= '{successor}'",
+            cancellation
         );
         await _lab.PromoteAsync(Promoted, cancellation);
-        var promoted = TimeProvider.System.GetTimestamp();
-        // Some clients connect to the second primary, as in a real split brain.
-        _clients.Add(LabClients.Start(_lab, Promoted, count: 2, TimeProvider.System));
-        var detected = await UntilAsync(s => IsFiring(s), "multiple-primaries", cancellation);
-        var after = TimeProvider.System.GetElapsedTime(promoted).TotalMilliseconds;
-        _output.WriteEvent(
-            "DETECTED",
-            "red",
-            string.Create(CultureInfo.InvariantCulture, $"{after:0} ms after pg_promote returned:")
-        );
-        _output.WriteDetail(detected.Assessment.Headline.Summary);
-        return detected;
-    }
-
-    /// <summary>Waits until both sides have commits from clients, and prints the evidence.</summary>
-    async Task ExplainAsync(ClusterSnapshot detected, CancellationToken cancellation)
-    {
-        var split = await UntilAsync(
-            s => IsFiring(s) && s.Assessment.Headline is { Split: { } split } && split.Sides.All(HasWritten),
-            "clients' commits on both sides",
+        if (!isLevel)
+            await _lab.RejoinAsync(Standby, Promoted, cancellation);
+        var clients = StartClients(Promoted, count: 3);
+        await PollAsync(() => new(clients.Rows > 0), () => "no client could commit after the failover", cancellation);
+        await UntilAsync(
+            s =>
+                s.View.Primaries is [var only]
+                && s.View.FollowersOf(only).Any()
+                && s.View.At - only.LastKnown!.RoleSince > FailoverTime,
+            "a completed failover",
             cancellation
         );
-        var verdict = split.Assessment.Headline;
-        _output.WriteEvent("evidence", "red", $"Evidence collected {Seconds(split)} later:");
-        foreach (var evidence in verdict.Evidence)
-            _output.WriteDetail(evidence.Text);
-        _output.WriteDetail(
-            verdict.Recommendation is { } recommendation ? SplitDescription.Recommendation(recommendation) : ""
+        _output.WriteEvent(
+            "failover",
+            "yellow",
+            $"{Name(Promoted)} is promoted, {Name(Standby)} follows it, and three clients write there."
         );
-        return;
-
-        string Seconds(ClusterSnapshot snapshot) => HumanReadable.Elapsed(snapshot.At - detected.At);
-        static bool HasWritten(SplitSide side) => side.ClientCommits > 0;
     }
 
-    /// <summary>Approves Primacy's plan, as clients have written on both sides, and prints its steps.</summary>
-    async Task RepairAsync(ClusterSnapshot detected, CancellationToken cancellation)
+    /// <summary>Starts the former primary, and prints what Primacy does by itself.</summary>
+    async Task<ClusterSnapshot> ReturnAsync(LabClients stale, CancellationToken cancellation)
     {
-        var approved = await ApproveAsync(cancellation);
-        _output.WriteEvent("decided", "yellow", $"Approving the plan: keep {approved.Keep}, stop {approved.Loser}.");
-        var recorded = await UntilStepAsync("keep-branch", cancellation);
-        _output.WriteEvent("recorded", "yellow", recorded.Outcome!);
-        // Its clients write until then, and go on trying.
-        var fenced = await UntilStepAsync("fence", cancellation);
-        _output.WriteEvent("fenced", "yellow", fenced.Outcome!);
-        var lostClients = _clients[^1];
-        _clients.Remove(lostClients);
-        await lostClients.DisposeAsync();
-        var complete = await UntilStepAsync("complete-branch", cancellation);
-        _output.WriteDetail(
-            $"Its clients had written {HumanReadable.Count(lostClients.Rows, "row")}. {complete.Outcome}"
+        var before = stale.Rows;
+        _output.WriteEvent("return", "yellow", $"{Name(Primary)} is started again, as a primary.");
+        var starting = _lab.StartAsync(Primary, cancellation);
+        var detected = await UntilAsync(IsFiring, "multiple-primaries", cancellation);
+        _output.WriteEvent("DETECTED", "red", detected.Assessment.Headline.Summary);
+        var fenced = await UntilAsync(
+            s => s.View[new(Name(Primary))]?.State is { IsFenced: true },
+            "a fence",
+            cancellation
         );
-
-        await RejoinAsync(cancellation);
-        await UntilRunAsync(run => run.State is RepairRunState.Verified, "a verified repair", cancellation);
-        var healed = await UntilAsync(s => s.Assessment.Headline.Code is VerdictCode.Healthy, "healthy", cancellation);
+        await starting;
         _output.WriteEvent(
-            "healthy",
+            "FENCED",
             "green",
-            $"{healed.Assessment.Headline.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"Primacy has fenced {Name(Primary)} by itself, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
+            )
         );
-        await UntilAsync(s => s.Incidents.Count == 0, "resolved", cancellation);
-        _output.WriteEvent("resolved", "green", "The incident is resolved.");
-    }
+        foreach (var evidence in fenced.Assessment.Headline.Evidence)
+            _output.WriteDetail(evidence.Text);
+        _output.WriteDetail(SplitDescription.Recommendation(fenced.Assessment.Split!.Recommendation!));
 
-    /// <summary>Approves the current plan, or the next one if it has changed in the meantime.</summary>
-    async Task<RepairRun> ApproveAsync(CancellationToken cancellation)
-    {
-        RepairRun? run = null;
-        RepairStatus? status = null;
-        await PollAsync(
-            async () =>
-            {
-                status = await _host.Repairs.GetStatusAsync(_lab.Name, keep: null, cancellation);
-                if (status?.Hash is { } hash)
-                {
-                    var approval = new PlanApproval(_lab.Name, hash, null, "demonstration", Operator);
-                    var result = await _host.Repairs.ApproveAsync(approval, cancellation);
-                    run = (result as OperationResult<RepairRun>.Succeeded)?.Value;
-                }
-                return run is not null;
-            },
-            () => $"expected 'an approved plan', last state: {status?.Objection ?? "no plan"}",
-            cancellation
+        var rows = await UntilSavedAsync(cancellation);
+        _output.WriteEvent(
+            "saved",
+            "green",
+            $"Its clients had written {HumanReadable.Count(stale.Rows - before, "row")} since its return. {rows}"
         );
-        return run!;
+        _clients.Remove(stale);
+        await stale.DisposeAsync();
+        return detected;
     }
 
     async Task RejoinAsync(CancellationToken cancellation)
     {
         if (RejoinObstacle is { } obstacle)
         {
-            _output.WriteEvent("rejoin", "yellow", $"{obstacle}, so the lab itself makes {Name(Promoted)} a standby.");
-            await _lab.RejoinAsync(Promoted, Primary, cancellation);
+            _output.WriteEvent("rejoin", "yellow", $"{obstacle}, so the lab itself makes {Name(Primary)} a standby.");
+            await _lab.RejoinAsync(Primary, Promoted, cancellation);
             return;
         }
-        await UntilStepAsync("rejoin", cancellation);
+        await UntilRunAsync(run => run.State is RepairRunState.Verified, "a verified repair", cancellation);
         _output.WriteEvent(
             "rejoined",
             "green",
-            $"The plan has run 'primacy rejoin': {Name(Promoted)} is a standby of {Name(Primary)}, and its old data is kept."
+            $"Primacy has run 'primacy rejoin': {Name(Primary)} is a standby of {Name(Promoted)}, and its old data is kept."
         );
     }
 
-    async Task<RepairRunStep> UntilStepAsync(string slug, CancellationToken cancellation)
+    /// <summary>Waits until the final count is known and, if clients have written, their rows are exported.</summary>
+    async Task<string> UntilSavedAsync(CancellationToken cancellation)
     {
-        var run = await UntilRunAsync(
-            run => run.Steps.Any(step => step.Slug == slug && step.State is RepairStepState.Done),
-            slug,
+        if (RejoinObstacle is null)
+        {
+            var run = await UntilRunAsync(
+                run => RowsStep(run).State is RepairStepState.Done,
+                "saved rows",
+                cancellation
+            );
+            return RowsStep(run).Outcome!;
+        }
+        // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
+        await PollAsync(
+            () => new(_host.AutomationOf(_lab.Name) is { State: AutomationState.Declined }),
+            () => "the rows were not saved",
             cancellation
         );
-        return run.Steps.Last(step => step.Slug == slug);
+        return $"They are exported to {Path.Combine(StateOf(_lab), "rows")}.";
+
+        static RepairRunStep RowsStep(RepairRun run) => run.Steps.Single(step => step.Slug == "count-rows");
     }
 
     async Task<RepairRun> UntilRunAsync(
@@ -383,6 +393,8 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
     static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
 
+    static string StateOf(LabCluster lab) => Path.Combine(lab.Directory, "watcher");
+
     static WatchOptions Watch(LabCluster lab, string[] rejoinCommand) =>
         new()
         {
@@ -391,8 +403,14 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
                 new ClusterOptions
                 {
                     Name = lab.Name,
-                    Repair = RepairMode.Propose,
-                    RepairOptions = new() { RejoinCommand = [.. rejoinCommand] },
+                    Repair = RepairMode.Protect,
+                    Managers = new() { IsNone = true },
+                    RepairOptions = new()
+                    {
+                        RejoinCommand = [.. rejoinCommand],
+                        VetoTime = TimeSpan.Zero,
+                        MaxLostTransactions = 10_000,
+                    },
                     Instances = lab
                         .Instances.Select(instance => LabInstanceOptions.For(lab, instance))
                         .ToEquatableArray(),
@@ -402,7 +420,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
             // The default port may be in use by a production service.
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             // Inside the lab's directory, so that it is removed with the lab.
-            StateDirectory = Path.Combine(lab.Directory, "watcher"),
+            StateDirectory = StateOf(lab),
         };
 }
 

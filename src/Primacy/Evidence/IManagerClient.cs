@@ -10,6 +10,9 @@ internal interface IManagerClient : IAsyncDisposable
     /// query may run at a time.
     /// </summary>
     Task<ManagerReport> GetReportAsync(CancellationToken cancellation);
+
+    /// <summary>Queries the state for a decision that waits for it.</summary>
+    Task<ManagerReport> GetUrgentReportAsync(CancellationToken cancellation) => GetReportAsync(cancellation);
 }
 
 /// <summary>

@@ -22,13 +22,31 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
 
     ReportedPromotion? _scheduled;
 
-    public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    /// <summary>The addresses that did not answer the last request that waited for all.</summary>
+    Uri[] _silent = [];
+
+    public Task<ManagerReport> GetReportAsync(CancellationToken cancellation) => QueryAsync([], cancellation);
+
+    /// <summary>Once the leader has answered, addresses that were silent before are not awaited.</summary>
+    public Task<ManagerReport> GetUrgentReportAsync(CancellationToken cancellation) =>
+        QueryAsync(_silent, cancellation);
+
+    async Task<ManagerReport> QueryAsync(Uri[] optional, CancellationToken cancellation)
     {
         using var deadline = new CancellationTokenSource(timeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
         var started = time.GetTimestamp();
-        var responses = await Task.WhenAll(options.Urls.Select(url => RequestAsync(url, ReduceTimeout, linked.Token)));
+        Task<PatroniResponse>[] requests =
+        [
+            .. options.Urls.Select(url => RequestAsync(url, ReduceTimeout, linked.Token)),
+        ];
+        var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(options.Urls[index])));
+        if (awaited.Any(response => response.HoldsLeaderKey))
+            await deadline.CancelAsync();
+        var responses = await Task.WhenAll(requests);
         cancellation.ThrowIfCancellationRequested();
+        if (optional.Length == 0)
+            _silent = [.. responses.Where(response => response.Cluster is null).Select(response => response.Url)];
         var leaders = responses.Where(response => response is { HoldsLeaderKey: true, Cluster: { } }).ToArray();
         var best = leaders.FirstOrDefault() ?? Array.Find(responses, response => response.Cluster is { });
         _isStandbyCluster = best?.Cluster!.HasStandbyLeader ?? _isStandbyCluster;

@@ -33,6 +33,9 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
         _historyReader = new TimelineHistoryReader(time, HistoryTimeout);
     }
 
+    /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
+    public EquatableArray<TablePattern> Bookkeeping { get; init; }
+
     /// <summary>Reads the history of an instance's timeline, or returns why that failed.</summary>
     public async Task<TimelineHistoryResult> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation)
     {
@@ -95,6 +98,12 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
                 ComparisonBuilder.Build(one, other, null, timeoutError() ?? obstacle, _time.GetUtcNow())
             );
         var canContinue = progress?.AppliesTo(one.Info!, other.Info!) is true;
+        if (!canContinue)
+            reader.Bookkeeping = await new BookkeepingReader(Bookkeeping, _time).ReadAsync(
+                one.Settings,
+                other.Settings,
+                cancellation
+            );
         var comparer = canContinue ? progress!.Comparer : await reader.StartAsync(presumed, cancellation);
         if (comparer is { })
             await reader.ContinueAsync(comparer, cancellation);

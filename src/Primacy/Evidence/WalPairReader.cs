@@ -14,6 +14,9 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
 
     public ComparedServer Other => other;
 
+    /// <summary>The files whose changes are not the work of clients; null for none.</summary>
+    public IReadOnlySet<RelationFile>? Bookkeeping { get; set; }
+
     /// <summary>The reason why reading stopped early, as a sentence without a full stop.</summary>
     public string? Error { get; private set; }
 
@@ -27,7 +30,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
         WalComparer? best = null;
         for (var attempts = 0; search.Candidate is { } candidate; attempts++)
         {
-            var comparer = new WalComparer(new Lsn((ulong)candidate * segment));
+            var comparer = new WalComparer(new Lsn((ulong)candidate * segment), Bookkeeping);
             if (!await TryReadAsync(comparer, cancellation))
             {
                 search.ExcludeRemoved();

@@ -7,11 +7,14 @@ using Primacy.Repair.Readiness;
 
 namespace Primacy.Hosting;
 
-/// <summary>Runs automatic repairs, standing orders and readiness checks, and exports their metrics.</summary>
+/// <summary>Runs automatic repairs, standing orders and readiness checks, keeps fences, and exports their metrics.</summary>
 internal sealed partial class RepairService(
     RepairDirectory directory,
     RepairAutomation automation,
     StandingOrderExecutor orders,
+    DirectFence fence,
+    FenceKeeper keeper,
+    SnapshotFeed feed,
     RepairReadinessMonitor readiness,
     IMeterFactory meters,
     IHostApplicationLifetime lifetime,
@@ -36,6 +39,11 @@ internal sealed partial class RepairService(
             MeasureAutomation,
             description: "1 if automatic repair is off after a failure, until it is re-armed."
         );
+        meter.CreateObservableGauge(
+            "primacy_repair_objection",
+            MeasureObjections,
+            description: "1 for each reason why automatic repair does not act now."
+        );
         var refresh = Task.CompletedTask;
         while (!stoppingToken.IsCancellationRequested)
         {
@@ -43,10 +51,16 @@ internal sealed partial class RepairService(
                 LogFailed(fault);
             if (refresh.IsCompleted)
                 refresh = readiness.RefreshAsync(stoppingToken);
-            await Task.Delay(Evaluate(stoppingToken) ? BusyInterval : IdleInterval, time, stoppingToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var split = feed.NextSplit();
+            var isBusy = Evaluate(stoppingToken);
+            // A new split ends the long wait, since every moment before a fence loses commits.
+            await (
+                isBusy
+                    ? Task.Delay(BusyInterval, time, stoppingToken)
+                    : split.WaitAsync(IdleInterval, time, stoppingToken)
+            ).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        await Task.WhenAll(refresh, orders.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(refresh, fence.Idle, keeper.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     bool Evaluate(CancellationToken stop)
@@ -54,7 +68,7 @@ internal sealed partial class RepairService(
         try
         {
             var hasOrders = orders.Evaluate(stop);
-            return automation.Evaluate() || hasOrders;
+            return automation.Evaluate(stop) | keeper.Evaluate(stop) | hasOrders;
         }
         // Nothing is done that cannot be written down. The watchers report the state of the journal.
         catch (JournalException)
@@ -84,6 +98,11 @@ internal sealed partial class RepairService(
         let status = automation.GetStatus(cluster)
         where status is not null
         select new Measurement<long>(status.State is AutomationState.Disarmed ? 1 : 0, Label("cluster", cluster.Name));
+
+    IEnumerable<Measurement<long>> MeasureObjections() =>
+        from cluster in directory.Clusters
+        from code in (automation.GetStatus(cluster)?.Objections ?? []).Select(one => one.Code).Distinct()
+        select new Measurement<long>(1, Label("cluster", cluster.Name), Label("code", code));
 
     static KeyValuePair<string, object?> Label(string name, string value) => new(name, value);
 

@@ -46,6 +46,8 @@ internal static class RepairServices
         services.AddSingleton<RepairLog>();
         services.AddSingleton<AutomationContextReader>();
         services.AddSingleton(provider => CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>()));
+        services.AddSingleton<DirectFence>();
+        services.AddSingleton<FenceKeeper>();
         services.AddSingleton<RepairAutomation>();
         services.AddSingleton<StandingOrderExecutor>();
         services.AddSingleton<RepairControls>();
@@ -56,6 +58,7 @@ internal static class RepairServices
         )
         {
             FindRecording = provider.GetService<SplitStore>() is { } store ? store.Find : null,
+            Reserved = provider.GetRequiredService<ReservedSessions>(),
         });
         services.AddSingleton<DivergenceHistory>();
         services.AddSingleton(provider => new DivergenceMonitor(
@@ -78,6 +81,12 @@ internal static class RepairServices
         var store = new SplitStore(options.StateDirectory, options.Splits);
         services.AddSingleton(store);
         services.AddSingleton<SplitRowExport>();
+        services.AddSingleton(provider => new LoserRowExport(
+            Path.Combine(Path.GetFullPath(options.StateDirectory), "rows"),
+            provider.GetRequiredService<RepairDirectory>(),
+            provider.GetRequiredService<DivergenceReader>(),
+            provider.GetRequiredService<TimeProvider>()
+        ));
         services.AddSingleton(provider => new SplitRecorder(
             provider.GetRequiredService<SnapshotFeed>(),
             provider.GetRequiredService<RepairDirectory>().FindConnection,
@@ -117,6 +126,17 @@ internal static class RepairServices
         )
         {
             Rejoiners = [.. provider.GetServices<IRejoiner>()],
+            Router = provider.GetRequiredService<PgpoolRouter>(),
+        });
+        services.AddSingleton<ReservedSessions>();
+        services.AddSingleton(provider =>
+        {
+            var directory = provider.GetRequiredService<RepairDirectory>();
+            return new SqlFence(directory.FindConnectionForChanges, provider.GetRequiredService<TimeProvider>())
+            {
+                FindManagedDatabases = directory.FindManagedDatabases,
+                Readers = (provider.GetRequiredService<ReservedSessions>(), directory.FindConnection),
+            };
         });
         services.AddSingleton<PgpoolRouter>();
         services.AddSingleton<RepairReadinessCheck>();
@@ -179,10 +199,7 @@ internal static class RepairServices
             branches,
             provider.GetRequiredService<TimeProvider>()
         ));
-        services.AddSingleton<IFence>(provider => new SqlFence(
-            provider.GetRequiredService<RepairDirectory>().FindConnectionForChanges,
-            provider.GetRequiredService<TimeProvider>()
-        ));
+        services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());
         services.AddSingleton<IFence, CommandFence>();
         services.AddSingleton<IFence, CloudNativePgFence>();
         services.AddSingleton<IFence>(provider => new PodFence(

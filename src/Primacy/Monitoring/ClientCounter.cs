@@ -21,12 +21,29 @@ internal sealed class ClientCounter(TimeProvider time)
         return new(
             row.GetInt32(0),
             new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds),
-            new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)])
+            new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
+            ReadManagers(row)
         );
+    }
+
+    static HaManagers ReadManagers(ResultRow row)
+    {
+        var libraries = row.Text(6) ?? "";
+        return (row.GetBoolean(5) ? HaManagers.Patroni : HaManagers.None)
+            | Loaded("repmgr", HaManagers.Repmgr)
+            | Loaded("pgautofailover", HaManagers.PgAutoFailover);
+
+        HaManagers Loaded(string library, HaManagers manager) =>
+            libraries.Contains(library, StringComparison.Ordinal) ? manager : HaManagers.None;
     }
 
     static string[] ReadSessions(ResultRow row, int column) => row.Text(column)?.Split(' ') ?? [];
 }
 
-/// <summary>The use of a server by clients, and Primacy's own sessions.</summary>
-internal sealed record ClientUsage(int Clients, ConnectionUsage Connections, ProbeSessions Sessions);
+/// <summary>The use of a server by clients and HA managers, and Primacy's own sessions.</summary>
+internal sealed record ClientUsage(
+    int Clients,
+    ConnectionUsage Connections,
+    ProbeSessions Sessions,
+    HaManagers Managers
+);

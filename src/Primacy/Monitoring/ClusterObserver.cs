@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Evidence;
 using Primacy.Topology;
 
@@ -15,7 +16,10 @@ internal sealed class ClusterObserver(ClusterOptions cluster, TimeProvider time)
     readonly ClusterProbes _probes = new(cluster, time);
     readonly ManagerPoller _managers = new(cluster, time);
     readonly EvidenceCollector _evidenceCollector = new(
-        new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time),
+        new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)
+        {
+            Bookkeeping = cluster.Bookkeeping,
+        },
         time
     );
     readonly ClusterPolicy _policy = cluster.Policy.ForPolling(cluster.Interval, cluster.Timeout);
@@ -43,6 +47,8 @@ internal sealed class ClusterObserver(ClusterOptions cluster, TimeProvider time)
             // The first result is kept: a member that does not answer the second time may still be a primary.
             step = Analyze(ClusterStateMachine.Confirm, step.State);
         }
+        if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
+            _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical

@@ -2,6 +2,7 @@ using Primacy.Evidence;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Monitoring;
 
@@ -39,6 +40,12 @@ internal sealed record ClusterOptions
     public RepairLogin? RepairLogin { get; init; }
 
     public ClusterPolicy Policy { get; init; } = ClusterPolicy.Default;
+
+    /// <summary>The tables that are known to be bookkeeping: the listed ones, and those of a configured repmgr.</summary>
+    public EquatableArray<TablePattern> Bookkeeping =>
+        Managers.Repmgr is { } repmgr
+            ? [.. RepairOptions.Bookkeeping, new(repmgr.Database, "repmgr", null)]
+            : RepairOptions.Bookkeeping;
 }
 
 /// <summary>A role for repairs, so that the everyday role needs no privileges beyond monitoring.</summary>

@@ -18,6 +18,8 @@ internal sealed class ManagerPoller : IAsyncDisposable
     readonly CancellationTokenSource _stop = new();
     readonly IManagerClient[] _clients;
     readonly ManagerReport?[] _reports;
+    readonly (CancellationTokenSource? End, DateTimeOffset StartedAt)[] _cycles;
+    readonly Lock _gate = new();
     Task[] _polling = [];
 
     public ManagerPoller(ClusterOptions cluster, TimeProvider time)
@@ -27,6 +29,7 @@ internal sealed class ManagerPoller : IAsyncDisposable
         _feed = cluster.Managers.ReportFeed;
         _clients = [.. CreateClients(cluster, time)];
         _reports = new ManagerReport?[_clients.Length];
+        _cycles = new (CancellationTokenSource?, DateTimeOffset)[_clients.Length];
     }
 
     /// <summary>
@@ -59,6 +62,22 @@ internal sealed class ManagerPoller : IAsyncDisposable
     public void Start() =>
         _polling = [.. Enumerable.Range(0, _clients.Length).Select(index => Task.Run(() => PollAsync(index)))];
 
+    /// <summary>
+    /// Asks the managers that can have a quorum again, unless they were asked since a time. A query in progress is
+    /// given up, because its answer would be too old to decide.
+    /// </summary>
+    public void PollQuorumsNow(DateTimeOffset? since)
+    {
+        lock (_gate)
+        {
+            foreach (var (index, cycle) in _cycles.Index())
+            {
+                if (cycle.StartedAt < since && Volatile.Read(ref _reports[index]) is { CanHaveQuorum: true })
+                    _ = cycle.End?.CancelAsync();
+            }
+        }
+    }
+
     /// <summary>Polls each manager once.</summary>
     public async Task<EquatableArray<ManagerReport>> PollOnceAsync(CancellationToken cancellation) =>
         [.. await Task.WhenAll(_clients.Select(client => client.GetReportAsync(cancellation))), .. PushedReports];
@@ -78,12 +97,27 @@ internal sealed class ManagerPoller : IAsyncDisposable
     async Task PollAsync(int index)
     {
         using var timer = new PeriodicTimer(Interval, _time);
-        try
+        for (var isUrgent = false; !_stop.IsCancellationRequested; )
         {
-            do Volatile.Write(ref _reports[index], await _clients[index].GetReportAsync(_stop.Token));
-            while (await timer.WaitForNextTickAsync(_stop.Token));
+            using var cycle = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
+            lock (_gate)
+                _cycles[index] = (cycle, _time.GetUtcNow());
+            try
+            {
+                var client = _clients[index];
+                var query = isUrgent ? client.GetUrgentReportAsync(cycle.Token) : client.GetReportAsync(cycle.Token);
+                Volatile.Write(ref _reports[index], await query);
+                await timer.WaitForNextTickAsync(cycle.Token);
+            }
+            // A cancelled query may surface as a connection error.
+            catch (Exception) when (cycle.IsCancellationRequested) { }
+            finally
+            {
+                lock (_gate)
+                    _cycles[index] = default;
+            }
+            isUrgent = cycle.IsCancellationRequested;
         }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested) { }
     }
 
     static IEnumerable<IManagerClient> CreateClients(ClusterOptions cluster, TimeProvider time)

@@ -75,9 +75,12 @@ internal sealed class ProbeConnection(
         return new(await PostgresConnection.OpenAsync(settings, session, time, cancellation), nameAddresses, time);
     }
 
+    ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
+
     public async Task<ServerState> QueryAsync(ProbeScope scope)
     {
-        _areDetailsRequested |= scope is ProbeScope.Details;
+        // The position does not show that databases were opened again.
+        _areDetailsRequested |= scope is ProbeScope.Details || _state?.ClosedDatabases is not null;
         if (_state is { } known && !AreDetailsDue(scope))
         {
             var position = PositionQuery.Read(await ReadAsync(PositionQuery.For(known.Role)), _position!);
@@ -121,6 +124,7 @@ internal sealed class ProbeConnection(
             if (ServerStateReader.ReadStandby(row) is { } standby)
                 standbys.Add(standby);
         }
+        var databases = await Databases.ReadAsync();
         _detailsTook = time.GetElapsedTime(started);
         var isUnchanged = _position is { } earlier && position.Matches(earlier);
         var usage = _usage;
@@ -140,6 +144,9 @@ internal sealed class ProbeConnection(
             Clients = state.IsReplicationHidden ? null : usage.Clients,
             Usage = state.IsReplicationHidden ? null : usage.Connections,
             Sessions = usage.Sessions,
+            Managers = usage.Managers,
+            ClosedDatabases = databases.Closed,
+            HasMarkedDatabases = databases.IsMarked,
             NameAddresses = nameAddresses,
             Standbys = [.. standbys],
         };
@@ -153,8 +160,7 @@ internal sealed class ProbeConnection(
 
     async Task<ClientUsage> ReadUsageAsync(ServerRole role)
     {
-        var usage = _clients.Read(await ReadAsync(ProbeQuery.Clients));
-        await _rows.SkipRestAsync();
+        var usage = await ReadOneAsync(ProbeQuery.Clients, _clients.Read);
         _clientsReadAt = time.GetTimestamp();
         MarkQueried();
         return role is ServerRole.Primary && await _disk.IsFullAsync()
@@ -171,6 +177,13 @@ internal sealed class ProbeConnection(
         MarkQueried();
         await _rows.ExecutePreparedAsync(statement);
         return await _rows.ReadAsync() ?? throw MessageFraming.ProtocolViolation($"the server returned no row");
+    }
+
+    async ValueTask<T> ReadOneAsync<T>(string statement, Func<ResultRow, T> convert)
+    {
+        var result = convert(await ReadAsync(statement));
+        await _rows.SkipRestAsync();
+        return result;
     }
 
     void MarkQueried() => Volatile.Write(ref _queriedAt, time.GetTimestamp());

@@ -114,16 +114,21 @@ internal static class ProbeQuery
 
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
-    /// session and all of Primacy. It costs a server 6 µs per session. The caller of pg_promote is not a client.
+    /// session and all of Primacy, and the signs of HA managers. It costs a server 6 µs per session. Managers and the
+    /// caller of pg_promote are not clients.
     /// </summary>
-    public const string Clients = """
+    public const string Clients = $"""
         SELECT count(*) FILTER (WHERE application_name <> current_setting('application_name')
-                                  AND wait_event IS DISTINCT FROM 'Promote')::int4,
+                                  AND wait_event IS DISTINCT FROM 'Promote'
+                                      AND NOT {DatabaseQueries.IsManagerSession})::int4,
                (current_setting('max_connections')::int4 - current_setting('superuser_reserved_connections')::int4
                    - COALESCE(current_setting('reserved_connections', true)::int4, 0) - count(*))::int4,
                string_agg(id, ' ') FILTER (WHERE wait_event = 'SyncRep'),
                string_agg(id, ' ') FILTER (WHERE pid = pg_backend_pid()),
-               string_agg(id, ' ') FILTER (WHERE application_name = current_setting('application_name'))
+               string_agg(id, ' ') FILTER (WHERE application_name = current_setting('application_name')),
+               count(*) FILTER (WHERE application_name LIKE 'Patroni%') > 0,
+               CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
+                    THEN current_setting('shared_preload_libraries') END
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id FROM pg_stat_activity) AS session
          WHERE backend_type = 'client backend'
         """;

@@ -21,14 +21,23 @@ internal sealed class SnapshotFeed
     /// <summary>Completed with the next change; null while no reader waits.</summary>
     TaskCompletionSource? _changed;
 
+    TaskCompletionSource _split = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>The newest snapshot of each cluster, by name.</summary>
     public ImmutableSortedDictionary<string, ClusterSnapshot> Newest => Volatile.Read(ref _newest);
 
     public void Publish(ClusterSnapshot snapshot)
     {
+        var isNewSplit =
+            snapshot.FindSplit() is not null && Newest.GetValueOrDefault(snapshot.Cluster)?.FindSplit() is null;
         ImmutableInterlocked.Update(ref _newest, static (all, one) => all.SetItem(one.Cluster, one), snapshot);
         Signal();
+        if (isNewSplit)
+            Interlocked.Exchange(ref _split, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
+
+    /// <summary>Completes when the next split of any cluster begins.</summary>
+    public Task NextSplit() => Volatile.Read(ref _split).Task;
 
     /// <summary>Removes a cluster that is no longer monitored.</summary>
     public void Remove(string cluster)

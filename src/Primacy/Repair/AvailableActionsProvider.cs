@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Repair.Routers;
 
 namespace Primacy.Repair;
 
@@ -33,6 +34,9 @@ internal sealed class AvailableActionsProvider(
 
     /// <summary>The ways to rejoin, the preferred one first.</summary>
     public IReadOnlyList<IRejoiner> Rejoiners { get; init; } = [];
+
+    /// <summary>Moves pgpool; null if no router can be moved.</summary>
+    public PgpoolRouter? Router { get; init; }
 
     /// <summary>Returns a result that is at most seconds old, for requests that only show it.</summary>
     public async Task<AvailableActions> GetRecentAsync(RepairCase repairCase, CancellationToken cancellation)
@@ -123,7 +127,15 @@ internal sealed class AvailableActionsProvider(
         var recording = CheckAsync(stop => checkRecorder(stop) ?? new(ActionAvailability.NotApplicable), cancellation);
         var fencing = Task.WhenAll(fences.Select(CheckFenceAsync));
         var rejoining = Task.WhenAll(Rejoiners.Select(CheckRejoinerAsync));
-        return new AvailableActions(await recording, [.. await fencing]) { Rejoins = [.. await rejoining] };
+        var routing = CheckAsync(
+            stop => Router?.CheckAvailabilityAsync(servers.Keep, stop) ?? new(ActionAvailability.NotApplicable),
+            cancellation
+        );
+        return new AvailableActions(await recording, [.. await fencing])
+        {
+            Rejoins = [.. await rejoining],
+            Router = await routing,
+        };
 
         async Task<AvailableFence> CheckFenceAsync(IFence fence) =>
             new(fence.Name, fence.Effect, await CheckAsync(stop => checkFence(fence, stop), cancellation));
@@ -136,6 +148,7 @@ internal sealed class AvailableActionsProvider(
             )
             {
                 IsLosslessOnly = way.IsLosslessOnly(servers.Loser.Cluster),
+                IsManagersOwn = way.IsManagersOwn,
             };
     }
 

@@ -52,7 +52,11 @@ internal abstract record FenceResult
     public sealed record Fenced(string Evidence, Lsn? StandsAt = null) : FenceResult;
 
     /// <summary>Nothing was changed, or all of it was undone.</summary>
-    public sealed record Refused(string Reason) : FenceResult;
+    public sealed record Refused(string Reason) : FenceResult
+    {
+        /// <summary>True if another attempt is useless until an operator has changed something.</summary>
+        public bool IsUnavailable { get; init; }
+    }
 
     /// <summary>Something may have been changed, and it is unknown whether the server has stopped.</summary>
     public sealed record Unknown(string Reason) : FenceResult;

@@ -14,6 +14,9 @@ internal interface IRejoiner
     /// </summary>
     bool IsPassive => false;
 
+    /// <inheritdoc cref="AvailableRejoin.IsManagersOwn"/>
+    bool IsManagersOwn => false;
+
     /// <inheritdoc cref="AvailableRejoin.IsLosslessOnly"/>
     bool IsLosslessOnly(string cluster) => false;
 

@@ -1,4 +1,5 @@
 using Primacy.Monitoring;
+using Primacy.Repair.Branches;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -36,6 +37,9 @@ internal sealed class PlanExecutor(
 
     /// <summary>Returns why the next step must not start, in addition to the checks of every plan.</summary>
     public ObjectionCheck Veto { get; init; } = () => null;
+
+    /// <summary>Exports the rows after a fence; null to leave that out.</summary>
+    public LoserRowExport? Rows { get; init; }
 
     /// <summary>The current state of the run.</summary>
     public RepairRun Run { get; private set; } = start;
@@ -104,7 +108,7 @@ internal sealed class PlanExecutor(
 
     /// <summary>Checks whether a step changes a server or is the precondition of such a change.</summary>
     bool IsGuarded(PlanStep step) =>
-        step.Kind is PlanStepKind.KeepBranch or PlanStepKind.Fence
+        step.Kind is PlanStepKind.KeepBranch or PlanStepKind.Fence or PlanStepKind.MoveRouter
         || (step.Kind is PlanStepKind.Rejoin && !RejoinerOf(step).IsPassive);
 
     IRejoiner RejoinerOf(PlanStep step) => actions.Rejoiners.First(way => way.Name == step.Means);
@@ -135,12 +139,7 @@ internal sealed class PlanExecutor(
     {
         if (plan.LossLimit is not { } limit || _stoppedAt is not { } position)
             return null;
-        long? lost = null;
-        await WaitForObservationAsync(
-            snapshot => (lost = PlanValidator.CountLoss(plan.Case, snapshot.View, position)) is not null,
-            timeouts.Count,
-            stop
-        );
+        var lost = await CountLossAsync(position, timeouts.Count, stop);
         return lost is null ? $"The transactions of {Run.Loser} were not counted up to {position}."
             : lost > limit ? $"Client transactions on {Run.Loser}: {lost}, but the plan allows {limit}."
             : null;
@@ -188,6 +187,7 @@ internal sealed class PlanExecutor(
                 {
                     PlanStepKind.KeepBranch => RecordAsync(linked.Token),
                     PlanStepKind.Fence => FenceAsync(step, linked.Token),
+                    PlanStepKind.MoveRouter => MoveRouterAsync(step, stop),
                     PlanStepKind.CountRows => CountRowsAsync(divergences, stop),
                     PlanStepKind.CompleteBranch => CompleteAsync(linked.Token),
                     PlanStepKind.Rejoin => RejoinAsync(step, stop),
@@ -216,7 +216,8 @@ internal sealed class PlanExecutor(
         step.Kind switch
         {
             PlanStepKind.Fence => timeouts.Fence,
-            PlanStepKind.CountRows or PlanStepKind.Rejoin or PlanStepKind.Verify => Timeout.InfiniteTimeSpan,
+            PlanStepKind.MoveRouter or PlanStepKind.CountRows or PlanStepKind.Rejoin or PlanStepKind.Verify =>
+                Timeout.InfiniteTimeSpan,
             _ => timeouts.Record,
         };
 
@@ -259,22 +260,54 @@ internal sealed class PlanExecutor(
         return StepResult.Of(result);
     }
 
-    /// <summary>Missing counts do not stop the repair, because the recording has the data.</summary>
+    Task<StepResult> MoveRouterAsync(PlanStep step, CancellationToken stop) =>
+        actions.Router!.PointToAsync(
+            feed.Newest[Run.Cluster].View,
+            plan.Case.Keep.Instance,
+            () => FindCurrentObjection(step),
+            stop
+        );
+
+    /// <summary>Missing rows only stop a plan that needs them, because the recording has the data.</summary>
     async Task<StepResult> CountRowsAsync(DivergenceMonitor? divergences, CancellationToken stop)
     {
+        var saved = await ExportRowsAsync(stop);
         var isFinal =
             divergences is not null
             && _stoppedAt is not null
             && await divergences.ReadAfterFenceAsync(Run.Cluster, timeouts.Rows, stop);
-        if (divergences?.GetLatest(Run.Cluster) is not { } report)
-            return StepResult.Done("No count of the changed rows is available.");
-        string?[] sentences =
-        [
-            isFinal ? "Counted after the fence." : "Counted earlier, so the last changes may be missing.",
-            .. DivergenceSummary.Describe(report),
-            divergences.Export?.Describe(Run.Cluster, Run.Incident),
-        ];
-        return StepResult.Done(string.Join(" ", sentences.OfType<string>()));
+        string?[] sentences = divergences?.GetLatest(Run.Cluster) is { } report
+            ?
+            [
+                isFinal ? "Counted after the fence." : "Counted earlier, so the last changes may be missing.",
+                .. DivergenceSummary.Describe(report),
+                saved?.Summary ?? divergences.Export?.Describe(Run.Cluster, Run.Incident),
+            ]
+            : ["No count of the changed rows is available.", saved?.Summary];
+        return new(!plan.NeedsRows || saved is not { IsComplete: false }, string.Join(" ", sentences.OfType<string>()));
+    }
+
+    /// <summary>Returns null if clients can still write, or have written nothing.</summary>
+    async Task<SavedRows?> ExportRowsAsync(CancellationToken stop)
+    {
+        if (Rows is null || _stoppedAt is not { } position)
+            return null;
+        var lost = await CountLossAsync(position, timeouts.Observation, stop);
+        return lost == 0
+            ? null
+            : await Rows.SaveAsync(plan.Case.Loser, plan.Case.Keep, lost ?? long.MaxValue, isRepeated: true)
+                .WaitAsync(stop);
+    }
+
+    async Task<long?> CountLossAsync(Lsn position, TimeSpan timeout, CancellationToken stop)
+    {
+        long? lost = null;
+        await WaitForObservationAsync(
+            snapshot => (lost = PlanValidator.CountLoss(plan.Case, snapshot.View, position)) is not null,
+            timeout,
+            stop
+        );
+        return lost;
     }
 
     async Task<StepResult> CompleteAsync(CancellationToken stop) =>
@@ -320,7 +353,7 @@ internal sealed class PlanExecutor(
     /// </summary>
     async Task<StepResult> VerifyAsync(CancellationToken stop)
     {
-        var verification = new RepairVerification(plan, _fences, timeouts, time);
+        var verification = new RepairVerification(plan, _fences, actions.Router, timeouts, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(replaced, stop);
         try
         {

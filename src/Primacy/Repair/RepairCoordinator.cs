@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Repair.Branches;
 
 namespace Primacy.Repair;
 
@@ -17,7 +18,8 @@ internal sealed partial class RepairCoordinator(
     RepairTimeouts timeouts,
     TimeProvider time,
     ILogger<RepairCoordinator> logger,
-    DivergenceMonitor? divergences = null
+    DivergenceMonitor? divergences = null,
+    LoserRowExport? rows = null
 ) : IAsyncDisposable
 {
     readonly CancellationTokenSource _stop = new();
@@ -192,6 +194,7 @@ internal sealed partial class RepairCoordinator(
         var executor = new PlanExecutor(plan, run, feed, actions, policy, timeouts, Save, time, replaced.Token)
         {
             Veto = approval.Veto,
+            Rows = rows,
         };
         _running[run.Id] = new(executor, replaced, RunAsync(executor, started.Task));
         started.SetResult();

@@ -1,4 +1,5 @@
 using Primacy.Kubernetes.Api;
+using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -18,6 +19,40 @@ internal sealed class RepairDirectory(
     public ClusterOptions? FindCluster(string name) => clusters().FirstOrDefault(one => one.Name == name);
 
     public RepairOptions OptionsOf(string cluster) => FindCluster(cluster)?.RepairOptions ?? RepairOptions.Default;
+
+    /// <summary>Returns the preset that a cluster was discovered by; null for a selector or a static cluster.</summary>
+    public IPreset? FindPreset(string cluster) =>
+        FindCluster(cluster) is { Managers.ReportFeed: not null } found
+            ? BuiltInPresets.All.FirstOrDefault(one => found.Labels.Contains(new("preset", one.Name)))
+            : null;
+
+    public ManagerStatement ManagersOf(string cluster)
+    {
+        if (FindCluster(cluster) is not { Managers: var managers } found)
+            return default;
+        var listed =
+            (managers.Patroni is null ? HaManagers.None : HaManagers.Patroni)
+            | (managers.Repmgr is null ? HaManagers.None : HaManagers.Repmgr)
+            | (managers.PgAutoFailover is null ? HaManagers.None : HaManagers.PgAutoFailover);
+        var reports =
+            managers.Pgpools.Count
+            + (managers.Patroni is null ? 0 : 1)
+            + (managers.PgAutoFailover is null ? 0 : 1)
+            + (managers.Repmgr is null ? 0 : found.Instances.Count);
+        // A preset reads its manager through the objects of Kubernetes.
+        return FindPreset(cluster) is null
+            ? new(managers.IsNone || reports > 0, listed, reports)
+            : new(true, HaManagers.Patroni | HaManagers.Repmgr | HaManagers.PgAutoFailover, reports);
+    }
+
+    /// <summary>Returns the databases without which the HA managers of a server fail.</summary>
+    public IReadOnlyList<string> FindManagedDatabases(RepairTarget server) =>
+        FindCluster(server.Cluster)?.Managers switch
+        {
+            { Repmgr: { } repmgr } => [repmgr.Database],
+            { Patroni: not null } or { PgAutoFailover: not null } => ["postgres"],
+            _ => FindPreset(server.Cluster) is null ? [] : ["postgres"],
+        };
 
     public InstanceOptions? FindInstance(string cluster, InstanceId instance) =>
         FindCluster(cluster)?.Instances.FirstOrDefault(one => one.Instance.Id == instance);

@@ -1,14 +1,16 @@
 using Primacy.Monitoring;
+using Primacy.Repair.Routers;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
 
 /// <summary>
-/// Checks after the last fence whether the cluster has one primary again and the loser streams from it.
+/// Checks after the last fence whether the cluster has one primary again, clients can commit there, and the loser streams from it.
 /// </summary>
 internal sealed class RepairVerification(
     RepairPlan plan,
     IReadOnlyList<IFence> fences,
+    PgpoolRouter? router,
     RepairTimeouts timeouts,
     TimeProvider time
 )
@@ -27,7 +29,9 @@ internal sealed class RepairVerification(
             return null;
         Missing = PlanValidator.Missing(plan, snapshot.View, snapshot.Assessment);
         if (Missing.Count == 0)
-            return StepResult.Done(plan.Steps[^1].Effect);
+            return StepResult.Done(plan.Steps[^1].Effect + await AttachAsync(snapshot.View, cancellation));
+        if (PlanValidator.FindReversal(plan, snapshot.View) is { } reversal)
+            return StepResult.Failed(reversal);
         if (PlanValidator.FindRelapse(plan, snapshot.View) is { } relapse)
             return StepResult.Failed($"{relapse} Request a new plan.");
         if (await FindBreachAsync(snapshot, cancellation) is { } breach)
@@ -42,6 +46,12 @@ internal sealed class RepairVerification(
         }
         return null;
     }
+
+    /// <summary>Gives the router back the backend that moving it has detached. Returns the result after a space.</summary>
+    async Task<string> AttachAsync(ClusterView view, CancellationToken cancellation) =>
+        router is not null && plan.Steps.Any(step => step.Kind is PlanStepKind.MoveRouter)
+            ? $" {(await router.AttachAsync(view, plan.Case.Loser.Instance, cancellation)).Outcome}"
+            : "";
 
     async Task<string?> FindBreachAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
     {

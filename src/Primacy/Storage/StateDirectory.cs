@@ -89,6 +89,7 @@ internal sealed class StateDirectory : IDisposable
         System.IO.Path.GetFileName(path)
             is "branches"
                 or "splits"
+                or "rows"
                 or "lost+found"
                 or ['p', 'r', 'i', 'm', 'a', 'c', 'y', '.', ..];
 

@@ -184,6 +184,12 @@ internal sealed record StoredServerState
 
     public string? SynchronousStandbyNames { get; init; }
 
+    public string? ClosedDatabases { get; init; }
+
+    public bool? MarkedDatabases { get; init; }
+
+    public int? Managers { get; init; }
+
     public double? ReplayDelaySeconds { get; init; }
 
     public bool? ReplayPaused { get; init; }
@@ -217,6 +223,9 @@ internal sealed record StoredServerState
             NameAddresses = state.NameAddresses.Count == 0 ? null : [.. state.NameAddresses],
             BehindProxy = NullIfFalse(state.IsBehindProxy),
             SynchronousStandbyNames = state.SynchronousStandbyNames.Length == 0 ? null : state.SynchronousStandbyNames,
+            ClosedDatabases = state.ClosedDatabases,
+            MarkedDatabases = NullIfFalse(state.HasMarkedDatabases),
+            Managers = state.Managers is HaManagers.None ? null : (int)state.Managers,
             ReplayDelaySeconds = state.ReplayDelaySeconds == 0 ? null : state.ReplayDelaySeconds,
             ReplayPaused = NullIfFalse(state.IsReplayPaused),
             Standbys = state.Standbys.Count == 0 ? null : [.. state.Standbys.Select(StoredStandby.Of)],
@@ -246,6 +255,9 @@ internal sealed record StoredServerState
             NameAddresses = (NameAddresses ?? []).ToEquatableArray(),
             IsBehindProxy = BehindProxy ?? false,
             SynchronousStandbyNames = SynchronousStandbyNames ?? "",
+            ClosedDatabases = ClosedDatabases,
+            HasMarkedDatabases = MarkedDatabases ?? false,
+            Managers = (HaManagers)(Managers ?? 0),
             ReplayDelaySeconds = ReplayDelaySeconds ?? 0,
             IsReplayPaused = ReplayPaused ?? false,
             Standbys = (Standbys ?? []).Select(standby => standby.ToLink()).ToEquatableArray(),

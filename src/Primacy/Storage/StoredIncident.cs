@@ -132,7 +132,8 @@ internal sealed record StoredSplitSide(
     string? LastCommitAt,
     int? Clients,
     string? PromotedAt,
-    bool NothingLost
+    bool NothingLost,
+    bool? Fenced = null
 )
 {
     public static StoredSplitSide Of(SplitSide side) =>
@@ -148,7 +149,8 @@ internal sealed record StoredSplitSide(
             StoredTime.Write(side.LastCommitAt),
             side.Clients,
             StoredTime.Write(side.PromotedAt),
-            side.NothingLost
+            side.NothingLost,
+            side.IsFenced ? true : null
         );
 
     public SplitSide ToSide() =>
@@ -166,6 +168,7 @@ internal sealed record StoredSplitSide(
             Clients = Clients,
             PromotedAt = StoredTime.ReadOrNull(PromotedAt),
             NothingLost = NothingLost,
+            IsFenced = Fenced ?? false,
         };
 }
 
@@ -239,7 +242,8 @@ internal sealed record StoredTransactionCounts(
     long Commits,
     long ClientCommits,
     string? FirstCommitAt,
-    string? LastCommitAt
+    string? LastCommitAt,
+    TimeSpan? LongestPause = null
 )
 {
     public static StoredTransactionCounts? Of(TransactionCounts? tally) =>
@@ -251,7 +255,8 @@ internal sealed record StoredTransactionCounts(
                 tally.Commits,
                 tally.ClientCommits,
                 StoredTime.Write(tally.FirstCommitAt),
-                StoredTime.Write(tally.LastCommitAt)
+                StoredTime.Write(tally.LastCommitAt),
+                tally.LongestPause == TimeSpan.Zero ? null : tally.LongestPause
             );
 
     public TransactionCounts ToCounts() =>
@@ -262,7 +267,10 @@ internal sealed record StoredTransactionCounts(
             ClientCommits,
             StoredTime.ReadOrNull(FirstCommitAt),
             StoredTime.ReadOrNull(LastCommitAt)
-        );
+        )
+        {
+            LongestPause = LongestPause ?? TimeSpan.Zero,
+        };
 }
 
 /// <summary>

@@ -46,7 +46,9 @@ internal static class RoutingEndpoints
         if (!(routing.IsKnown && isCurrent) && unknown != "last")
             return context.Text(503, [$"The primary is not known. {state}"]);
         var members =
-            role is ServerRole.Primary ? new[] { routing.Primary }.OfType<Member>() : routing.Replicas(view, lagMax);
+            role is ServerRole.Primary
+                ? new[] { routing.Primary }.OfType<Member>()
+                : routing.Replicas(view, lagMax, acceptsLast: unknown == "last");
         string[] lines =
         [
             .. members
@@ -61,7 +63,8 @@ internal static class RoutingEndpoints
         if (text.Length == 0)
             return ulong.MaxValue;
         var digits = text.TakeWhile(char.IsAsciiDigit).Count();
-        var unit = Array.IndexOf(["", "kB", "MB", "GB", "TB"], text[digits..]);
+        var suffix = text[digits..].TrimStart(' ');
+        var unit = suffix == "B" ? 0 : Array.IndexOf(["", "kB", "MB", "GB", "TB"], suffix);
         return unit >= 0 && ulong.TryParse(text.AsSpan(0, digits), CultureInfo.InvariantCulture, out var number)
             ? ulong.CreateSaturating((UInt128)number << (10 * unit))
             : null;

@@ -74,7 +74,7 @@ internal sealed class MultiplePrimaries : IDetector
         {
             Code = VerdictCode.MultiplePrimaries,
             SubKind = kind.Kind,
-            Summary = Summarize(names, divergences, recommendation),
+            Summary = Summarize(sides, divergences, recommendation),
             Primaries = names,
             Subjects = names,
             Recommendation = recommendation,
@@ -108,15 +108,15 @@ internal sealed class MultiplePrimaries : IDetector
         split with
         {
             Recommendation = recommendation,
-            Summary = Summarize(split.Primaries, split.Divergences, recommendation),
+            Summary = Summarize(split.Split!.Sides, split.Divergences, recommendation),
         };
 
     static string Summarize(
-        EquatableArray<InstanceId> names,
+        EquatableArray<SplitSide> sides,
         EquatableArray<Divergence> divergences,
         PrimaryRecommendation recommendation
     ) =>
-        $"{HumanReadable.List(names)} {(names.Count == 2 ? "both" : "all")} accept writes: "
+        $"{SplitDescription.Writers(sides)}: "
         + $"{SplitDescription.Outcome(divergences)}. {SplitDescription.Recommendation(recommendation)}";
 
     static EvidenceItem Promoted(Member member) =>

@@ -11,8 +11,11 @@ internal sealed class NoPrimary : IDetector
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
+        // A fence is reported as blocked writes, with the command that lifts it.
         if (view.Primaries is { Count: > 0 } primaries)
-            return primaries.All(m => m.State!.IsReadOnly) ? ReadOnly(view, primaries) : Detection.None;
+            return primaries.All(m => m.State!.IsReadOnly) && !primaries.All(m => m.State!.IsFenced)
+                ? ReadOnly(view, primaries)
+                : Detection.None;
         if (ConfigurationFaults.FindOutsideFollowers(view).Length > 0)
             return Detection.None;
         if (view.Members.All(view.IsUnreachable))

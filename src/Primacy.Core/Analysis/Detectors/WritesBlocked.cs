@@ -26,6 +26,8 @@ internal sealed class WritesBlocked : IDetector
     internal static EvidenceItem? FindObstacle(ClusterView view) =>
         view.Primaries switch
         {
+            [{ State.IsFenced: true } primary] => DescribeFence(view, primary),
+            [_, _, ..] all when all.All(one => one.State!.IsFenced) => DescribeFence(view, all[0]),
             [{ State: { Usage: { } usage } state } primary] => DescribeFullDisk(primary.Id, usage)
                 ?? WaitingCommits.Describe(primary.Id, state, usage)
                 ?? DescribeFullServer(primary.Id, usage),
@@ -54,9 +56,23 @@ internal sealed class WritesBlocked : IDetector
             LazyEvidence = () =>
                 [
                     .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. view
+                        .Primaries.Where(m => m.State!.IsFenced)
+                        .Select(m => new EvidenceItem(m.Id, FenceDescription.ManualRemedy(m.State!))),
                     .. view.Members.Where(m => m.State is null).Select(MemberEvidence.Unanswered),
                 ],
         };
+
+    static EvidenceItem DescribeFence(ClusterView view, Member primary)
+    {
+        var (which, choice) =
+            view.Primaries.Count == 1 ? ("the only primary that answers", "") : ("like every primary", " --keep NAME");
+        return new(
+            primary.Id,
+            $"No client can write: {primary.Id}, {which}, {FenceDescription.Of(primary.State!)}. To lift the fence: "
+                + $"primacy plan {view.Cluster} --reopen{choice}"
+        );
+    }
 
     static EvidenceItem? DescribeFullDisk(InstanceId primary, ConnectionUsage usage) =>
         usage.IsDiskFull

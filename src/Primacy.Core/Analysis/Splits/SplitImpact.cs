@@ -23,6 +23,7 @@ internal static class SplitImpact
             ClientCommits = worst?.Wrote?.ClientCommits,
             LastCommitAt = worst?.Wrote?.LastCommitAt,
             Clients = state.Clients,
+            IsFenced = state.IsFenced,
             PromotedAt = candidate.LastKnown is { RoleChanged: true } seen ? seen.RoleSince : null,
             NothingLost = sides.Length > 0 && sides.All(side => side.IsNothing),
         };

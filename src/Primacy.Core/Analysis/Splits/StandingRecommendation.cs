@@ -54,6 +54,8 @@ internal static class StandingRecommendation
             return now;
         if (kept is { } instance && IsRefuted(standing.Basis, split, instance, view))
             return now;
+        if (isSame && now.Basis is RecommendationBasis.Returned && standing.LosesNothing)
+            return standing;
         return
             kept is null || now is PrimaryRecommendation.Undecidable { TentativeChoice: { } leaning } && leaning == kept
             ? standing

@@ -5,37 +5,49 @@ namespace Primacy.Analysis.Splits;
 /// <summary>Collects the votes for each conflicting primary.</summary>
 internal static class VoteCounting
 {
+    /// <summary>Time for which a standby has to stay with another side before it votes for it.</summary>
+    static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(15);
+
     /// <summary>Returns one vote per declared member, followed by the votes of the HA managers.</summary>
     public static EquatableArray<Vote> Of(ClusterView view, IReadOnlyList<Member> candidates)
     {
         var names = candidates.Select(m => m.Id).ToHashSet();
         var since = ManagerVotes.Since(candidates);
         var followers = candidates
-            .SelectMany(c => view.FollowersOf(c).Select(f => (Follower: f.Id, Primary: c.Id)))
+            .SelectMany(c => view.FollowersOf(c).Select(f => (Follower: f.Id, Primary: c)))
             .ToDictionary(pair => pair.Follower, pair => pair.Primary);
         return
         [
-            .. view.Members.Select(m => Member(view, m, names, followers)),
+            .. view.Members.Select(m =>
+                names.Contains(m.Id) ? MemberVote(m, m.Id, "is a primary itself")
+                : followers.TryGetValue(m.Id, out var head) ? FollowerVote(view, m, head, since)
+                : MemberVote(m, null, m.State is null ? m.NoAnswerReason : "follows none of them")
+            ),
             .. view
                 .Evidence.ManagerReports.Where(report => !report.IsPartial)
                 .Select(report => ManagerVotes.Vote(view, report, names, since)),
         ];
     }
 
-    static Vote Member(
-        ClusterView view,
-        Member member,
-        HashSet<InstanceId> candidates,
-        Dictionary<InstanceId, InstanceId> followers
-    )
+    /// <summary>Describes a follower, as the end of a sentence that starts with it.</summary>
+    public static string DescribeFollower(ClusterView view, Member follower, InstanceId head) =>
+        $"follows {head}{(view.IsUnreachable(follower) ? ", which reports it as streaming" : "")}";
+
+    /// <summary>A WAL receiver shows that it streams for a moment in each attempt, also one that fails.</summary>
+    static Vote FollowerVote(ClusterView view, Member follower, Member head, DateTimeOffset? since)
     {
-        var (supported, reason) =
-            candidates.Contains(member.Id) ? (member.Id, "is a primary itself")
-            : followers.TryGetValue(member.Id, out var head)
-                ? (head, $"follows {head}{(view.IsUnreachable(member) ? ", which reports it as streaming" : "")}")
-            : ((InstanceId?)null, member.State is null ? member.NoAnswerReason : "follows none of them");
-        return new(member.Id.Name, supported, reason, VoteWeight.Member);
+        if (follower.State?.Timeline is { } timeline && timeline != head.State!.Timeline)
+            return MemberVote(follower, null, $"names {head.Id}, but does not stream its timeline");
+        return
+            follower.LastKnown?.SideChangedAt is { } changed
+            && changed > since
+            && (view.At - changed).Duration() < SettleTime
+            ? MemberVote(follower, null, $"is changing sides to {head.Id}")
+            : MemberVote(follower, head.Id, DescribeFollower(view, follower, head.Id));
     }
+
+    static Vote MemberVote(Member member, InstanceId? supported, string reason) =>
+        new(member.Id.Name, supported, reason, VoteWeight.Member);
 }
 
 /// <summary>Evaluates the HA managers' reports about the primary.</summary>

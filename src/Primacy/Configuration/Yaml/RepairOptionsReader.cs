@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Repair;
+using Primacy.Wal;
 
 namespace Primacy.Configuration.Yaml;
 
@@ -11,6 +12,8 @@ internal sealed class RepairOptionsReader(MappingReader keys, string directory, 
         {
             IsShadow = keys.TakeFlag("shadow") ?? defaults.IsShadow,
             VetoTime = ReadDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
+            RouterTime = ReadDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
+            Bookkeeping = ReadTables("bookkeeping") ?? defaults.Bookkeeping,
             MaxLostTransactions = ReadCount("maxLostTransactions") ?? defaults.MaxLostTransactions,
             FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
@@ -23,6 +26,22 @@ internal sealed class RepairOptionsReader(MappingReader keys, string directory, 
 
     TimeSpan? ReadDuration(string key, TimeSpan min, TimeSpan max) =>
         DurationSyntax.Read(key, keys.TakeText(key), min, max, problems);
+
+    EquatableArray<TablePattern>? ReadTables(string key)
+    {
+        List<TablePattern> tables = [];
+        foreach (var setting in keys.TakeTexts(key))
+        {
+            if (TablePattern.Parse(setting.Value) is { } table)
+                tables.Add(table);
+            else
+                problems.Add(
+                    setting.At,
+                    $"'{key}' must list SCHEMA.TABLE, SCHEMA.* or DATABASE.SCHEMA.TABLE, got '{setting.Value}'"
+                );
+        }
+        return keys.Has(key) ? tables.ToEquatableArray() : (EquatableArray<TablePattern>?)null;
+    }
 
     long? ReadCount(string key)
     {

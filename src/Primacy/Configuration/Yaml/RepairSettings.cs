@@ -66,12 +66,17 @@ internal sealed record RepairSettings(RepairMode? Mode, RepairLogin? Login)
                 return RepairMode.Observe;
             case "propose":
                 return RepairMode.Propose;
+            case "protect":
+                return RepairMode.Protect;
             case "fence":
                 return RepairMode.Fence;
             case "rejoin":
                 return RepairMode.Rejoin;
             default:
-                problems.Add(setting.At, $"'{key}' must be observe, propose, fence or rejoin, got '{setting.Value}'");
+                problems.Add(
+                    setting.At,
+                    $"'{key}' must be observe, propose, protect, fence or rejoin, got '{setting.Value}'"
+                );
                 return null;
         }
     }

@@ -90,8 +90,11 @@ internal sealed class DatabaseSession : IAsyncDisposable
 
     readonly PostgresConnection _connection;
 
-    DatabaseSession(PostgresConnection connection, uint oid, string name) =>
-        (_connection, Oid, Name) = (connection, oid, name);
+    /// <summary>The connection, or its loan if it is a reserved one.</summary>
+    readonly IAsyncDisposable _owner;
+
+    DatabaseSession(PostgresConnection connection, IAsyncDisposable owner, uint oid, string name) =>
+        (_connection, _owner, Oid, Name) = (connection, owner, oid, name);
 
     public uint Oid { get; }
 
@@ -108,12 +111,15 @@ internal sealed class DatabaseSession : IAsyncDisposable
         string name,
         TimeSpan timeout,
         TimeProvider time,
+        ReservedSessions? reserved,
         CancellationToken cancellation
     )
     {
-        var connection = await PostgresConnection.OpenAsync(settings with { Database = name }, timeout, cancellation);
+        settings = settings with { Database = name };
+        var loan = reserved is null ? null : await reserved.BorrowAsync(settings, cancellation);
+        var connection = loan?.Connection ?? await PostgresConnection.OpenAsync(settings, timeout, cancellation);
         connection.MessageBytesMax = RowBytesMax;
-        var session = new DatabaseSession(connection, oid, name);
+        var session = new DatabaseSession(connection, (IAsyncDisposable?)loan ?? connection, oid, name);
         try
         {
             await connection.QueryAsync(Begin);
@@ -216,7 +222,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// </summary>
     Task<QueryResult> EndTableAsync() => _connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
 
-    public ValueTask DisposeAsync() => _connection.DisposeAsync();
+    public ValueTask DisposeAsync() => _owner.DisposeAsync();
 
     /// <summary>Returns the position, or the end of flushed WAL if only unfinished transactions are missing.</summary>
     async Task<Lsn> WaitForFlushAsync(Lsn position, TimeProvider time, CancellationToken cancellation)

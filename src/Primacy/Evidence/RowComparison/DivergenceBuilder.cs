@@ -39,6 +39,9 @@ internal sealed class DivergenceBuilder(
     /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
     bool _needsSharedCatalogs;
 
+    /// <inheritdoc cref="DivergenceReader.Reserved"/>
+    public ReservedSessions? Reserved { get; init; }
+
     public async Task<DataDivergence> BuildAsync(CancellationToken cancellation)
     {
         var databases = await FindDatabasesAsync(cancellation);
@@ -121,7 +124,7 @@ internal sealed class DivergenceBuilder(
             return Fail(earlier);
         try
         {
-            return await DatabaseSession.OpenAsync(side.Settings, oid, name, timeout, time, cancellation);
+            return await DatabaseSession.OpenAsync(side.Settings, oid, name, timeout, time, Reserved, cancellation);
         }
         catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
         {

@@ -23,6 +23,9 @@ internal sealed class DivergenceReader(
     /// <summary>Returns the recorded WAL of a server; null to read all WAL from the servers.</summary>
     public Func<InstanceId, WalServerInfo, RecordedWal>? FindRecording { get; init; }
 
+    /// <summary>Sessions in databases that a fence has closed; null if there are none.</summary>
+    public ReservedSessions? Reserved { get; init; }
+
     /// <summary>Compares each pair of servers. Errors of the servers are part of the result.</summary>
     /// <param name="servers">The diverged servers.</param>
     /// <param name="directory">Gets the changed rows; null to count them only.</param>
@@ -96,7 +99,10 @@ internal sealed class DivergenceReader(
                 Task.Run(() => ones.ReadAsync(position, fork.Available, cancellation), cancellation),
                 Task.Run(() => others.ReadAsync(position, fork.Available, cancellation), cancellation)
             );
-            var result = await new DivergenceBuilder(ones, others, timeout, time, directory).BuildAsync(cancellation);
+            var result = await new DivergenceBuilder(ones, others, timeout, time, directory)
+            {
+                Reserved = Reserved,
+            }.BuildAsync(cancellation);
             return fork.Error is null ? result : result with { Gaps = [$"{Sentence(fork.Error)}", .. result.Gaps] };
         }
         catch (Exception e) when (IsServerError(e, cancellation))

@@ -16,18 +16,25 @@ internal sealed class AutomationContextReader(
     TimeProvider time
 )
 {
+    static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(10);
+
     public AutomationContext Read(Incident incident)
     {
         var (cluster, now) = (incident.Cluster, time.GetUtcNow());
         var instructions = log.InstructionsFor(cluster);
         var windows = mutes.Mutes.Recurring.Select(one => one.Newest(now)).Concat(mutes.Mutes.Windows);
         var busy = feed
-            .Newest.Values.Where(one => one.FindSplit() is not null)
+            .Newest.Values.Where(one => one.FindSplit() is { } split && !IsContained(one, split, now))
             .Select(one => one.Cluster)
-            .Concat(repairs.Running.Select(run => run.Cluster));
+            .Concat(
+                repairs
+                    .Running.Where(run => !run.IsVerifying || now - run.StartedAt < RecentTime)
+                    .Select(run => run.Cluster)
+            );
         return new AutomationContext(repairs.Policy.GetMode(cluster), directory.OptionsOf(cluster))
         {
             LastRun = FindLastRun(cluster),
+            Managers = directory.ManagersOf(cluster),
             VetoedBy = instructions.VetoedIncident == incident.Key ? instructions.VetoedBy : null,
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             IsMuted = mutes.FindMute(incident, now) is not null,
@@ -41,6 +48,12 @@ internal sealed class AutomationContextReader(
                 ),
         };
     }
+
+    /// <summary>A split whose loser was fenced long ago only waits for an operator, and says nothing about the network.</summary>
+    static bool IsContained(ClusterSnapshot snapshot, Incident split, DateTimeOffset now) =>
+        now - split.Since > RecentTime
+        && snapshot.View.Primaries.Count > 1
+        && snapshot.View.Primaries.Count(one => !one.State!.IsFenced) <= 1;
 
     /// <inheritdoc cref="AutomationContext.LastRun"/>
     public AutomaticRun? FindLastRun(string cluster)

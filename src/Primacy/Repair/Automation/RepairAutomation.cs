@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
+using Primacy.Repair.Branches;
 
 namespace Primacy.Repair.Automation;
 
@@ -16,13 +18,15 @@ internal sealed class RepairAutomation(
     AutomationContextReader contexts,
     RepairLog log,
     DeliveryCheck isDelivered,
-    TimeProvider time
+    DirectFence fence,
+    TimeProvider time,
+    LoserRowExport? rows = null
 )
 {
     readonly ConcurrentDictionary<string, FollowedSplit> _splits = new();
 
     /// <summary>Evaluates the newest observations. Returns true while there is a split to follow.</summary>
-    public bool Evaluate()
+    public bool Evaluate(CancellationToken stop)
     {
         List<string> followed = [];
         foreach (var cluster in directory.Clusters.Where(one => one.Repair >= RepairMode.Fence))
@@ -41,7 +45,7 @@ internal sealed class RepairAutomation(
             )
                 _splits[cluster.Name] = split = new FollowedSplit(incident.Key, isShadow);
             if (snapshot.View.At != split.Countdown.At)
-                Evaluate(snapshot, incident, split);
+                Evaluate(snapshot, incident, split, stop);
         }
         foreach (var ended in _splits.Keys.Except(followed))
             _splits.TryRemove(ended, out _);
@@ -72,30 +76,51 @@ internal sealed class RepairAutomation(
         if (repairs.GetLatestRun(cluster.Name) is { IsAutomatic: true, State: RepairRunState.Running })
             return new(AutomationState.Running, "An automatic repair is in progress.");
         var last = contexts.FindLastRun(cluster.Name);
-        if (AutomationPolicy.CheckHistory(last, null, time.GetUtcNow()).FirstOrDefault() is { } block)
-            return new(last!.HasFailed ? AutomationState.Disarmed : AutomationState.Blocked, block);
-        return _splits.GetValueOrDefault(cluster.Name)?.Countdown switch
+        var countdown = _splits.GetValueOrDefault(cluster.Name)?.Countdown;
+        var block = AutomationPolicy.CheckHistory(last, null, time.GetUtcNow()).FirstOrDefault();
+        if (block is not null && (last!.HasFailed || countdown?.Decision?.Fence is null))
         {
-            { Decision.Plan: { } plan } countdown => new(
+            var fences = cluster.Repair is RepairMode.Protect && !last.HasFailed;
+            var summary = fences ? $"{block.Reason} Until then it fences, but does not rejoin." : block.Reason;
+            return new(last.HasFailed ? AutomationState.Disarmed : AutomationState.Blocked, summary)
+            {
+                Objections = [block],
+            };
+        }
+        return countdown?.Decision switch
+        {
+            null => DescribeArmed(cluster),
+            { Fence.IsUrgent: true } urgent => new(AutomationState.Running, $"Primacy will {Describe(urgent)} now."),
+            { Objections.Count: 0 } decision => new(
                 AutomationState.Pending,
-                $"Primacy will {Describe(plan)} {DescribeWait(countdown, options)}."
+                $"Primacy will {Describe(decision)} {DescribeWait(countdown, options)}."
             ),
-            { Decision: { } decision } => new(AutomationState.Declined, DescribeDecline(decision)),
-            _ => new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive."),
+            { IsWaiting: true } decision => new(AutomationState.Waiting, Reasons(decision))
+            {
+                Objections = decision.Objections,
+            },
+            var decision => new(
+                AutomationState.Declined,
+                DescribeDecline(decision, feed.Newest.GetValueOrDefault(cluster.Name)?.Assessment.Split)
+            )
+            {
+                Objections = decision.Objections,
+            },
         };
     }
 
-    void Evaluate(ClusterSnapshot snapshot, Incident incident, FollowedSplit split)
+    /// <summary>A manager that is not configured is reported before it keeps a split from being repaired.</summary>
+    AutomationStatus DescribeArmed(ClusterOptions cluster) =>
+        feed.Newest.GetValueOrDefault(cluster.Name) is { } snapshot
+        && directory.ManagersOf(cluster.Name).Check(snapshot.View, cluster.Repair) is { } objection
+            ? new(AutomationState.Declined, $"Automation is off. {objection.Reason}") { Objections = [objection] }
+            : new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive.");
+
+    void Evaluate(ClusterSnapshot snapshot, Incident incident, FollowedSplit split, CancellationToken stop)
     {
-        var context = contexts.Read(incident);
-        // Vetoes and runs are in the journal of the replica that was allowed to act at that time.
         var isProhibited = repairs.Policy.FindObjection(snapshot.Cluster) is not null;
         split.WasProhibited |= isProhibited;
-        if (split.WasProhibited && !isProhibited)
-            context = context with
-            {
-                Prohibition = "This replica was not allowed to act during a part of the incident.",
-            };
+        var context = ReadContext(snapshot, incident, split, isProhibited);
         var decision = AutomationPolicy.Decide(
             context,
             snapshot.View,
@@ -104,26 +129,110 @@ internal sealed class RepairAutomation(
             actions.GetCached
         );
         var hasArrived =
-            split.Countdown is { Announced.Plan: not null, NotifiedFor: null }
+            split.Countdown is { Announced.Objections.Count: 0, NotifiedFor: null }
             && (split.IsShadow || isDelivered(incident.Key, split.AnnouncedAt));
         split.Countdown = split.Countdown.Next(decision, snapshot.View.At, hasArrived);
         if (isProhibited || split.IsClosed || repairs.Running.Any(run => run.Cluster == snapshot.Cluster))
             return;
-        if (split.Countdown.Announced is null && incident.Verdict.Recommendation is { IsPending: true })
-            return;
-        if (split.Countdown.NeedsAnnouncement)
+        if (split.Countdown.NeedsAnnouncement && decision.Fence is not { IsUrgent: true })
         {
             split.AnnouncedAt = time.GetUtcNow();
             // The incident stays open for some seconds after the split has ended. That is not announced.
             if (snapshot.View.Primaries.Count > 1)
-                log.Write(snapshot, Announcement(snapshot.Cluster, decision, context.Options));
+                log.Write(snapshot, Announcement(snapshot, decision, context.Options));
             split.Countdown = split.Countdown.AfterAnnouncement();
         }
-        if (split.Countdown.FindDue(context.Options.VetoTime) is not { } plan)
+        var (order, plan) = (
+            split.Countdown.FindDueFence(context.Options.VetoTime),
+            split.Countdown.FindDue(context.Options.VetoTime)
+        );
+        if (order is null && plan is null)
             return;
         if (split.IsShadow)
-            log.Write(snapshot, new("repair.shadow", $"Primacy would now {Describe(plan)}. {plan.Case.Decision}"));
-        split.IsClosed = split.IsShadow || Start(plan, incident);
+        {
+            log.Write(snapshot, new("repair.shadow", $"Primacy would now {Describe(decision)}. {ReasonOf(decision)}"));
+            split.IsClosed = true;
+        }
+        else if (order is not null)
+            fence.Start(snapshot, CreateRequest(order, incident), stop);
+        else if (!fence.IsBusy(snapshot.Cluster))
+            split.IsClosed = Start(plan!, incident);
+    }
+
+    AutomationContext ReadContext(ClusterSnapshot snapshot, Incident incident, FollowedSplit split, bool isProhibited)
+    {
+        var context = contexts.Read(incident);
+        if (snapshot.Assessment.Split is { } verdict)
+            split.Router = split.Router.Next(snapshot.View, verdict, context.Options);
+        var saves = context.Mode is RepairMode.Protect && !isProhibited && !split.IsShadow;
+        return context with
+        {
+            // Vetoes and runs are in the journal of the replica that was allowed to act at that time.
+            Prohibition =
+                split.WasProhibited && !isProhibited
+                    ? "This replica was not allowed to act during a part of the incident."
+                    : context.Prohibition,
+            HasRouterStayed = split.Router.HasStayed,
+            WithoutSqlFence = fence.FindUnavailable(snapshot.Cluster),
+            MissingRows = saves ? SaveRows(snapshot, split) : null,
+        };
+    }
+
+    /// <summary>
+    /// Exports the rows of a fenced primary at once, since its manager may rewind it at any moment. Returns why they are
+    /// not all saved; null if they are, or if there are none.
+    /// </summary>
+    Objection? SaveRows(ClusterSnapshot snapshot, FollowedSplit split)
+    {
+        var (view, sides) = (snapshot.View, snapshot.Assessment.Split?.Split?.Sides ?? []);
+        if (
+            rows is null
+            || sides.FirstOrDefault(side => side is { IsFenced: true, ClientCommits: not 0, NothingLost: false })
+                is not { } fenced
+            || sides.FirstOrDefault(side => !side.IsFenced) is not { } open
+            || RepairCaseFinder.Target(view, view[fenced.Instance]!) is not { } loser
+            || RepairCaseFinder.Target(view, view[open.Instance]!) is not { } keep
+        )
+            return null;
+        if (
+            rows.SaveAsync(loser, keep, fenced.ClientCommits)
+            is not { IsCompletedSuccessfully: true, Result: var saved }
+        )
+            return Objection.Waiting(ObjectionCodes.RowsNotSaved, $"The rows of {loser.Instance} are being exported.");
+        if (saved != split.Rows)
+            log.Write(snapshot, new("repair.rows", $"{loser.Instance}: {saved.Summary}"));
+        split.Rows = saved;
+        return saved.IsComplete ? null : new(ObjectionCodes.RowsNotSaved, saved.Summary);
+    }
+
+    DirectFenceRequest CreateRequest(FenceOrder order, Incident incident)
+    {
+        const string Action = "repair.fence";
+        var loser = order.Loser.Instance;
+        return new(
+            order.Loser,
+            order.Keep,
+            new(Action, $"Fencing {loser}. {order.Reason}"),
+            () =>
+                contexts.Read(incident) is { Mode: RepairMode.Protect, Options.IsShadow: false } context
+                    ? (context with { IsMuted = false }).Objections.FirstOrDefault()?.Reason
+                    : "The configuration no longer allows it.",
+            (snapshot, result) =>
+                log.Write(
+                    snapshot,
+                    result.IsDone
+                        ? new(
+                            Action,
+                            $"Primacy has fenced {loser}. {order.Reason} {result.Outcome}",
+                            $"See what remains: primacy plan {incident.Cluster}"
+                        )
+                        : new(
+                            Action,
+                            $"Fencing {loser} failed: {result.Outcome}",
+                            $"Review the plan: primacy plan {incident.Cluster}"
+                        )
+                )
+        );
     }
 
     bool Start(RepairPlan plan, Incident incident)
@@ -151,32 +260,48 @@ internal sealed class RepairAutomation(
         if (options.IsShadow || (context.Mode is RepairMode.Fence && plan.Rejoins))
             return "The configuration no longer allows it.";
         var lost = view is null ? null : PlanValidator.CountLoss(plan.Case, view, plan.Case.Fork);
-        return lost > options.MaxLostTransactions && !options.FencesOverLimit
+        return lost > options.MaxLostTransactions && !options.FencesOverLimit && context.Mode is not RepairMode.Protect
             ? $"Clients have committed more than 'maxLostTransactions' on {plan.Case.Loser.Instance} in the meantime."
-            : context.Objections.FirstOrDefault();
+            : context.Objections.FirstOrDefault()?.Reason;
     }
 
-    static RepairLogEntry Announcement(string cluster, AutomationDecision decision, RepairOptions options)
+    RepairLogEntry Announcement(ClusterSnapshot snapshot, AutomationDecision decision, RepairOptions options)
     {
-        var entry = decision.Plan is { } plan
-            ? new RepairLogEntry(
-                "repair.announce",
-                $"Primacy will {Describe(plan)} in {options.VetoTime.TotalSeconds:F0} s. {plan.Case.Decision}",
-                $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
-            )
-            : new RepairLogEntry(
-                "repair.decline",
-                DescribeDecline(decision),
-                $"Review the plan: primacy plan {cluster}"
-            );
+        var (cluster, saved) = (snapshot.Cluster, _splits.GetValueOrDefault(snapshot.Cluster)?.Rows);
+        var rowsNote = saved is { IsComplete: true } ? $" {saved.Summary}" : "";
+        var entry =
+            decision.Objections.Count == 0
+                ? new RepairLogEntry(
+                    "repair.announce",
+                    $"Primacy will {Describe(decision)} in {options.VetoTime.TotalSeconds:F0} s. {ReasonOf(decision)}{rowsNote}",
+                    $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
+                )
+                : new RepairLogEntry(
+                    "repair.decline",
+                    DescribeDecline(decision, snapshot.Assessment.Split) + rowsNote,
+                    $"Review the plan: primacy plan {cluster}"
+                );
         return options.IsShadow ? new("repair.shadow", $"In shadow mode, this was not sent: {entry.Text}") : entry;
     }
 
-    static string Describe(RepairPlan plan) =>
-        $"{(plan.Rejoins ? "fence and rejoin" : "fence")} {plan.Case.Loser.Instance}";
+    static string Describe(AutomationDecision decision) =>
+        decision.Plan switch
+        {
+            null => $"fence {decision.Fence!.Loser.Instance}",
+            { Rejoins: true, Case: var found } =>
+                $"{(found.LoserSide.IsFenced ? "" : "fence and ")}rejoin {found.Loser.Instance}",
+            var plan => $"fence {plan.Case.Loser.Instance}",
+        };
 
-    static string DescribeDecline(AutomationDecision decision) =>
-        $"Primacy does not repair this split by itself. {string.Join(" ", decision.Objections)}";
+    static string ReasonOf(AutomationDecision decision) => decision.Plan?.Case.Decision ?? decision.Fence!.Reason;
+
+    static string Reasons(AutomationDecision decision) =>
+        string.Join(" ", decision.Objections.Select(one => one.Reason));
+
+    static string DescribeDecline(AutomationDecision decision, Verdict? split) =>
+        split?.Split?.Sides.FirstOrDefault(side => side.IsFenced) is { } fenced
+            ? $"{fenced.Instance} stays fenced, and Primacy does not rejoin it by itself. {Reasons(decision)}"
+            : $"Primacy does not repair this split by itself. {Reasons(decision)}";
 
     static string DescribeWait(AutomationCountdown countdown, RepairOptions options) =>
         countdown.NotifiedFor is { } passed
@@ -195,19 +320,30 @@ internal sealed class RepairAutomation(
 
         public bool WasProhibited { get; set; }
 
+        public RouterWait Router { get; set; }
+
+        /// <summary>The export that was recorded last; null if there is none.</summary>
+        public SavedRows? Rows { get; set; }
+
         /// <summary>True once the repair was started, or would have been.</summary>
         public bool IsClosed { get; set; }
     }
 }
 
 /// <summary>The state of automation for a cluster, with an explanation.</summary>
-internal sealed record AutomationStatus(AutomationState State, string Summary);
+internal sealed record AutomationStatus(AutomationState State, string Summary)
+{
+    public EquatableArray<Objection> Objections { get; init; }
+}
 
 /// <summary>The states of automation for a cluster.</summary>
 internal enum AutomationState
 {
     Armed,
     Shadow,
+
+    /// <summary>Evidence is still being collected, or a router gets its time.</summary>
+    Waiting,
 
     /// <summary>A repair will start unless it is vetoed.</summary>
     Pending,

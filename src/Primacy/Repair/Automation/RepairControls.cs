@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
@@ -30,7 +31,10 @@ internal sealed record RepairControl(string Name, string Description)
 
     public static RepairControl Withdraw { get; } = new("withdraw", "Withdraw the order to close a server.");
 
-    public static IReadOnlyList<RepairControl> All { get; } = [Veto, Rearm, Close, Stop, Withdraw];
+    public static RepairControl Reopen { get; } =
+        new("reopen", "Lift the fence of a primary, so that clients can write there again.");
+
+    public static IReadOnlyList<RepairControl> All { get; } = [Veto, Rearm, Close, Stop, Withdraw, Reopen];
 
     public bool NeedsInstance { get; init; }
 }
@@ -44,12 +48,13 @@ internal sealed record RepairControlRequest(
     Actor Actor
 );
 
-/// <summary>Applies the instructions of operators: vetoes, re-arming and standing orders.</summary>
+/// <summary>Applies the instructions of operators: vetoes, re-arming, standing orders and lifting a fence.</summary>
 internal sealed class RepairControls(
     SnapshotFeed feed,
     RepairDirectory directory,
     RepairPolicy policy,
     RepairAutomation automation,
+    FenceKeeper fences,
     IRepairStore store,
     RepairLog log,
     RepairTimeouts timeouts,
@@ -67,6 +72,8 @@ internal sealed class RepairControls(
             return Reject(invalid);
         if (control.NeedsInstance)
             return await OrderAsync(snapshot, request);
+        if (control == RepairControl.Reopen)
+            return await ReopenAsync(snapshot, request);
         if (control == RepairControl.Withdraw)
             return Withdraw(snapshot, request);
         if (policy.GetMode(request.Cluster) < RepairMode.Fence)
@@ -99,6 +106,49 @@ internal sealed class RepairControls(
         );
         automation.Reset(request.Cluster);
         return result;
+    }
+
+    async Task<Result> ReopenAsync(ClusterSnapshot snapshot, RepairControlRequest request)
+    {
+        Member[] fenced =
+        [
+            .. snapshot.View.Primaries.Where(one =>
+                one.State!.IsFenced && (request.Instance ?? one.Id.Name) == one.Id.Name
+            ),
+        ];
+        if (fenced is not [var member])
+            return Reject(
+                fenced.Length == 0
+                    ? $"{request.Instance ?? request.Cluster} has no fence to lift: {snapshot.Assessment.Headline.Summary}"
+                    : $"{HumanReadable.List(fenced.Select(one => one.Id))} are fenced: choose one with --keep NAME."
+            );
+        if (policy.FindObjection(request.Cluster) is { } objection)
+            return Reject($"{objection} {FenceDescription.ManualRemedy(member.State!)}");
+        // Automation would otherwise set the fence again at once.
+        var (split, by) = (snapshot.FindSplit(), request.Actor.Name);
+        Save(
+            snapshot,
+            request,
+            $"{by} lifts the fence of {member.Id}.",
+            known =>
+                known with
+                {
+                    VetoedIncident = split?.Key ?? known.VetoedIncident,
+                    VetoedBy = split is null ? known.VetoedBy : by,
+                    Order = known.Order?.Loser == member.Id ? null : known.Order,
+                }
+        );
+        var result = await fences.LiftAsync(
+            snapshot.View,
+            member,
+            opensAll: true,
+            () => policy.FindObjection(request.Cluster),
+            CancellationToken.None
+        );
+        log.Write(snapshot, new(FenceKeeper.ReopenAction, result.Outcome) { Actor = request.Actor });
+        var others = snapshot.View.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
+        var warning = others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too." : "";
+        return result.IsDone ? new Result.Succeeded(result.Outcome + warning) : Reject(result.Outcome);
     }
 
     Result Withdraw(ClusterSnapshot snapshot, RepairControlRequest request) =>

@@ -7,7 +7,7 @@ using Primacy.RowComparison;
 namespace Primacy.Repair.Branches;
 
 /// <summary>
-/// Saves the changed rows while servers are diverged, since they cannot be read any more after a fence or a rewind.
+/// Saves the changed rows while servers are diverged, since they cannot be read any more after a rewind.
 /// </summary>
 internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time, ILogger<SplitRowExport> logger)
 {
@@ -42,7 +42,8 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
         );
         try
         {
-            var result = await WriteAsync(path, export, cancellation);
+            store.EnsureSpace(1);
+            var result = await WriteAsync(path, export, () => store.EnsureSpace(0), time, cancellation);
             _latest[cluster] = (incident, result, path);
             LogExported(cluster, path);
             if (hasFormer && Covers(result, former.Result) && Directory.Exists(former.Path))
@@ -72,14 +73,15 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
         !one.Gaps.Except(other.Gaps).Any()
         && other.Sides.All(side => one.Sides.Any(own => (own.Instance, own.Fork) == (side.Instance, side.Fork)));
 
-    /// <summary>The directory gets its name when it is finished.</summary>
-    async Task<DataDivergence> WriteAsync(
+    /// <summary>Runs an export while a check of the space passes. The directory gets its name when it is finished.</summary>
+    public static async Task<DataDivergence> WriteAsync(
         string path,
         Func<ExportDirectory, CancellationToken, Task<DataDivergence>> export,
+        Action ensureSpace,
+        TimeProvider time,
         CancellationToken cancellation
     )
     {
-        store.EnsureSpace(1);
         var directory = ExportDirectory.Create(path + WalSegmentWriter.PartialSuffix);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var run = export(directory, stop.Token);
@@ -88,7 +90,7 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
             do
             {
                 await Task.WhenAny(run, Task.Delay(SpaceInterval, time, CancellationToken.None));
-                store.EnsureSpace(0);
+                ensureSpace();
             } while (!run.IsCompleted);
             var result = await run;
             if (!result.IsComplete)

@@ -3,11 +3,13 @@ namespace Primacy.Repair.Fencing;
 /// <summary>Stops a server with the configured command: by its service manager, its hypervisor or its power.</summary>
 internal sealed class CommandFence(RepairDirectory directory, TimeProvider time) : IFence
 {
+    public const string Slug = "command";
+
     public static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(5);
 
     readonly ServerStopCheck _server = new(time);
 
-    public string Name => "command";
+    public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.EndsServer;
 

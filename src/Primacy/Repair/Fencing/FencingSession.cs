@@ -53,8 +53,17 @@ internal static class ServerIdentityCheck
         if (row[1] is not { } number)
             return $"{expected.Instance} is no longer a primary.";
         var timeline = new TimelineId(uint.Parse(number, CultureInfo.InvariantCulture));
-        if (timeline != expected.Timeline)
-            return $"{expected.Instance} is on timeline {timeline}, expected {expected.Timeline}.";
+        return timeline != expected.Timeline
+            ? $"{expected.Instance} is on timeline {timeline}, expected {expected.Timeline}."
+            : FindRestart(row, expected);
+    }
+
+    /// <summary>Returns a sentence if another postmaster answers; null if it is the same one, in any role.</summary>
+    public static async Task<string?> FindRestartAsync(PostgresConnection session, RepairTarget expected) =>
+        FindRestart(await session.QueryRowAsync(Sql), expected);
+
+    static string? FindRestart(string?[] row, RepairTarget expected)
+    {
         var started = DateTimeOffset.UnixEpoch.AddMicroseconds(long.Parse(row[2]!, CultureInfo.InvariantCulture));
         return started == expected.StartedAt
             ? null

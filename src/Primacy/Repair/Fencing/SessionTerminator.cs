@@ -19,6 +19,9 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
     /// </summary>
     const int ChecksRequired = 2;
 
+    /// <summary>The process IDs of sessions that stay, to read the rows.</summary>
+    public IReadOnlyList<int> Spared { get; init; } = [];
+
     string SessionsSql =>
         $"""
             FROM pg_stat_activity
@@ -27,6 +30,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
                 access.Databases.Select(d => d.Oid.ToString(CultureInfo.InvariantCulture))
             )})
               AND backend_type IS DISTINCT FROM 'autovacuum worker' AND backend_type IS DISTINCT FROM 'walsender'
+                  AND pid <> ALL ('{"{"}{string.Join(',', Spared)}{"}"}'::int4[])
             """;
 
     /// <summary>Terminates the sessions until none is left; otherwise returns which are left, as a sentence.</summary>

@@ -1,246 +1,377 @@
 using Npgsql;
+using Primacy.Evidence.RowComparison;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Fencing;
 
 /// <summary>
-/// Blocks connections to the databases of a server, also for superusers, and terminates their sessions. Weaker measures
-/// stop no client: a session can override default_transaction_read_only, and a terminated client can reconnect.
+/// Keeps clients from writing to a server that goes on running: by <see cref="SettingsFence"/> if the role may, and
+/// otherwise by closing its databases. That is replicated and cannot cover the databases of Primacy and of managers,
+/// but no client can override it.
 /// </summary>
 /// <param name="reach">Returns the connection settings of a server; null if there are none.</param>
 /// <param name="time">The clock.</param>
 internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, TimeProvider time) : IFence
 {
-    static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(5);
+    public const string Slug = "sql";
 
+    /// <summary>A commit that changes nothing, but flushes the asynchronous commits of the terminated sessions.</summary>
+    const string FlushSql =
+        "ALTER ROLE CURRENT_USER SET debug_pretty_print = on; ALTER ROLE CURRENT_USER RESET debug_pretty_print";
+
+    static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan FenceTimeout = TimeSpan.FromSeconds(30);
 
     readonly WriteQuiescenceCheck _quiescence = new(time);
-
-    public const string Slug = "sql";
 
     public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.BlocksWrites;
 
+    /// <summary>Returns the databases to which the configured HA managers of a server connect.</summary>
+    public Func<RepairTarget, IReadOnlyList<string>> FindManagedDatabases { get; init; } = _ => [];
+
+    /// <summary>The sessions that read rows after the fence, and their settings; null to reserve none.</summary>
+    public (ReservedSessions Sessions, Func<RepairTarget, ConnectionSettings?> Reach)? Readers { get; init; }
+
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
-    )
-    {
-        if (reach(loser) is not { } settings)
-            return ActionAvailability.NotApplicable;
-        using var deadline = new CancellationTokenSource(CheckTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
-        try
-        {
-            await using var session = await FencingSession.OpenAsync(settings, CheckTimeout, linked.Token);
-            return await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
-                ? new ActionAvailability.Impossible(difference, "Check the current state of the cluster.")
-                : (await DatabaseAccess.ReadAsync(session)).GetAvailability(loser);
-        }
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-        {
-            return new ActionAvailability.Impossible(
-                $"{loser.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}.",
-                "Stop the server by other means."
+    ) =>
+        reach(loser) is null
+            ? ActionAvailability.NotApplicable
+            : await RunAsync(
+                loser,
+                CheckTimeout,
+                async (session, within) =>
+                    await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
+                        ? new ActionAvailability.Impossible(difference, "Check the current state of the cluster.")
+                        : await DescribeAsync(
+                            loser,
+                            await ReadAccessAsync(session, loser),
+                            loser.Instance.Name,
+                            within
+                        ),
+                error => new ActionAvailability.Impossible(error, "Stop the server by other means."),
+                cancellation
             );
-        }
-    }
 
     public async ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation)
     {
         if (reach(member) is not { } settings)
             return ActionAvailability.NotApplicable;
         await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
-        return (await DatabaseAccess.ReadAsync(session)).GetAvailability(member, grantOn: "the primary");
+        return await DescribeAsync(member, await ReadAccessAsync(session, member), "the primary", cancellation);
     }
 
     public Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation) =>
-        RunWithTimeoutAsync(request.Loser, (settings, within) => CloseAsync(request, settings, within), cancellation);
+        FenceAsync(request.Loser, request.Approved, request.Objection, cancellation);
+
+    /// <summary>Fences a server in the way that is available now.</summary>
+    public Task<FenceResult> FenceNowAsync(
+        RepairTarget loser,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) => FenceAsync(loser, null, objection, cancellation);
 
     /// <summary>
-    /// Allows connections to the databases again; returns null on success, and otherwise the error as a sentence.
+    /// Closes the databases of a server on which clients override the settings. The result is only unavailable if that
+    /// is not possible and their commits do not wait.
     /// </summary>
-    public async Task<string?> ReopenAsync(
+    public Task<FenceResult> TightenAsync(
         RepairTarget loser,
-        IReadOnlyList<string> databases,
+        ObjectionCheck objection,
         CancellationToken cancellation
-    )
-    {
-        var outcome = await RunWithTimeoutAsync(
+    ) =>
+        ChangeAsync(
             loser,
-            (settings, within) => OpenAsync(loser, databases, settings, within),
+            async (session, access, within) =>
+            {
+                if (await MayCloseAsync(loser, access, within))
+                    return await CloseAsync(session, loser, access, objection, within);
+                return await SettingsFence.IsHoldingAsync(session)
+                    ? new FenceResult.Refused(
+                        "Its databases cannot be closed. The commits wait, and are only acknowledged if a client cancels them."
+                    )
+                    : new FenceResult.Refused("Its databases cannot be closed, and the commits go through.")
+                    {
+                        IsUnavailable = true,
+                    };
+            },
             cancellation
         );
-        return outcome switch
-        {
-            FenceResult.Refused refused => refused.Reason,
-            FenceResult.Unknown unknown => unknown.Reason,
+
+    /// <summary>Lifts the fence of a server of any role. Returns null on success, and otherwise the error.</summary>
+    /// <param name="server">The server.</param>
+    /// <param name="opensAll">True to open all closed databases if none has Primacy's mark.</param>
+    /// <param name="objection">Returns why nothing may be done at the moment.</param>
+    /// <param name="cancellation">Ends the attempt.</param>
+    public Task<string?> LiftAsync(
+        RepairTarget server,
+        bool opensAll,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) =>
+        RunAsync<string?>(
+            server,
+            FenceTimeout,
+            async (session, within) =>
+            {
+                if ((await ServerIdentityCheck.FindRestartAsync(session, server) ?? objection()) is { } reason)
+                    return reason;
+                await DatabaseClosure.OpenAsync(session, opensAll);
+                return await SettingsFence.LiftAsync(session, time, within)
+                    ? null
+                    : $"{server.Instance} did not reload its configuration: see its log.";
+            },
+            error => error,
+            cancellation
+        );
+
+    public Task<string?> FindBreachAsync(RepairTarget loser, CancellationToken cancellation) =>
+        RunAsync(
+            loser,
+            CheckTimeout,
+            async (session, _) =>
+            {
+                if (
+                    await ServerIdentityCheck.FindDifferenceAsync(session, loser) is not null
+                    || await SettingsFence.ReadAsync(session) is not null
+                )
+                    return null;
+                var access = await ReadAccessAsync(session, loser);
+                return access.MaySet && !await DatabaseClosure.IsAnyMarkedAsync(session)
+                        ? $"The fence of {loser.Instance} was lifted."
+                    : await DatabaseClosure.FindOpenAsync(session, access) is { } names
+                        ? $"{names} on {loser.Instance} accept connections of clients again."
+                    : null;
+            },
+            // The probes report a server that does not answer.
             _ => null,
-        };
-    }
+            cancellation
+        );
 
-    public async Task<string?> FindBreachAsync(RepairTarget loser, CancellationToken cancellation)
-    {
-        if (reach(loser) is not { } settings)
-            return null;
-        using var deadline = new CancellationTokenSource(CheckTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
-        try
-        {
-            await using var session = await FencingSession.OpenAsync(settings, CheckTimeout, linked.Token);
-            return
-                await ServerIdentityCheck.FindDifferenceAsync(session, loser) is null
-                && await DatabaseAccess.FindOpenForClientsAsync(session) is { } names
-                ? $"{names} on {loser.Instance} accept connections of clients again."
-                : null;
-        }
-        // The probes report a server that does not answer.
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-        {
-            return null;
-        }
-    }
+    Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, RepairTarget server) =>
+        DatabaseAccess.ReadAsync(session, FindManagedDatabases(server));
 
-    async Task<FenceResult> RunWithTimeoutAsync(
+    static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
+
+    /// <summary>The description is the same before and after the fence, so that a plan can repeat it.</summary>
+    async Task<ActionAvailability> DescribeAsync(
         RepairTarget loser,
-        Func<ConnectionSettings, CancellationToken, Task<FenceResult>> act,
+        DatabaseAccess access,
+        string grantOn,
         CancellationToken cancellation
     )
     {
-        if (reach(loser) is not { } settings)
-            return new FenceResult.Refused($"Primacy has no connection settings for {loser.Instance}.");
-        using var deadline = new CancellationTokenSource(FenceTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        if (access.MaySet)
+            return new ActionAvailability.Possible(
+                $"Makes {loser.Instance} read-only by ALTER SYSTEM, holds back the commits that override it, and terminates the "
+                    + $"sessions of clients. If clients still commit, its databases are closed. {Undo(loser)}",
+                ""
+            );
+        if (await FindUsedSparedAsync(loser, access, cancellation) is { } used)
+            return new ActionAvailability.Impossible(
+                $"The database {used.Quoted} of {loser.Instance} contains tables, but stays open because Primacy or an HA "
+                    + "manager connects to it.",
+                access.RemedyBySettings(grantOn)
+                    ?? "Use a superuser for repairs, or run CREATE DATABASE primacy; on every primary and set 'database: primacy'."
+            );
+        return access.FindClosingObstacle(loser.Instance.Name, grantOn)
+            ?? (ActionAvailability)
+                new ActionAvailability.Possible(
+                    $"Blocks new connections to {access.Names} on {loser.Instance} and terminates their sessions. Templates and the "
+                        + $"databases of Primacy and of HA managers stay open. {Undo(loser)}",
+                    $"The databases to close are {access.Names}."
+                );
+    }
+
+    async Task<bool> MayCloseAsync(RepairTarget loser, DatabaseAccess access, CancellationToken cancellation) =>
+        access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null
+        && await FindUsedSparedAsync(loser, access, cancellation) is null;
+
+    /// <summary>Returns a database that has to stay open although an application has tables in it.</summary>
+    async Task<DatabaseInfo?> FindUsedSparedAsync(
+        RepairTarget loser,
+        DatabaseAccess access,
+        CancellationToken cancellation
+    )
+    {
+        foreach (var database in access.Spared.Where(one => one is { AllowsConnections: true, Name: not "repmgr" }))
+        {
+            try
+            {
+                var settings = reach(loser)! with { Database = database.Name };
+                await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
+                if ((await session.QueryRowAsync($"SELECT {DatabaseQueries.HasTables}::text"))[0] == "true")
+                    return database;
+            }
+            catch (PostgresException)
+            {
+                // The role may not connect there. The check that writes have stopped covers that database, too.
+            }
+        }
+        return null;
+    }
+
+    Task<FenceResult> FenceAsync(
+        RepairTarget loser,
+        ActionAvailability.Possible? approved,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) =>
+        ChangeAsync(
+            loser,
+            async (session, access, within) =>
+            {
+                var availability = await DescribeAsync(loser, access, loser.Instance.Name, within);
+                if (availability is ActionAvailability.Impossible no)
+                    return new FenceResult.Refused($"{no.Reason} {no.Remedy}") { IsUnavailable = true };
+                if (approved is not null && availability != approved)
+                    return new FenceResult.Refused(
+                        $"The approved plan is out of date: {((ActionAvailability.Possible)availability).Description}"
+                    );
+                if (objection() is { } reason)
+                    return new FenceResult.Refused(reason);
+                return access.MaySet
+                    ? await SetAsync(session, loser, access, objection, within)
+                    : await CloseAsync(session, loser, access, objection, within);
+            },
+            cancellation
+        );
+
+    async Task<FenceResult> SetAsync(
+        PostgresConnection session,
+        RepairTarget loser,
+        DatabaseAccess access,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        var error = "it did not reload its configuration";
         try
         {
-            return await act(settings, linked.Token);
+            if (await SettingsFence.SetAsync(session, time, cancellation) is not null)
+                error = null;
         }
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+        // Operators make postgresql.auto.conf read-only.
+        catch (PostgresException rejected) when (rejected.InvariantSeverity is "ERROR")
         {
-            return new FenceResult.Unknown(
-                deadline.IsCancellationRequested
-                    ? $"{loser.Instance} did not finish within {FenceTimeout.TotalSeconds:0} s."
-                    : $"{loser.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}."
+            error = rejected.MessageText;
+        }
+        if (error is null)
+        {
+            await SettingsFence.TerminateClientsAsync(session);
+            return await VerifyAsync(
+                session,
+                $"{loser.Instance} is read-only, the sessions of clients were terminated",
+                Undo(loser),
+                cancellation
             );
         }
-        catch (Exception fault) when (cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-        {
-            throw new OperationCanceledException("Fencing was cancelled.", fault, cancellation);
-        }
+        return await MayCloseAsync(loser, access, cancellation)
+            ? await CloseAsync(session, loser, access, objection, cancellation)
+            : new FenceResult.Refused($"ALTER SYSTEM has no effect on {loser.Instance}: {error}.")
+            {
+                IsUnavailable = true,
+            };
     }
 
     async Task<FenceResult> CloseAsync(
-        FenceRequest request,
-        ConnectionSettings settings,
+        PostgresConnection session,
+        RepairTarget loser,
+        DatabaseAccess access,
+        ObjectionCheck objection,
         CancellationToken cancellation
     )
     {
-        var loser = request.Loser;
-        await using var session = await FencingSession.OpenAsync(settings, FenceTimeout, cancellation);
-        await session.QueryAsync("BEGIN");
-        // Checked on the connection that makes the changes, so that it cannot be another server.
-        if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)
-            return new FenceResult.Refused(difference);
-        var access = await DatabaseAccess.ReadAsync(session);
-        if (access.GetAvailability(loser) is var availability && availability != request.Approved)
-            return new FenceResult.Refused(DescribeChange(availability));
-        if (request.Objection() is { } objection)
-            return new FenceResult.Refused(objection);
-        DatabaseInfo[] closed = [.. access.Open];
-        if (await CloseAsync(session, closed) is { } failure)
-            return new FenceResult.Refused($"{loser.Instance} rejected the change: {failure}.");
-        // The statements may have waited for locks.
-        if (request.Objection() is { } late)
-            return new FenceResult.Refused(late);
-        try
+        var reader = Readers?.Reach(loser);
+        if (reader is not null)
+            await Readers!.Value.Sessions.ReserveAsync(reader, access.Open.Select(database => database.Name), time);
+        if (await DatabaseClosure.CloseAsync(session, access, objection) is { } refusal)
+            return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
+        var undo = access.Open.Any() ? $"{Undo(loser)}, or: {access.ReopenScript}" : Undo(loser);
+        var terminator = new SessionTerminator(access, reach(loser)!, time)
         {
-            await session.QueryAsync("COMMIT");
-            return await VerifyAsync(request, access, closed, (session, settings), cancellation);
-        }
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-        {
-            return new FenceResult.Unknown(
-                $"{loser.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}. {access.DescribeUndo(closed)}"
-            );
-        }
-        catch (Exception fault) when (cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-        {
-            return new FenceResult.Unknown(
-                $"Fencing {loser.Instance} was cancelled before it was verified. {access.DescribeUndo(closed)}"
-            );
-        }
+            Spared = reader is null ? [] : [.. Readers!.Value.Sessions.ProcessesOn(reader)],
+        };
+        var leak =
+            await terminator.TerminateAsync(session, objection, cancellation)
+            ?? await terminator.VerifyClosedAsync(cancellation);
+        return leak is null
+            ? await VerifyAsync(
+                session,
+                $"Connections to {access.Names} are rejected, no sessions are left",
+                undo,
+                cancellation
+            )
+            : new FenceResult.Unknown($"{leak} {undo}");
     }
 
-    /// <summary>Terminates the open sessions, and verifies that nothing is written any more.</summary>
     async Task<FenceResult> VerifyAsync(
-        FenceRequest request,
-        DatabaseAccess access,
-        DatabaseInfo[] closed,
-        (PostgresConnection Session, ConnectionSettings Settings) with,
+        PostgresConnection session,
+        string effect,
+        string undo,
         CancellationToken cancellation
     )
     {
-        var (session, settings) = with;
-        var terminator = new SessionTerminator(access, settings, time);
-        if (await terminator.TerminateAsync(session, request.Objection, cancellation) is { } remaining)
-            return new FenceResult.Unknown($"{remaining} {access.DescribeUndo(closed)}");
-        if (await terminator.VerifyClosedAsync(cancellation) is { } accessible)
-            return new FenceResult.Unknown($"{accessible} {access.DescribeUndo(closed)}");
-        // This commit changes nothing, but flushes the asynchronous commits of the terminated sessions.
-        await session.QueryAsync($"ALTER DATABASE {access.Databases[0].Quoted} ALLOW_CONNECTIONS false");
+        await session.QueryAsync(FlushSql);
         return await _quiescence.WaitAsync(session, cancellation) is { } position
             ? new FenceResult.Fenced(
-                $"Connections to {access.Names} are rejected, no sessions are left, no transaction started to write within "
-                    + $"{WriteQuiescenceCheck.Window.TotalSeconds:0} s, and WAL has stopped at {position}. {access.DescribeUndo(closed)}",
+                $"{effect}, no transaction started to write within {WriteQuiescenceCheck.Window.TotalSeconds:0} s, and WAL has "
+                    + $"stopped at {position}. {undo}",
                 position
             )
-            : new FenceResult.Unknown(
-                $"WAL still advances, so the server is written to in another way. {access.DescribeUndo(closed)}"
-            );
+            : new FenceResult.Unknown($"WAL still advances, so the server is written to in another way. {undo}");
     }
 
-    /// <summary>
-    /// Returns the error if the server rejects a statement; the transaction then undoes those before it.
-    /// </summary>
-    static async Task<string?> CloseAsync(PostgresConnection session, DatabaseInfo[] open)
-    {
-        try
-        {
-            foreach (var database in open)
-                await session.QueryAsync($"ALTER DATABASE {database.Quoted} ALLOW_CONNECTIONS false");
-            return null;
-        }
-        catch (PostgresException refused)
-        {
-            return refused.MessageText;
-        }
-    }
-
-    static async Task<FenceResult> OpenAsync(
+    /// <summary>Identifies the server on the connection that makes the changes, so that it cannot be another one.</summary>
+    Task<FenceResult> ChangeAsync(
         RepairTarget loser,
-        IReadOnlyList<string> databases,
-        ConnectionSettings settings,
+        Func<PostgresConnection, DatabaseAccess, CancellationToken, Task<FenceResult>> change,
+        CancellationToken cancellation
+    ) =>
+        reach(loser) is null
+            ? Task.FromResult<FenceResult>(new FenceResult.Refused(NoSettings(loser)))
+            : RunAsync(
+                loser,
+                FenceTimeout,
+                async (session, within) =>
+                    await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
+                        ? new FenceResult.Refused(difference)
+                        : await change(session, await ReadAccessAsync(session, loser), within),
+                error => new FenceResult.Unknown($"{error} {Undo(loser)}"),
+                cancellation
+            );
+
+    static string NoSettings(RepairTarget server) => $"Primacy has no connection settings for {server.Instance}.";
+
+    /// <summary>Runs statements on a new connection. Errors of the server or the network become a result.</summary>
+    async Task<T> RunAsync<T>(
+        RepairTarget server,
+        TimeSpan timeout,
+        Func<PostgresConnection, CancellationToken, Task<T>> run,
+        Func<string, T> fail,
         CancellationToken cancellation
     )
     {
-        await using var session = await FencingSession.OpenAsync(settings, FenceTimeout, cancellation);
-        if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)
-            return new FenceResult.Refused(difference);
-        var access = await DatabaseAccess.ReadAsync(session);
-        await session.QueryAsync("BEGIN");
-        foreach (var database in access.Databases.Where(database => databases.Contains(database.Name)))
-            await session.QueryAsync($"ALTER DATABASE {database.Quoted} ALLOW_CONNECTIONS true");
-        await session.QueryAsync("COMMIT");
-        return new FenceResult.Fenced("The databases accept connections.");
-    }
-
-    static string DescribeChange(ActionAvailability availability) =>
-        availability switch
+        if (reach(server) is not { } settings)
+            return fail(NoSettings(server));
+        using var deadline = new CancellationTokenSource(timeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        try
         {
-            ActionAvailability.Possible now => $"The approved plan is out of date: {now.Precondition}",
-            ActionAvailability.Impossible now => now.Reason,
-            _ => "Fencing by SQL is no longer possible.",
-        };
+            await using var session = await FencingSession.OpenAsync(settings, timeout, linked.Token);
+            return await run(session, linked.Token);
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return fail(
+                deadline.IsCancellationRequested
+                    ? $"{server.Instance} did not finish within {timeout.TotalSeconds:0} s."
+                    : $"{server.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}."
+            );
+        }
+    }
 }

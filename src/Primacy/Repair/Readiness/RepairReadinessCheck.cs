@@ -51,7 +51,7 @@ internal sealed class RepairReadinessCheck(
                 .. MemberRepairReadiness.Judge(await available, mode),
                 .. await settings,
                 .. await host,
-                .. mode >= RepairMode.Fence && view.Members.Count < AutomationPolicy.MembersMin
+                .. mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
                     ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
                     : (RepairRequirement[])[],
             ]

@@ -1,6 +1,7 @@
 using System.Text;
 using Primacy.Postgres;
 using Primacy.Repair.Branches;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Rejoin;
 
@@ -87,12 +88,10 @@ internal static class StandbyConfiguration
     {
         var path = Path.Combine(directory, AutomaticFile);
         string[] replaced = ["primary_conninfo", "primary_slot_name", "recovery_target_timeline", .. RecoveryTargets];
-        var kept = File.Exists(path)
-            ? File.ReadAllLines(path).Where(line => !replaced.Contains(line.Split('=')[0].Trim()))
-            : [];
+        var kept = File.Exists(path) ? File.ReadAllLines(path).Where(line => !replaced.Contains(NameOf(line))) : [];
         string[] lines =
         [
-            .. kept,
+            .. WithoutFence([.. kept]),
             ConninfoLine(primary),
             $"primary_slot_name = {Quote(slot ?? "")}",
             "recovery_target_timeline = 'latest'",
@@ -107,6 +106,26 @@ internal static class StandbyConfiguration
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         StartGuard.Remove(directory);
     }
+
+    /// <summary>Replaces the lines of a fence by the values that it has saved.</summary>
+    static IEnumerable<string> WithoutFence(string[] lines)
+    {
+        const string Names = "synchronous_standby_names";
+        const string ReadOnly = "default_transaction_read_only";
+        var value = lines.LastOrDefault(line => NameOf(line) == Names)?.Split('=', 2)[^1].Trim().Trim('\'');
+        if (FenceSettings.Parse(value ?? "") is not { } former)
+            return lines;
+        string?[] restored =
+        [
+            former.ReadOnly is { } isOn ? $"{ReadOnly} = {(isOn ? "on" : "off")}" : null,
+            former.StandbyNames is { } names
+                ? $"{Names} = {Quote(names.Replace(@"\", @"\\", StringComparison.Ordinal))}"
+                : null,
+        ];
+        return lines.Where(line => NameOf(line) is not (Names or ReadOnly)).Concat(restored.OfType<string>());
+    }
+
+    static string NameOf(string line) => line.Split('=')[0].Trim();
 
     static bool IsConfiguration(FileSystemInfo entry) =>
         entry.Name.EndsWith(".conf", StringComparison.Ordinal)

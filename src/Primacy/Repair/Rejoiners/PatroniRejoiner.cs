@@ -21,6 +21,8 @@ internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider ti
     /// <summary>The server must still run, because its start time identifies its Patroni.</summary>
     public string Fence => SqlFence.Slug;
 
+    public bool IsManagersOwn => true;
+
     public bool IsLosslessOnly(string cluster) => !directory.OptionsOf(cluster).RejoinsWithoutCopy;
 
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(

@@ -34,6 +34,22 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
         return errors.FirstOrDefault(error => error is not null);
     }
 
+    /// <summary>Checks whether a plan can make every pgpool send writes to the primary to keep.</summary>
+    public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
+        RepairTarget keep,
+        CancellationToken cancellation
+    ) =>
+        directory.FindCluster(keep.Cluster)?.Managers.Pcp is null ? ActionAvailability.NotApplicable
+        : await FindObstacleAsync(keep.Cluster, cancellation) is { } obstacle
+            ? new ActionAvailability.Impossible(
+                obstacle,
+                $"Correct that, or make {keep.Instance} the primary in pgpool."
+            )
+        : new ActionAvailability.Possible(
+            $"Makes {keep.Instance} the primary in every pgpool where it is not, and detaches the other one until it is a standby.",
+            ""
+        );
+
     /// <summary>Makes every pgpool send writes to a member, and reads to no other primary.</summary>
     public Task<StepResult> PointToAsync(
         ClusterView view,

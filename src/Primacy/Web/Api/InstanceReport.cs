@@ -36,6 +36,9 @@ internal sealed record InstanceReport
 
     public bool? ReadOnly { get; init; }
 
+    /// <summary>True if a fence or closed databases keep clients from writing; null without an answer.</summary>
+    public bool? Fenced { get; init; }
+
     /// <summary>As text, because JSON numbers hold 53 bits in most readers and this has 64.</summary>
     public string? SystemIdentifier { get; init; }
 
@@ -81,6 +84,7 @@ internal sealed record InstanceReport
             Timeline = member.State?.Timeline?.Value,
             Lsn = member.State?.Lsn.ToString(),
             ReadOnly = member.State?.IsReadOnly,
+            Fenced = member.State?.IsFenced,
             SystemIdentifier = member.State?.System.ToString(),
             Version = member.State?.Version.AsPostgresVersion,
             StartedAt = member.State?.StartedAt,

@@ -11,7 +11,7 @@ internal sealed record PlanReport
     /// <summary>The time of the observation that the plan rests on.</summary>
     public required DateTimeOffset At { get; init; }
 
-    /// <summary>observe, propose, fence or rejoin.</summary>
+    /// <summary>observe, propose, protect, fence or rejoin.</summary>
     public required string Mode { get; init; }
 
     /// <summary>The hash by which the plan is approved; null without a plan.</summary>
@@ -59,6 +59,7 @@ internal sealed record PlanReport
         {
             RepairMode.Observe => "observe",
             RepairMode.Propose => "propose",
+            RepairMode.Protect => "protect",
             RepairMode.Fence => "fence",
             RepairMode.Rejoin => "rejoin",
             _ => throw new UnreachableException(),
@@ -139,7 +140,7 @@ internal sealed record PlanOrder
 }
 
 /// <summary>One step of a plan as the API returns it.</summary>
-/// <param name="Kind">keep-branch, fence, count-rows, complete-branch, rejoin or verify.</param>
+/// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
 /// <param name="Means">The fence's name; null if the step uses none.</param>
 /// <param name="Precondition">The condition that is checked right before the step.</param>
 /// <param name="Action">The action.</param>
@@ -226,7 +227,7 @@ internal sealed record RunReport
 }
 
 /// <summary>One step of a run as the API returns it.</summary>
-/// <param name="Kind">keep-branch, fence, count-rows, complete-branch, rejoin or verify.</param>
+/// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
 /// <param name="Means">The fence's name; null if the step uses none.</param>
 /// <param name="Action">The action.</param>
 /// <param name="State">waiting, begun, done or failed.</param>

@@ -85,7 +85,7 @@ internal sealed record RepairControlOrder
     /// <summary>The reason, for the audit log.</summary>
     public required string Reason { get; init; }
 
-    /// <summary>The server to close or stop.</summary>
+    /// <summary>The server to close or stop; for reopen, one of several fenced primaries.</summary>
     public string? Instance { get; init; }
 }
 
@@ -93,13 +93,30 @@ internal sealed record RepairControlOrder
 internal sealed record RepairControlReport(string Effect);
 
 /// <summary>The state of automatic repair, as the API returns it.</summary>
-/// <param name="State">armed, shadow, pending, running, declined, blocked or disarmed.</param>
+/// <param name="State">armed, shadow, waiting, pending, running, declined, blocked or disarmed.</param>
 /// <param name="Summary">The explanation.</param>
 internal sealed record AutomationReport(string State, string Summary)
 {
+    /// <summary>The reasons why it does not act now.</summary>
+    public IReadOnlyList<ObjectionReport> Objections { get; init; } = [];
+
     public static AutomationReport? From(AutomationStatus? status) =>
-        status is null ? null : new(status.State.ToString().ToLowerInvariant(), status.Summary);
+        status is null
+            ? null
+            : new(status.State.ToString().ToLowerInvariant(), status.Summary)
+            {
+                Objections =
+                [
+                    .. status.Objections.Select(one => new ObjectionReport(one.Code, one.Reason, one.IsTransient)),
+                ],
+            };
 }
+
+/// <summary>A reason why automation does not act, as the API returns it.</summary>
+/// <param name="Code">A code for programs, "manager-paused".</param>
+/// <param name="Why">The reason.</param>
+/// <param name="Transient">True if it is expected to pass without an operator.</param>
+internal sealed record ObjectionReport(string Code, string Why, bool Transient);
 
 /// <summary>The readiness of a cluster for repairs, as the API returns it.</summary>
 internal sealed record RepairReadinessReport(

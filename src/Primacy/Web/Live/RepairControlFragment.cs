@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
@@ -6,7 +7,7 @@ using Primacy.Web.Pages;
 
 namespace Primacy.Web.Live;
 
-/// <summary>Creates the fragment with automation, the standing order and the readiness for repairs.</summary>
+/// <summary>Creates the fragment with fences, automation, the standing order and the readiness for repairs.</summary>
 internal sealed class RepairControlFragment(
     RepairDirectory directory,
     RepairAutomation automation,
@@ -20,10 +21,24 @@ internal sealed class RepairControlFragment(
     {
         if (directory.FindCluster(snapshot.Cluster) is not { Repair: not RepairMode.Observe } cluster)
             return [];
-        var lines = AutomationLines(cluster).Concat(OrderLines(snapshot)).Concat(ReadinessLines(cluster.Name));
+        var lines = FenceLines(snapshot)
+            .Concat(AutomationLines(cluster))
+            .Concat(OrderLines(snapshot))
+            .Concat(ReadinessLines(cluster.Name));
         var section = new RepairControlSection(cluster.Name, [.. lines.Take(LinesMax)]);
         return section.Lines.Count == 0 ? [] : [new PageFragment("repair", () => Templates.Of(section))];
     }
+
+    static IEnumerable<RepairControlLine> FenceLines(ClusterSnapshot snapshot) =>
+        from member in snapshot.View.Primaries
+        where member.State!.IsFenced
+        select new RepairControlLine(
+            "Fence",
+            $"{member.Id} {FenceDescription.Of(member.State!)}.",
+            snapshot.View.Primaries.All(one => one.State!.IsFenced) ? "grave" : "doubtful",
+            RepairControl.Reopen,
+            member.Id.Name
+        );
 
     IEnumerable<RepairControlLine> AutomationLines(ClusterOptions cluster)
     {
@@ -31,7 +46,10 @@ internal sealed class RepairControlFragment(
             yield break;
         var (tone, control) = status.State switch
         {
-            AutomationState.Pending or AutomationState.Running => ("doubtful", RepairControl.Veto),
+            AutomationState.Waiting or AutomationState.Pending or AutomationState.Running => (
+                "doubtful",
+                RepairControl.Veto
+            ),
             AutomationState.Disarmed => ("grave", RepairControl.Rearm),
             AutomationState.Blocked => ("plain", RepairControl.Rearm),
             _ => ("plain", null),

@@ -138,6 +138,7 @@ internal static class InstanceRows
     static string? MarkOf(ClusterSnapshot snapshot, Member member) =>
         snapshot.Assessment.Headline.Recommendation switch
         {
+            _ when member.State is { IsFenced: true } => "fenced",
             PrimaryRecommendation.Keep keep when keep.Instance == member.Id => "keep",
             PrimaryRecommendation.Keep when IsConflicting(snapshot, member) => "stop",
             _ when snapshot.View.ForeignMembers.Any(foreigner => foreigner.Id == member.Id) => "other cluster",

@@ -1,0 +1,45 @@
+namespace Primacy.Repair;
+
+/// <summary>A reason why automation does not act.</summary>
+/// <param name="Code">The name in JSON and metrics: "manager-paused".</param>
+/// <param name="Reason">The reason, in sentences.</param>
+internal sealed record Objection(string Code, string Reason)
+{
+    /// <summary>True if it is expected to pass without an operator, so that it is not announced as a refusal.</summary>
+    public bool IsTransient { get; init; }
+
+    public static Objection Of(Refusal refusal) =>
+        new(refusal.Slug, refusal.Reason) { IsTransient = refusal.IsTransient };
+
+    public static Objection Waiting(string code, string reason) => new(code, reason) { IsTransient = true };
+}
+
+/// <summary>The codes of objections. Those of <see cref="Refusal"/> occur, too.</summary>
+internal static class ObjectionCodes
+{
+    public const string NotConfigured = "not-configured";
+    public const string Vetoed = "vetoed";
+    public const string NotAllowed = "not-allowed";
+    public const string Maintenance = "maintenance";
+    public const string Muted = "muted";
+    public const string OtherCluster = "other-cluster";
+    public const string Disarmed = "disarmed";
+    public const string RecentRepair = "recent-repair";
+    public const string ManagerUnstated = "manager-unstated";
+    public const string ManagerUnlisted = "manager-unlisted";
+    public const string ManagerPaused = "manager-paused";
+    public const string ManagerSilent = "manager-silent";
+    public const string Switchover = "switchover";
+    public const string Inconclusive = "inconclusive";
+    public const string TooFewMembers = "too-few-members";
+    public const string MorePrimaries = "more-primaries";
+    public const string NewPrimary = "new-primary";
+    public const string NoClientWork = "no-client-work";
+    public const string Router = "router";
+    public const string NotCounted = "not-counted";
+    public const string OverLimit = "over-limit";
+    public const string RowsNotSaved = "rows-not-saved";
+    public const string NoRejoin = "no-rejoin";
+    public const string LeftToManager = "left-to-manager";
+    public const string Checking = "checking";
+}

@@ -1,0 +1,145 @@
+using Primacy.Analysis;
+using Primacy.Analysis.Splits;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// Decides which primary <c>repair: protect</c> fences, and how soon. A fence destroys nothing and every moment without
+/// it loses commits, so it needs neither a count nor a recording.
+/// </summary>
+internal static class ProtectionPolicy
+{
+    /// <summary>Returns the decision about a fence by SQL; null if there is nothing to fence in that way.</summary>
+    public static AutomationDecision? Decide(AutomationContext context, ClusterView view, Assessment assessment)
+    {
+        if (assessment.Split is not { Recommendation: PrimaryRecommendation.Keep keep } split)
+            return null;
+        var losers =
+            from name in split.Primaries
+            where name != keep.Instance && view[name] is { State.IsFenced: false }
+            let target = RepairCaseFinder.Target(view, view[name]!)
+            where target is not null && !context.WithoutSqlFence.Contains(target)
+            select Decide(context, view, assessment, target);
+        return losers.MaxBy(decision => decision.Fence is { } fence ? (fence.IsUrgent ? 2 : 1) : 0);
+    }
+
+    /// <summary>Returns why the evidence does not allow a fence yet, or not at all.</summary>
+    public static IEnumerable<Objection> CheckEvidence(
+        AutomationContext context,
+        ClusterView view,
+        Verdict split,
+        InstanceId loser
+    )
+    {
+        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
+        if (IsUrgent(view, split, loser))
+            yield break;
+        var hasWork = split.Split!.Sides.Any(side => side.Instance == keep.Instance && side.ClientCommits > 0);
+        if (!keep.LosesNothing)
+            yield return AutomationPolicy.Inconclusive(loser);
+        else if (!hasWork)
+            yield return new(
+                ObjectionCodes.NoClientWork,
+                "No client has committed on either side, so waiting loses nothing."
+            )
+            {
+                IsTransient = !RouterWait.IsOver(view, split, context.Options),
+            };
+        else if (!context.HasRouterStayed && IsNew(view, keep.Instance, loser))
+            yield return AwaitRouter(context, keep.Instance, loser);
+    }
+
+    /// <summary>Checks that the loser is not the predecessor of the primary to keep.</summary>
+    public static bool IsNew(ClusterView view, InstanceId keep, InstanceId loser) =>
+        !(view[loser]!.State!.Timeline < view[keep]!.State!.Timeline);
+
+    public static Objection AwaitRouter(AutomationContext context, InstanceId keep, InstanceId loser) =>
+        Objection.Waiting(
+            ObjectionCodes.NewPrimary,
+            $"{loser} is a new primary without client work. It is fenced if clients still commit on {keep} "
+                + $"{HumanReadable.Elapsed(context.Options.RouterTime)} after its promotion."
+        );
+
+    static AutomationDecision Decide(
+        AutomationContext context,
+        ClusterView view,
+        Assessment assessment,
+        RepairTarget loser
+    )
+    {
+        var split = assessment.Split!;
+        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
+        var isUrgent = IsUrgent(view, split, loser.Instance);
+        EquatableArray<Objection> objections =
+        [
+            // An urgent fence is not announced in advance, so a silence does not hold it back.
+            .. (isUrgent ? context with { IsMuted = false } : context).Objections,
+            .. AutomationPolicy.CheckHistory(
+                context.LastRun is { HasFailed: true } failed ? failed : null,
+                null,
+                view.At
+            ),
+            .. AutomationPolicy.CheckManagers(context, view, assessment),
+            .. CheckEvidence(context, view, split, loser.Instance),
+            .. CheckKept(view, view[keep.Instance]!, loser.Instance),
+            .. CheckRouters(view, split, keep.Instance, loser.Instance),
+        ];
+        if (objections.Count > 0)
+            return new(null, objections);
+        var kept = RepairCaseFinder.Target(view, view[keep.Instance]!)!;
+        return new(null, []) { Fence = new(loser, kept, SplitDescription.Recommendation(keep), isUrgent) };
+    }
+
+    /// <summary>Checks for a primary that a quorum has passed over, or one that has returned and loses.</summary>
+    static bool IsUrgent(ClusterView view, Verdict split, InstanceId loser)
+    {
+        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
+        return AutomationPolicy.HasQuorum(split, keep.Instance)
+            || keep.Basis is RecommendationBasis.Returned
+            || (
+                keep.LosesNothing
+                && split.Divergences.Any(pair =>
+                    (pair.Newer, pair.Older) == (keep.Instance, loser) && ReturnedPrimary.HasReturned(view, pair)
+                )
+            );
+    }
+
+    static IEnumerable<Objection> CheckKept(ClusterView view, Member kept, InstanceId loser)
+    {
+        if (kept.State!.Timeline is not { } timeline || !PlanValidator.IsWritablePrimary(view, kept.Id, timeline))
+            yield return Objection.Of(
+                new(
+                    RefusalCode.LastPrimary,
+                    $"{kept.Id} does not accept writes, so {loser} may be the last primary.",
+                    ""
+                )
+            );
+    }
+
+    /// <summary>
+    /// A fence on the side that clients are sent to is an outage, unless the router is moved. Services and operators
+    /// follow a quorum by themselves. The copies of repmgr's table route nothing.
+    /// </summary>
+    static IEnumerable<Objection> CheckRouters(ClusterView view, Verdict split, InstanceId keep, InstanceId loser)
+    {
+        foreach (
+            var report in view.Evidence.ManagerReports.Where(one => !one.CanBeMoved && view[new(one.Source)] is null)
+        )
+        {
+            var usesLoser = report.IsFresh(view.At) && view.IsNamedPrimary(report, loser);
+            if (report.IsRouter && (usesLoser || !report.IsFresh(view.At)))
+                yield return new(
+                    ObjectionCodes.Router,
+                    $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. To let Primacy move it, set 'pcp' under 'managers'."
+                );
+            else if (usesLoser && !AutomationPolicy.HasQuorum(split, keep))
+                yield return new(ObjectionCodes.Router, $"{report.DisplayName} names {loser} as the primary.");
+        }
+    }
+}
+
+/// <summary>A decision to fence a primary by SQL, without a plan.</summary>
+/// <param name="Reason">The reason for keeping the other one, as a sentence.</param>
+/// <param name="IsUrgent">True if it is carried out at once; otherwise after the veto time.</param>
+internal sealed record FenceOrder(RepairTarget Loser, RepairTarget Keep, string Reason, bool IsUrgent);

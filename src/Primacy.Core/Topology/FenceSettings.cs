@@ -1,0 +1,56 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace Primacy.Topology;
+
+/// <summary>
+/// The values that a fence by settings has replaced in postgresql.auto.conf. They are part of the name of the standby
+/// that the fence waits for, so that a server has all that is needed to lift it, also a copy of that server.
+/// </summary>
+/// <param name="ReadOnly">The former default_transaction_read_only; null if that file did not set it.</param>
+/// <param name="StandbyNames">The former synchronous_standby_names; null if that file did not set it.</param>
+internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyNames)
+{
+    /// <summary>The mark of a fence, in synchronous_standby_names and as application_name of a database.</summary>
+    public const string Mark = "primacy_fence";
+
+    /// <summary>The statements that set the fence. The one that saves the former values comes first.</summary>
+    public IEnumerable<string> SetStatements =>
+        [Statement("synchronous_standby_names", Name), Statement("default_transaction_read_only", "on")];
+
+    /// <summary>The statements that lift the fence. The one that drops the saved values comes last.</summary>
+    public IEnumerable<string> LiftStatements =>
+        [
+            Statement("default_transaction_read_only", ReadOnly is { } isOn ? (isOn ? "on" : "off") : null),
+            Statement("synchronous_standby_names", StandbyNames),
+        ];
+
+    /// <summary>The statements that lift the fence, in one line for an operator.</summary>
+    public string LiftScript => $"{string.Join("; ", LiftStatements)}; SELECT pg_reload_conf();";
+
+    string Name =>
+        Mark
+        + (ReadOnly is { } isOn ? (isOn ? "_on" : "_off") : "")
+        + (StandbyNames is null ? "" : $"_x{Convert.ToHexStringLower(Encoding.UTF8.GetBytes(StandbyNames))}");
+
+    /// <summary>Reads a value of synchronous_standby_names; null if it is not that of a fence.</summary>
+    public static FenceSettings? Parse(string standbyNames)
+    {
+        if (!standbyNames.StartsWith(Mark, StringComparison.Ordinal))
+            return null;
+        var match = Pattern().Match(standbyNames);
+        var (readOnly, names) = (match.Groups["readOnly"], match.Groups["names"]);
+        return match.Success
+            ? new(
+                readOnly.Success ? readOnly.Value == "on" : null,
+                names.Success ? Encoding.UTF8.GetString(Convert.FromHexString(names.Value)) : null
+            )
+            : null;
+    }
+
+    static string Statement(string setting, string? value) =>
+        value is null ? $"ALTER SYSTEM RESET {setting}" : $"ALTER SYSTEM SET {setting} = {SqlLiteral.Of(value)}";
+
+    [GeneratedRegex($@"\A{Mark}(_(?<readOnly>on|off))?(_x(?<names>([0-9a-f][0-9a-f])*))?\z")]
+    private static partial Regex Pattern();
+}

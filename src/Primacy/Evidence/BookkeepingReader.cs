@@ -1,0 +1,105 @@
+using System.Globalization;
+using Primacy.Postgres;
+using Primacy.Wal;
+
+namespace Primacy.Evidence;
+
+/// <summary>
+/// Finds the files of the tables that software writes by itself on every primary: the schema of repmgr in any database,
+/// and the configured tables. What cannot be read counts as the work of clients.
+/// </summary>
+/// <param name="tables">The configured tables.</param>
+/// <param name="time">The clock.</param>
+internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, TimeProvider time)
+{
+    /// <summary>Each database takes a connection. Those that are known to have bookkeeping come first.</summary>
+    const int DatabasesMax = 8;
+
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    static readonly TablePattern Repmgr = new(null, "repmgr", null);
+
+    /// <summary>
+    /// Returns the files that are bookkeeping on both servers. After the fork, a number may mean different tables.
+    /// </summary>
+    public async Task<IReadOnlySet<RelationFile>> ReadAsync(
+        ConnectionSettings one,
+        ConnectionSettings other,
+        CancellationToken cancellation
+    )
+    {
+        using var deadline = new CancellationTokenSource(Timeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        var sides = await Task.WhenAll(ReadAsync(one, linked.Token), ReadAsync(other, linked.Token));
+        return sides[0].Intersect(sides[1]).ToHashSet();
+    }
+
+    async Task<IEnumerable<RelationFile>> ReadAsync(ConnectionSettings server, CancellationToken cancellation)
+    {
+        var databases = await QueryAsync(server, DatabasesSql, cancellation);
+        var files = await Task.WhenAll(
+            databases.Select(row => QueryAsync(server with { Database = row[0]! }, FilesSql(row[0]!), cancellation))
+        );
+        return files.SelectMany(rows => rows).Select(row => new RelationFile(Oid(row[0]), Oid(row[1]), Oid(row[2])));
+    }
+
+    string DatabasesSql =>
+        $"""
+            SELECT datname::text FROM pg_database AS d
+            WHERE NOT datistemplate AND datallowconn AND has_database_privilege(oid, 'CONNECT')
+            ORDER BY datname IN ({string.Join(", ", NamedDatabases.Select(SqlLiteral.Of))})
+                     OR oid IN (SELECT datid FROM pg_stat_activity WHERE application_name = 'repmgrd') IS TRUE DESC, oid
+            LIMIT {DatabasesMax + NamedDatabases.Count() - 1}
+            """;
+
+    IEnumerable<string> NamedDatabases =>
+        tables.Select(one => one.Database).OfType<string>().Append("repmgr").Distinct();
+
+    /// <summary>A table includes its partitions, its TOAST table and the sequences of its columns.</summary>
+    string FilesSql(string database)
+    {
+        var conditions = tables
+            .Append(Repmgr)
+            .Where(one => one.Database is null || one.Database == database)
+            .Select(one =>
+                $"(n.nspname = {SqlLiteral.Of(one.Schema)}"
+                + (one.Name is { } name ? $" AND c.relname = {SqlLiteral.Of(name)})" : ")")
+            );
+        return $"""
+            WITH RECURSIVE listed AS (
+                SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
+                WHERE {string.Join(" OR ", conditions)}
+                UNION SELECT i.inhrelid FROM pg_inherits AS i JOIN listed ON i.inhparent = listed.oid
+            ), parts AS (
+                SELECT oid FROM listed
+                UNION SELECT reltoastrelid FROM pg_class JOIN listed USING (oid)
+                UNION SELECT objid FROM pg_depend JOIN listed ON refobjid = listed.oid
+                      WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype = 'i'
+                UNION SELECT refobjid FROM pg_depend JOIN pg_attrdef AS a ON a.oid = objid JOIN listed ON a.adrelid = listed.oid
+                      WHERE classid = 'pg_attrdef'::regclass AND refobjid IN (SELECT seqrelid FROM pg_sequence)
+            )
+            SELECT coalesce(nullif(c.reltablespace, 0), d.dattablespace)::text, d.oid::text, c.relfilenode::text
+            FROM pg_class AS c JOIN parts USING (oid) JOIN pg_database AS d ON d.datname = current_database()
+            WHERE c.relfilenode >= 16384
+            """;
+    }
+
+    static async Task<IReadOnlyList<string?[]>> QueryAsync(
+        ConnectionSettings settings,
+        string sql,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(settings, Timeout, cancellation);
+            return (await connection.QueryAsync(sql)).Rows;
+        }
+        catch (Exception fault) when (ReplicationErrors.IsExpected(fault))
+        {
+            return [];
+        }
+    }
+
+    static uint Oid(string? text) => uint.Parse(text ?? "", NumberStyles.None, CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,149 @@
+using System.Globalization;
+using Primacy.Evidence.RowComparison;
+using Primacy.Incidents;
+
+namespace Primacy.Repair.Branches;
+
+/// <summary>
+/// Exports the rows of a fenced primary, when nothing changes there any more. Like a kept branch, and unlike what is
+/// saved during a split, a complete export is never deleted without a newer one.
+/// </summary>
+/// <param name="root">The directory of all exports.</param>
+/// <param name="directory">Provides the connection settings.</param>
+/// <param name="reader">Reads the servers.</param>
+/// <param name="time">The clock.</param>
+internal sealed class LoserRowExport(string root, RepairDirectory directory, DivergenceReader reader, TimeProvider time)
+    : IAsyncDisposable
+{
+    /// <summary>A terminated session or a restarting standby makes one reading incomplete.</summary>
+    const int AttemptsMax = 3;
+
+    static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan Deadline = TimeSpan.FromMinutes(30);
+
+    readonly Dictionary<string, Export> _latest = [];
+    readonly CancellationTokenSource _stop = new();
+    readonly Lock _gate = new();
+
+    /// <summary>Returns the export that has at least these client transactions, and starts it if there is none.</summary>
+    /// <param name="loser">The fenced server.</param>
+    /// <param name="keep">The primary to compare it with.</param>
+    /// <param name="commits">Its client transactions as counted so far; null if they are not counted.</param>
+    /// <param name="isRepeated">True to try again if the last result is incomplete.</param>
+    public Task<SavedRows> SaveAsync(RepairTarget loser, RepairTarget keep, long? commits, bool isRepeated = false)
+    {
+        lock (_gate)
+        {
+            var former =
+                _latest.GetValueOrDefault(loser.Cluster) is { } one && (one.Loser, one.Keep) == (loser, keep)
+                    ? one
+                    : null;
+            var isUseless = isRepeated && former?.Result is { IsCompletedSuccessfully: true, Result.IsComplete: false };
+            // Each export reads all rows, so a leaking fence does not queue one for every count.
+            if (
+                former is not null
+                && !isUseless
+                && ((commits ?? 0) <= (former.Commits ?? 0) || !(isRepeated || former.Result.IsCompleted))
+            )
+                return former.Result;
+            var result = Task.Run(() => ExportAsync(loser, keep, former?.Result));
+            _latest[loser.Cluster] = new(loser, keep, commits, result);
+            return result;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await Task.WhenAll(_latest.Values.Select(one => (Task)one.Result))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stop.Dispose();
+    }
+
+    async Task<SavedRows> ExportAsync(RepairTarget loser, RepairTarget keep, Task<SavedRows>? former)
+    {
+        List<string?> replaced = [former is null ? null : (await former).Path];
+        using var deadline = new CancellationTokenSource(Deadline, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, _stop.Token);
+        var result = await TryExportAsync(loser, keep, linked.Token);
+        for (var attempt = 1; attempt < AttemptsMax && !result.IsComplete && !linked.IsCancellationRequested; attempt++)
+        {
+            await Task.Delay(RetryPause, time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var next = await TryExportAsync(loser, keep, linked.Token);
+            if (next.Path is null)
+                continue;
+            if (next.IsComplete || next.Gaps == result.Gaps)
+                replaced.Add(result.Path);
+            result = next;
+        }
+        foreach (var path in replaced.Skip(result.IsComplete ? 0 : 1).OfType<string>())
+            TryDelete(path);
+        return result;
+    }
+
+    async Task<SavedRows> TryExportAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation)
+    {
+        if (directory.FindConnection(loser) is not { } losers || directory.FindConnection(keep) is not { } keeps)
+            return new(null, ["A server is no longer monitored."]);
+        var name =
+            $"{BranchDirectory.Sanitize(loser.Instance.Name)}-{time.GetUtcNow().ToString(Incident.KeyTimeFormat, CultureInfo.InvariantCulture)}";
+        var path = Path.Combine(root, BranchDirectory.Sanitize(loser.Cluster), name);
+        try
+        {
+            var result = await SplitRowExport.WriteAsync(
+                path,
+                (files, stop) => reader.ReadAsync([(keep.Instance, keeps), (loser.Instance, losers)], files, stop),
+                EnsureSpace,
+                time,
+                cancellation
+            );
+            if (result.Sides.Count > 0)
+                return new(path, [.. result.Gaps]);
+            TryDelete(path);
+            return new(null, [.. result.Gaps]);
+        }
+        // Whatever has failed, the rows count as not saved.
+        catch (Exception fault)
+        {
+            return new(
+                null,
+                [fault is OperationCanceledException ? "The export was not finished in time." : fault.Message]
+            );
+        }
+    }
+
+    void EnsureSpace()
+    {
+        if ((ulong)new DriveInfo(Path.GetDirectoryName(root)!).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes)
+            throw new BranchStorageException(
+                $"The rest of the disk of {root} is reserved for the journal and for WAL."
+            );
+    }
+
+    static void TryDelete(string path)
+    {
+        try
+        {
+            Directory.Delete(path, recursive: true);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // An operator has moved it, or it stays as a second copy.
+        }
+    }
+
+    sealed record Export(RepairTarget Loser, RepairTarget Keep, long? Commits, Task<SavedRows> Result);
+}
+
+/// <summary>The result of exporting the rows of a fenced primary.</summary>
+/// <param name="Path">The directory; null if nothing was exported.</param>
+/// <param name="Gaps">The parts that are missing, one sentence each.</param>
+internal sealed record SavedRows(string? Path, EquatableArray<string> Gaps)
+{
+    public bool IsComplete => Path is not null && Gaps.Count == 0;
+
+    public string Summary =>
+        IsComplete ? $"The rows are in {Path}."
+        : Path is null ? $"The rows were not exported. {Gaps[0]}"
+        : $"The rows in {Path} are incomplete. {Gaps[0]}";
+}

@@ -1,0 +1,94 @@
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Fencing;
+
+/// <summary>
+/// Makes a server read-only by default, and lets the commits of clients that override that wait for a standby that does
+/// not exist. This is not in the WAL, covers every database, and leaves managers and readers connected.
+/// </summary>
+internal static class SettingsFence
+{
+    static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
+    static readonly TimeSpan ReloadPause = TimeSpan.FromMilliseconds(2);
+
+    /// <summary>
+    /// The session has its own default_transaction_read_only, so that is set back for a moment to see the file's.
+    /// </summary>
+    const string FormerSql = """
+        SET LOCAL default_transaction_read_only TO DEFAULT;
+        SELECT max(setting) FILTER (WHERE name = 'default_transaction_read_only' AND is_automatic),
+               max(setting) FILTER (WHERE name = 'synchronous_standby_names' AND is_automatic),
+               current_setting('synchronous_standby_names')
+        FROM (SELECT name, setting, source = 'configuration file' AND sourcefile LIKE '%/postgresql.auto.conf' AS is_automatic
+              FROM pg_settings WHERE name IN ('default_transaction_read_only', 'synchronous_standby_names')) AS s
+        """;
+
+    /// <summary>Only a superuser may end the sessions of superusers, which the settings hold nevertheless.</summary>
+    const string TerminateSql = $"""
+        SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')
+              AND NOT {DatabaseQueries.IsManagerSession}
+              AND (current_setting('is_superuser')::bool OR usesysid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
+        """;
+
+    /// <summary>Sets the fence unless it is there. Returns the values that it has replaced; null if it has no effect.</summary>
+    /// <exception cref="Npgsql.PostgresException">The server rejects ALTER SYSTEM.</exception>
+    public static async Task<FenceSettings?> SetAsync(
+        PostgresConnection session,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        await session.QueryAsync("BEGIN");
+        var row = await session.QueryRowAsync(FormerSql);
+        await session.QueryAsync("ROLLBACK");
+        var former = FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, row[1]);
+        if (await ApplyAsync(session, former.SetStatements, isSet: true, time, cancellation))
+            return former;
+        // It would otherwise take effect with a later reload.
+        await ApplyAsync(session, former.LiftStatements, isSet: false, time, cancellation);
+        return null;
+    }
+
+    /// <summary>Lifts the fence if there is one. Returns false if it is still in effect.</summary>
+    public static async Task<bool> LiftAsync(
+        PostgresConnection session,
+        TimeProvider time,
+        CancellationToken cancellation
+    ) =>
+        await ReadAsync(session) is not { } former
+        || await ApplyAsync(session, former.LiftStatements, isSet: false, time, cancellation);
+
+    /// <summary>Returns the fence that is in effect; null if there is none.</summary>
+    public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
+        FenceSettings.Parse((await session.QueryRowAsync("SHOW synchronous_standby_names"))[0] ?? "");
+
+    /// <summary>Checks for commits that the fence holds back.</summary>
+    public static async Task<bool> IsHoldingAsync(PostgresConnection session) =>
+        (await session.QueryAsync("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1")).Rows.Count > 0;
+
+    /// <summary>Ends open transactions and waiting commits, and makes clients look for the primary again.</summary>
+    public static Task TerminateClientsAsync(PostgresConnection session) => session.QueryAsync(TerminateSql);
+
+    /// <summary>A reload is only a signal, and changes nothing if a configuration file has an error.</summary>
+    static async Task<bool> ApplyAsync(
+        PostgresConnection session,
+        IEnumerable<string> statements,
+        bool isSet,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        foreach (var statement in statements)
+            await session.QueryAsync(statement);
+        await session.QueryAsync("SELECT pg_reload_conf()");
+        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
+        {
+            if (await ReadAsync(session) is not null == isSet)
+                return true;
+            await Task.Delay(ReloadPause + (time.GetElapsedTime(started) / 4), time, cancellation);
+        }
+        return false;
+    }
+}
