@@ -52,6 +52,19 @@ internal sealed class PgpoolServer : IAsyncDisposable
         }
     }
 
+    /// <summary>Restarts it with a follow_primary_command, and a short search for a primary.</summary>
+    public Task RestartWithFollowCommandAsync(CancellationToken cancellation)
+    {
+        File.AppendAllLines(
+            _environment["pgpool.conf"],
+            [
+                $"follow_primary_command = 'echo follow %d to %m >> {_environment["commands"]}'",
+                "search_primary_node_timeout = 5",
+            ]
+        );
+        return RestartDiscardingAsync(cancellation);
+    }
+
     /// <summary>Restarts it with the option -D, which discards the saved state of the servers.</summary>
     public async Task RestartDiscardingAsync(CancellationToken cancellation)
     {

@@ -109,8 +109,8 @@ public sealed class PausedManagerTests
                 Evidence =
                 [
                     "node-3 votes for node-2: it follows node-2.",
-                    "repmgr (node-1) votes for node-1: it names node-1, without a quorum.",
-                    "repmgr (node-2) votes for node-2: it names node-2, without a quorum.",
+                    "repmgr (node-1) votes for node-1: it names node-1, but is paused.",
+                    "repmgr (node-2) votes for node-2: it names node-2, but is paused.",
                 ],
             }
         );

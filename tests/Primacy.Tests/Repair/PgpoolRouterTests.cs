@@ -101,6 +101,54 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task PointTo_WithFollowCommand_RunsItForAllOtherBackends()
+    {
+        await StartAsync();
+        await _pgpool!.RestartWithFollowCommandAsync(Cancellation);
+        await SplitAsync(keep: 3, follower: 2);
+
+        await PointToAsync(3);
+
+        Assert.Equal(3, await CommitAsync());
+        await Eventually.Holds(() => Task.FromResult(_pgpool.Commands.Length == 2), "the commands have run");
+        Assert.Equal(["follow 0 to 2", "follow 1 to 2"], _pgpool.Commands);
+    }
+
+    [Fact]
+    public async Task PointTo_PgpoolSearchesPrimaryAmongStandbys_WaitsForTheEndOfTheSearch()
+    {
+        await StartAsync();
+        await _pgpool!.RestartWithFollowCommandAsync(Cancellation);
+        await DetachAsync(2);
+        await SplitAsync(keep: 2, follower: 3);
+        await DetachAsync(1);
+
+        await PointToAsync(2);
+
+        Assert.Equal(2, await CommitAsync());
+    }
+
+    [Theory]
+    [InlineData("CommandComplete db1 5432 2 0.500000 2 0 0")]
+    [InlineData("CommandComplete db1 5432 2 0 1073741823.500000 2 0 streaming async 0")]
+    public async Task ReadBackends_FieldsOfVersionsBefore43_FindsRole(string fields)
+    {
+        static byte[] Message(char type, string text) =>
+            [(byte)type, 0, 0, 0, (byte)(text.Length + 5), .. text.Replace(' ', '\0').Select(one => (byte)one), 0];
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(listener.LocalEndpoint, Cancellation);
+        using var connection = new PcpConnection(socket);
+        using var server = await listener.AcceptSocketAsync(Cancellation);
+        await server.SendAsync((byte[])[.. Message('l', "CommandComplete 1"), .. Message('i', fields)], Cancellation);
+
+        var backend = Assert.Single(await connection.ReadBackendsAsync(Cancellation));
+
+        Assert.Equal(new PcpBackend(0, "db1", 5432, IsAttached: true, IsPrimary: true), backend);
+    }
+
+    [Fact]
     public async Task FindObstacle_LoginFails_NamesCauseAndRemedy()
     {
         await StartAsync();

@@ -179,7 +179,7 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
     /// <summary>The next request, or the result if there is none.</summary>
     sealed record Change(PcpRequest Request, int Id, string Name, StepResult? Result)
     {
-        /// <summary>True if writes go to the right backend without it, so that its failure does not end a repair.</summary>
+        /// <summary>True if writes go to the right backend without it, so that a repair can go on.</summary>
         public bool IsOptional { get; init; }
 
         public static Change Of(PcpRequest request, Backend backend) =>
