@@ -6,7 +6,8 @@ using Primacy.Kubernetes.Api;
 namespace Primacy.Repair.Fencing;
 
 /// <summary>
-/// Has CloudNativePG stop a server while its pod and data stay. See
+/// Has CloudNativePG stop a server while its pod stays. The data stays only until the container restarts: a former
+/// primary is rewound at its start, before the annotation is read. See
 /// https://cloudnative-pg.io/documentation/current/fencing/.
 /// </summary>
 internal sealed class CloudNativePgFence(
@@ -58,12 +59,15 @@ internal sealed class CloudNativePgFence(
             return obstacle;
         if (await instance.SetFencedAsync(true, cancellation) is { } refusal)
             return new FenceResult.Refused(refusal);
-        var undo =
-            $"To undo it: kubectl cnpg fencing off -n {instance.Pod.Namespace} {instance.Cluster} {instance.Pod.Name}";
+        var warning =
+            "To keep its data, take a snapshot of its volumes now. It is rewound when its container restarts, and after: "
+            + $"kubectl cnpg fencing off -n {instance.Pod.Namespace} {instance.Cluster} {instance.Pod.Name}";
         // The annotation has no effect on a pod that is cut off from the API server, so silence proves nothing.
         return await _server.WaitForEndAsync(loser, settings, StopTimeout, mayBeSilent: false, cancellation)
-            ? new FenceResult.Fenced($"{loser.Instance} is fenced, and its server has ended. {undo}")
-            : new FenceResult.Unknown($"{loser.Instance} is annotated as fenced, but its server has not ended. {undo}");
+            ? new FenceResult.Fenced($"{loser.Instance} is fenced, and its server has ended. {warning}")
+            : new FenceResult.Unknown(
+                $"{loser.Instance} is annotated as fenced, but its server has not ended. {warning}"
+            );
     }
 
     Task<CloudNativePgInstance?> FindAsync(RepairTarget server, CancellationToken cancellation) =>
@@ -71,7 +75,8 @@ internal sealed class CloudNativePgFence(
 
     static ActionAvailability.Possible Describe(CloudNativePgInstance instance) =>
         new(
-            $"Adds {instance.Pod.Name} to {instance.Annotation} of the Cluster {instance.Cluster}. The pod and its data stay.",
+            $"Adds {instance.Pod.Name} to {instance.Annotation} of the Cluster {instance.Cluster}. The pod stays, "
+                + "and its data until the container restarts or the fence is lifted.",
             $"The pod {instance.Pod} has the UID {instance.Uid}."
         );
 }

@@ -4,8 +4,8 @@ using Primacy.Repair.Fencing;
 namespace Primacy.Repair.Rejoiners;
 
 /// <summary>
-/// Replaces a fenced pod of CloudNativePG and then lifts the fence. The order matters, because a former primary is
-/// rewound when its pod starts.
+/// Replaces a fenced pod of CloudNativePG and then lifts the fence. A former primary is rewound when its pod starts,
+/// fenced or not, so the deletion is the last moment at which an objection saves its data.
 /// </summary>
 internal sealed class CloudNativePgRejoiner(
     RepairDirectory directory,
@@ -36,7 +36,7 @@ internal sealed class CloudNativePgRejoiner(
         if (!created.IsDone)
             return created;
         return (request.Objection() ?? await instance.SetFencedAsync(false, cancellation)) is { } reason
-            ? StepResult.Failed($"{created.Outcome} It stays fenced: {reason}")
+            ? StepResult.Failed($"{created.Outcome} It stays fenced, but its data may be rewound already: {reason}")
             : StepResult.Done($"{created.Outcome} Its fence is lifted.");
     }
 
@@ -44,7 +44,7 @@ internal sealed class CloudNativePgRejoiner(
         instance is null
             ? ActionAvailability.NotApplicable
             : new ActionAvailability.Possible(
-                $"Deletes the pod {instance.Pod}, and lifts the fence of the new one, which rewinds the data without keeping a copy.",
+                $"Deletes the pod {instance.Pod}. The new one rewinds the data without keeping a copy, and its fence is lifted.",
                 $"The pod has the UID {instance.Uid}."
             );
 }
