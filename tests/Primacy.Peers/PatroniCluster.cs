@@ -51,12 +51,16 @@ internal sealed class PatroniCluster : IManagedCluster
             )),
         ];
 
+    /// <summary>Another line of the section restapi.</summary>
+    string RestApi { get; init; } = "";
+
     public static async Task<PatroniCluster> StartAsync(
         CancellationToken cancellation,
-        int major = PeerPrograms.PostgresMajor
+        int major = PeerPrograms.PostgresMajor,
+        string restApi = ""
     )
     {
-        var patroni = new PatroniCluster(PeerEnvironment.Create());
+        var patroni = new PatroniCluster(PeerEnvironment.Create()) { RestApi = restApi };
         try
         {
             patroni._programs = await PatroniPostgres.DirectoryAsync(patroni._environment, major, cancellation);
@@ -266,6 +270,7 @@ internal sealed class PatroniCluster : IManagedCluster
             restapi:
               listen: 127.0.0.1:{_apiPorts[number - 1]}
               connect_address: 127.0.0.1:{_apiPorts[number - 1]}
+              {RestApi}
             etcd3:
               host: 127.0.0.1:{etcdPort}
               use_proxies: true

@@ -62,10 +62,18 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
 
     /// <summary>Requests an action, and returns the HTTP status with Patroni's message.</summary>
     /// <exception cref="HttpRequestException">There is no response.</exception>
-    public async Task<(int Status, string Message)> PostAsync(Uri url, string path, CancellationToken cancellation)
+    public async Task<(int Status, string Message)> SendAsync(
+        HttpMethod method,
+        Uri url,
+        string path,
+        string json,
+        CancellationToken cancellation
+    )
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(url, path));
+        using var request = new HttpRequestMessage(method, new Uri(url, path));
         request.Headers.Authorization = Credentials();
+        // Patroni ignores a body without Content-Length.
+        request.Content = new StringContent(json, Encoding.UTF8, "application/json");
         using var response = await _clients.GetOrAdd(url, _ => CreateClient()).SendAsync(request, cancellation);
         var message = await response.Content.ReadAsStringAsync(cancellation);
         return ((int)response.StatusCode, UntrustedText.Sanitize(message));
