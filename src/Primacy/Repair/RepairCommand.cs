@@ -68,6 +68,8 @@ internal sealed partial class RepairCommand
             };
     }
 
+    RepairCommand(string[] words, string? unsafeValue) => (_words, _unsafeValue) = (words, unsafeValue);
+
     public static IReadOnlyList<string> ServerPlaceholders { get; } =
     ["cluster", "namespace", "instance", "host", "port"];
 
@@ -85,6 +87,9 @@ internal sealed partial class RepairCommand
                 "Install it where Primacy runs."
             )
         : new ActionAvailability.Possible($"Runs: {string.Join(' ', _words.Select(Quote))}", "");
+
+    /// <summary>Returns the same rejoin as a dry run; null if that is not provably safe.</summary>
+    public RepairCommand? ToDryRun() => DryRunSyntax.Derive(_words) is { } words ? new(words, _unsafeValue) : null;
 
     public static IEnumerable<string> FindPlaceholders(string word) =>
         Placeholder().Matches(word).Select(match => match.Groups[1].Value);
@@ -133,7 +138,7 @@ internal sealed partial class RepairCommand
             .Split(':')
             .Any(one => File.Exists(Path.Combine(one, program)));
 
-    static string Quote(string word) =>
+    public static string Quote(string word) =>
         PlainWord().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     /// <summary>A name in braces, unless it is a variable of a shell.</summary>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Primacy.Peers;
+using Primacy.Tests.Configuration;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -34,6 +35,47 @@ public sealed class ManagedRejoinTests
     }
 
     [Fact]
+    public async Task Patroni_RequiresLoginAndLosesItsDatabase_IsCheckedBeforeAndRejoins()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Patroni);
+        const string Repair = "mode: propose, rejoinWithoutCopy: true";
+        await using var patroni = await PatroniCluster.StartAsync(
+            Cancellation,
+            restApi: "authentication: { username: admin, password: secret }"
+        );
+        using var files = new TemporaryDirectory();
+        await File.WriteAllTextAsync(files["password"], "secret", Cancellation);
+        await PeerEnvironment.ScalarAsync<object>(patroni.Ports[0], "CREATE DATABASE primacy", Cancellation);
+        // With a database of its own, the fence may close the one that Patroni connects to.
+        string Settings(string login) =>
+            $"database: primacy\n    managers: {{ patroni: {{ urls: {JsonSerializer.Serialize(patroni.Urls)}{login} }} }}";
+        await using var service = await StartAsync(patroni, Repair, Settings(""));
+        await service.PlanShowsAsync($"Patroni ({patroni.Urls[1]}) denies changes with HTTP 401.", "--readiness");
+        await patroni.ControlAsync(["pause", "--wait"], Cancellation);
+        await patroni.PromoteWithoutManagerAsync(2, Cancellation);
+        await WriteAsync(patroni, 1);
+        await WriteAsync(patroni, 2);
+        await service.PlanShowsAsync("fence (sql)");
+        Assert.DoesNotContain("reinitialize", (await service.PlanAsync()).Out, StringComparison.Ordinal);
+
+        service.Configure(Repair, Settings($", username: admin, passwordFile: {files["password"]}"));
+        await service.RepairAsync($"{patroni.Urls[1]}reinitialize");
+
+        await HasDataAsync(patroni, 2, of: 1);
+    }
+
+    [Fact]
+    public async Task Patroni_HostIsNotInAllowlist_ReadinessNamesIt()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Patroni);
+        await using var patroni = await PatroniCluster.StartAsync(Cancellation, restApi: "allowlist: [127.0.0.2]");
+        var managers = $"managers: {{ patroni: {JsonSerializer.Serialize(patroni.Urls)} }}";
+        await using var service = await StartAsync(patroni, "mode: propose", managers);
+
+        await service.PlanShowsAsync("HTTP 403. Add this host to restapi.allowlist", "--readiness");
+    }
+
+    [Fact]
     public async Task Repmgr_FormerPrimaryReturns_IsStoppedAndRejoinedByCommands()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Repmgr);
@@ -51,6 +93,8 @@ public sealed class ManagedRejoinTests
             $"mode: propose, stopCommand: {JsonSerializer.Serialize(stop)}, rejoinCommand: {JsonSerializer.Serialize(rejoin)}",
             "managers: { repmgr: true }"
         );
+        await service.PlanShowsAsync("repmgr checks no more while node-1 runs", "--readiness");
+        await service.PlanShowsAsync("repmgr checks no more while node-2 runs", "--readiness");
         await repmgr.RepmgrAsync(1, ["service", "pause"], Cancellation);
         await repmgr.StopWithoutManagerAsync(1, Cancellation);
         await repmgr.RepmgrAsync(2, ["standby", "promote"], Cancellation);

@@ -1,4 +1,5 @@
 using Primacy.Postgres;
+using Primacy.Repair.Routers;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;
@@ -7,6 +8,7 @@ namespace Primacy.Repair.Readiness;
 internal sealed class RepairReadinessCheck(
     RepairDirectory directory,
     AvailableActionsProvider actions,
+    PgpoolRouter router,
     RepairTimeouts timeouts,
     TimeProvider time
 )
@@ -16,14 +18,21 @@ internal sealed class RepairReadinessCheck(
                current_setting('wal_keep_size')
         """;
 
-    public async Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation) =>
-        new(
-            view.Cluster,
-            time.GetUtcNow(),
-            [.. await Task.WhenAll(view.Members.Select(member => CheckAsync(view, member, cancellation)))]
-        );
+    readonly RejoinDryRun _dryRun = new(directory, time);
 
-    async Task<MemberRepairReadiness> CheckAsync(ClusterView view, Member member, CancellationToken cancellation)
+    public async Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation)
+    {
+        var routing = CheckRouterAsync(view.Cluster, cancellation);
+        var members = await Task.WhenAll(view.Members.Select(one => CheckAsync(view, one, routing, cancellation)));
+        return new(view.Cluster, time.GetUtcNow(), [.. members]);
+    }
+
+    async Task<MemberRepairReadiness> CheckAsync(
+        ClusterView view,
+        Member member,
+        Task<RepairRequirement[]> routing,
+        CancellationToken cancellation
+    )
     {
         if (RepairCaseFinder.Target(view, member) is not { } target)
             return new(
@@ -45,10 +54,21 @@ internal sealed class RepairReadinessCheck(
             CheckSettingsAsync(target, cancellation),
             CheckHostAsync(target, cancellation)
         );
+        var (dryRun, rows) = (
+            _dryRun.CheckAsync(view, target, keep, cancellation),
+            RowAccessCheck.RunAsync(directory.FindConnection(target), timeouts.Observation, time, cancellation)
+        );
+        var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
+        var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
+        var exportsRows =
+            mode is not (RepairMode.Observe or RepairMode.Propose or RepairMode.Fence or RepairMode.Rejoin);
         return new(
             member.Id,
             [
-                .. MemberRepairReadiness.Judge(await available, mode),
+                .. ways,
+                .. (await dryRun).Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
+                .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
+                .. await routing,
                 .. await settings,
                 .. await host,
                 .. mode >= RepairMode.Fence && view.Members.Count < AutomationPolicy.MembersMin
@@ -56,6 +76,24 @@ internal sealed class RepairReadinessCheck(
                     : (RepairRequirement[])[],
             ]
         );
+    }
+
+    async Task<RepairRequirement[]> CheckRouterAsync(string name, CancellationToken cancellation)
+    {
+        if (directory.FindCluster(name) is not { Managers.Pgpools.Count: > 0 } cluster)
+            return [];
+        // Only discovered clusters have a feed, and they have no setting for pcp.
+        if (cluster.Managers is { Pcp: null, ReportFeed: not null })
+            return [Advice("router", "Primacy does not move a discovered pgpool. After a repair, restart its pods.")];
+        var obstacle = await router.FindObstacleAsync(name, cancellation);
+        return
+        [
+            new("router", obstacle is null, obstacle ?? "The pcp login works at every pgpool.")
+            {
+                IsOptional =
+                    cluster.Managers.Pcp is null && cluster.Repair is (RepairMode.Observe or RepairMode.Propose),
+            },
+        ];
     }
 
     async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, CancellationToken cancellation)
@@ -101,7 +139,7 @@ internal sealed class RepairReadinessCheck(
                 [
                     Advice(
                         "host",
-                        "Access to the host and its room for a copy are not tested. Set 'checkCommand' under 'repair'."
+                        "Only 'checkCommand' under 'repair' can test what a dry run leaves out, such as room for a copy."
                     ),
                 ]
                 : [];

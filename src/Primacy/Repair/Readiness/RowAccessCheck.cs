@@ -1,0 +1,84 @@
+using Npgsql;
+using Primacy.Postgres;
+
+namespace Primacy.Repair.Readiness;
+
+/// <summary>Checks that the role for monitoring could export the rows of a server.</summary>
+internal static class RowAccessCheck
+{
+    const string Name = "rows";
+
+    /// <summary>Each one costs a connection. The privilege to connect is checked for all.</summary>
+    const int DatabasesMax = 20;
+
+    static readonly string DatabasesSql = $"""
+        SELECT datname, quote_ident(datname), has_database_privilege(oid, 'CONNECT')::text, (count(*) OVER ())::text
+          FROM pg_database WHERE datallowconn AND NOT datistemplate
+         ORDER BY 3, 1 LIMIT {DatabasesMax}
+        """;
+
+    /// <summary>Returns one table that cannot be read. Tables of extensions, such as repmgr's, are left out.</summary>
+    const string TableSql = """
+        SELECT format('%I.%I', n.nspname, c.relname), quote_ident(n.nspname), row_security_active(c.oid)::text,
+               (to_regrole('pg_read_all_data') IS NOT NULL)::text
+          FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
+         WHERE c.oid >= 16384 AND c.relkind = 'r' AND c.relpersistence = 'p'
+           AND (NOT has_table_privilege(c.oid, 'SELECT') OR NOT has_schema_privilege(n.oid, 'USAGE')
+                OR (c.relrowsecurity AND row_security_active(c.oid)))
+           AND NOT EXISTS (SELECT FROM pg_depend AS d
+                            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
+         LIMIT 1
+        """;
+
+    public static async Task<RepairRequirement[]> RunAsync(
+        ConnectionSettings? settings,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        if (settings is null)
+            return [];
+        using var deadline = new CancellationTokenSource(timeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        var (role, current) = (settings.QuotedUser, settings.Database);
+        try
+        {
+            await using var first = await PostgresConnection.OpenAsync(settings, timeout, linked.Token);
+            var databases = (await first.QueryAsync(DatabasesSql)).Rows;
+            if (databases.Where(row => row[2] != "true").Select(row => row[1]).ToArray() is [_, ..] denied)
+                return Missing($"Run on the primary: GRANT CONNECT ON DATABASE {string.Join(", ", denied)} TO {role};");
+            foreach (var database in databases)
+            {
+                current = database[0]!;
+                var own = settings with { Database = current };
+                await using var session = await PostgresConnection.OpenAsync(own, timeout, linked.Token);
+                if ((await session.QueryAsync(TableSql)).Rows is [var table])
+                    return Missing($"{table[0]} in {current} cannot be read. Run on the primary{Remedy(table, role)}");
+            }
+            var scope =
+                databases is [[.., var all], ..] && all != $"{databases.Count}"
+                    ? $"the first {databases.Count} of {all} databases"
+                    : "all databases";
+            return [new(Name, true, $"The tables of {scope} can be read.")];
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+        {
+            var remedy = fault is PostgresException { SqlState: PostgresErrorCodes.InvalidAuthorizationSpecification }
+                ? $" Add to its pg_hba.conf, with Primacy's address: host all {role} ADDRESS scram-sha-256"
+                : "";
+            return Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");
+        }
+    }
+
+    static string Remedy(string?[] table, string role) =>
+        table switch
+        {
+            [_, _, "true", _] => $", because of its row security: ALTER ROLE {role} BYPASSRLS;",
+            [.., "true"] => $": GRANT pg_read_all_data TO {role};",
+            _ => $", in that database: GRANT USAGE ON SCHEMA {table[1]} TO {role}; "
+                + $"GRANT SELECT ON ALL TABLES IN SCHEMA {table[1]} TO {role};",
+        };
+
+    static RepairRequirement[] Missing(string detail) => [new(Name, false, detail)];
+}
