@@ -44,6 +44,9 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.
             bench/repair [--runs 200] [--first 0] [--jobs 2]
                 Repairs real splits while Primacy, servers and the network fail, and counts what went wrong.
+            bench/repair managers [--scenario NAME,PREFIX*] [--arm both|alone|protect] [--jobs 2] [--seed 1] [--returns 20]
+                                  [--output artifacts/repair-managers]
+                Runs the same faults beside repmgr and Patroni, with the manager alone and with 'protect'. Needs root.
             bench/wall [--clusters 2000] [--onlookers 10] [--window 30]
                 Measures the overview page: time to first byte, and live updates for a number of viewers.
             bench/parts [BenchmarkDotNet options]

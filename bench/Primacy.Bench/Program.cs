@@ -20,6 +20,7 @@ return args switch
     ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(SwitchoverOptions.Parse(rest)),
     ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
     ["wal", .. var rest] => await WalBench.RunAsync(rest),
+    ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
     ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
     ["wall", .. var rest] => await WallBench.RunAsync(WallOptions.Parse(rest)),
     ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(

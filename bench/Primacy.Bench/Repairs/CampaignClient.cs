@@ -1,4 +1,3 @@
-using System.Text;
 using Npgsql;
 using Primacy.Lab;
 
@@ -10,8 +9,6 @@ namespace Primacy.Bench.Repairs;
 /// </summary>
 internal sealed class CampaignClient
 {
-    const int PageBytes = 8192;
-
     readonly List<(string Mark, DateTime At)> _commits = [];
     readonly Task _work;
     volatile bool _isStopped;
@@ -24,26 +21,6 @@ internal sealed class CampaignClient
         await connection.OpenAsync();
         await using var command = new NpgsqlCommand(sql, connection);
         return await command.ExecuteScalarAsync();
-    }
-
-    /// <summary>
-    /// Counts the marks that are in no WAL file below a directory, without using Primacy's WAL reader.
-    /// </summary>
-    public static int CountUnrecorded(string directory, IEnumerable<string> marks)
-    {
-        using var content = new MemoryStream();
-        var segments = Directory
-            .GetFiles(directory, "0*", SearchOption.AllDirectories)
-            .Where(path => Path.GetExtension(path) != ".history");
-        foreach (var segment in segments.Order(StringComparer.Ordinal).Select(File.ReadAllBytes))
-        {
-            // A page header may interrupt a mark. Unused pages start with zeros.
-            for (var page = 0; page < segment.Length && segment[page + 1] != 0; page += PageBytes)
-                content.Write(
-                    segment.AsSpan(page, Math.Min(PageBytes, segment.Length - page))[(page == 0 ? 40 : 24)..]
-                );
-        }
-        return marks.Count(mark => content.GetBuffer().AsSpan().IndexOf(Encoding.ASCII.GetBytes(mark)) < 0);
     }
 
     /// <summary>Returns the commits with their times by the server's clock.</summary>

@@ -1,4 +1,5 @@
 using Primacy.Lab;
+using Primacy.Peers;
 
 namespace Primacy.Bench.Repairs;
 
@@ -182,7 +183,7 @@ internal sealed class CampaignRound(CampaignLab lab, int number)
             Approvals = _approvals,
             ManualRejoins = _manualRejoins,
             LoserCommits = branch.Length,
-            LostCommits = CampaignClient.CountUnrecorded(lab.Branches, branch),
+            LostCommits = RecordedWal.CountMissing(lab.Branches, branch),
             CommitsAfterFence = onLoser.Count(commit => commit.At > fencedAt.UtcDateTime),
             IsWrongSideStopped =
                 onKept.Select(commit => commit.Mark).Except(rows).Any()
