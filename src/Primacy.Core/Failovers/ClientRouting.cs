@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Topology;
 
@@ -75,9 +76,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
         // A quorum is about to name the promoted one, and every commit until then would be lost.
-        return split.Recommendation is { IsPending: true }
-            ? !view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum && report.IsFresh(view.At))
-            : view.Members.Count == 2;
+        return view.Members.Count == 2 && ManagerVotes.PendingQuorum(view, view.Primaries) is null;
     }
 
     /// <summary>Checks whether a quorum has since elected a member that Primacy cannot reach.</summary>

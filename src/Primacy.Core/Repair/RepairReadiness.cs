@@ -6,6 +6,9 @@ namespace Primacy.Repair;
 internal sealed record RepairReadiness(string Cluster, DateTimeOffset At, EquatableArray<MemberRepairReadiness> Members)
 {
     public bool IsReady => Members.All(member => member.IsReady);
+
+    /// <summary>The reaction of automation to each kind of split.</summary>
+    public EquatableArray<SplitOutlook> Outlook { get; init; }
 }
 
 /// <summary>The requirements of a repair for one member as the losing primary.</summary>
@@ -17,7 +20,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     public static IEnumerable<RepairRequirement> Judge(AvailableActions actions, RepairMode mode)
     {
         yield return RepairRequirement.Of("record", actions.BranchRecording);
-        var usable = mode is RepairMode.Fence ? AutomationPolicy.OnlyFence(actions) : actions;
+        var usable = mode is RepairMode.Fence or RepairMode.Protect ? AutomationPolicy.OnlyFence(actions) : actions;
         var fences = SelectedActions.From(usable, isLossless: true).Fences;
         yield return fences.Count > 0
             ? new("fence", true, $"By {string.Join(", ", fences.Select(fence => fence.Name))}.")

@@ -10,7 +10,7 @@ internal sealed record TablePattern(string? Database, string Schema, string? Nam
     public static TablePattern? Parse(string text)
     {
         var parts = text.Split('.');
-        if (parts.Length is not (2 or 3) || parts.Contains("") || parts[..^1].Contains("*"))
+        if (parts.Length is not (2 or 3) || parts.Contains("") || parts.SkipLast(1).Contains("*"))
             return null;
         return new(parts.Length == 3 ? parts[0] : null, parts[^2], parts[^1] == "*" ? null : parts[^1]);
     }

@@ -19,6 +19,17 @@ internal static class RepairReadinessOutput
             foreach (var one in member)
                 screen.Line($"    {one.State, -8} {one.Name, -10} {ConsoleOutput.Sanitize(one.Detail)}");
         }
+        // A released service does not send the field.
+        if (report.Automation is not { Count: > 0 } kinds)
+            return;
+        screen.Line("  automation, by the kind of split:");
+        foreach (var same in kinds.GroupBy(one => (one.Acts, one.Detail)))
+        {
+            var names = string.Join(", ", same.Select(one => one.Kind));
+            screen.Line(
+                ConsoleOutput.Sanitize($"    {(same.Key.Acts ? "acts" : "no"), -8} {names}: {same.Key.Detail}")
+            );
+        }
     }
 
     /// <summary>Returns true if all configured servers answer, and the clusters that allow repairs are ready.</summary>

@@ -183,6 +183,6 @@ public sealed class AutomationPolicyTests
                 ", ",
                 plan.Steps.Where(step => step.Means is not null).Select(step => $"{step.Slug} {step.Means}")
             ),
-            var declined => string.Join(" ", declined.Objections),
+            var declined => string.Join(" ", declined.Objections.Select(one => one.Reason)),
         };
 }

@@ -29,12 +29,12 @@ public sealed class PlannerTests
                 $"keep-branch |  | {Unchanged} a still has its WAL. | Records the WAL of a. | The WAL that a has written "
                     + "since the fork at 0/5000 is stored durably, and recording continues.",
                 $"fence | sql | {Unchanged} {Support} | Blocks a. | Writes on a fail, and it assigns no new transaction IDs.",
-                "count-rows |  | a is fenced. | Counts the rows that each side has changed. With 'exportRows', names "
-                    + "their export. | The journal has the counts, or a note that they are missing.",
+                "count-rows |  | a is fenced. | Counts the rows that each side has changed, and exports them to "
+                    + "the state directory. | The journal has the counts, or a note that they are missing.",
                 $"fence | pod | {Unchanged} {Support} Its UID is 1. | Deletes a. | a has stopped. Its role after a restart "
                     + "depends on what starts it.",
                 "complete-branch |  | a is fenced. | Waits until all WAL of a is recorded. | The recording is complete.",
-                "verify |  | The recording is complete. | Waits until b is the only primary and a streams from it. | b is "
+                "verify |  | The recording is complete. | Waits until b is the only primary, clients can commit there, and a streams from it. | b is "
                     + "the only primary, and a streams from it.",
             ],
             plan.Steps.Select(s => $"{s.Slug} | {s.Means} | {s.Precondition} | {s.Action} | {s.Effect}")
@@ -115,7 +115,8 @@ public sealed class PlannerTests
         Assert.Contains("decided by the operator", chosen.Basis);
         Assert.Equal(
             [
-                "Read the required data of a from the recording, which needs a backup from before the fork.",
+                "This plan stops a without exporting its rows, and reading the recording needs a backup from before the fork. "
+                    + "To have them exported, allow the fence by SQL first: primacy plan orders --readiness",
                 "Check the role of a after its restart. Primacy only verifies that it streams from b.",
             ],
             chosen.RemainingWork
@@ -151,11 +152,11 @@ public sealed class PlannerTests
 
         Assert.Collection(
             Plan(repairCase, Records, Sql).RemainingWork,
-            first => Assert.Contains("CONNECTION LIMIT 0", first, StringComparison.Ordinal),
+            first => Assert.Contains("from the export that the step count-rows names", first, StringComparison.Ordinal),
             second => Assert.Contains("primacy rejoin", second, StringComparison.Ordinal)
         );
         Assert.StartsWith(
-            "Before you approve, export the rows",
+            "Carry over the rows that only a has",
             Assert.Single(Assert.IsType<PlanResult.Ready>(Planner.Plan(repairCase, actions)).Plan.RemainingWork),
             StringComparison.Ordinal
         );

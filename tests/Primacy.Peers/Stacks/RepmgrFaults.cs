@@ -52,6 +52,8 @@ internal static class RepmgrFaults
         await run.SettleAsync();
     }
 
+    static IEnumerable<string> Neighbours(StackRun run) => run.Stack.Nodes.Skip(1).Append(StackHosts.Router);
+
     /// <summary>Returns the successor.</summary>
     static async Task<string> FailAndReturnAsync(StackRun run, ReturnKind kind, double seconds)
     {
@@ -59,6 +61,8 @@ internal static class RepmgrFaults
         {
             run.Fault("all processes of db1 are frozen");
             await run.Hosts.SignalAsync("db1", HostSignal.Stop);
+            // The kernel of a suspended machine accepts no connections either.
+            await run.Hosts.CutAsync("db1", Neighbours(run));
         }
         else
             await run.CrashAsync("db1", isWholeHost: kind is not ReturnKind.Crash);
@@ -82,6 +86,7 @@ internal static class RepmgrFaults
         run.Note($"db1 returns ({kind})");
         if (kind is ReturnKind.Freeze)
         {
+            await run.Hosts.HealAsync("db1", Neighbours(run));
             run.SupersededAt = Timeline.Now;
             await run.Hosts.SignalAsync("db1", HostSignal.Continue);
             return promotion.Node;

@@ -148,7 +148,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     [Fact]
     public async Task Readiness_PrivilegesMissing_NamesRemedyEverywhere()
     {
-        const string Remedy = "Run on the primary: GRANT shop TO primacy;";
+        const string Remedy = "Run on the primary: GRANT ALTER SYSTEM ON PARAMETER";
         await Lab.ExecuteAsync(1, "REVOKE shop FROM primacy; ALTER ROLE primacy NOREPLICATION", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(
             Lab,

@@ -31,6 +31,9 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public RepairRun? Run => _host!.Repairs.GetLatestRun("orders");
 
+    /// <summary>The number of checks so far.</summary>
+    public long Cycle => _host!.Feed.Newest["orders"].Cycle;
+
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static Task<ConfiguredRepairService> StartAsync(LabCluster lab, string repair) =>
@@ -151,6 +154,18 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     }
 
     public Task<string> GetAsync(string path) => _http.GetStringAsync(new Uri(_host!.Address!, path), Cancellation);
+
+    public async Task<bool> RoutesAsync(string check)
+    {
+        using var response = await _http.GetAsync(new Uri(_host!.Address!, $"/clusters/orders/{check}"), Cancellation);
+        return response.IsSuccessStatusCode;
+    }
+
+    /// <summary>Returns the content of all exported files with a name.</summary>
+    public string ExportedRows(string name) =>
+        string.Concat(
+            Directory.GetFiles(_directory["state/rows"], name, SearchOption.AllDirectories).Select(File.ReadAllText)
+        );
 
     /// <summary>Opens a form, and submits it with a reason.</summary>
     public async Task SubmitAsync(string path, string reason)

@@ -95,7 +95,7 @@ internal sealed class MultiplePrimaries : IDetector
                     .. DuplicateInstanceDetection.Find(candidates),
                     .. divergences.Select(SplitDescription.Fork),
                     .. sides.Select(SplitDescription.Transactions).OfType<EvidenceItem>(),
-                    .. votes.Where(IsRelevant).Select(SplitDescription.Vote),
+                    .. votes.Where(vote => IsRelevant(view, vote)).Select(SplitDescription.Vote),
                     .. view.Unreachable.Select(MemberEvidence.Unanswered),
                     .. MemberEvidence.MissingPrivileges(view),
                     .. MemberEvidence.UnreadableWal(view, candidates),
@@ -125,8 +125,13 @@ internal sealed class MultiplePrimaries : IDetector
     /// <summary>
     /// Leaves out votes of primaries for themselves and of unreachable members, which other evidence items cover.
     /// </summary>
-    static bool IsRelevant(Vote vote) =>
-        vote.Weight is not VoteWeight.Member || (vote.For is { } primary && primary.Name != vote.Voter);
+    static bool IsRelevant(ClusterView view, Vote vote) =>
+        vote.Weight is not VoteWeight.Member
+        || (
+            vote.For is { } primary
+                ? primary.Name != vote.Voter
+                : view.Primaries.Any(one => view.FollowersOf(one).Any(m => m.Id.Name == vote.Voter))
+        );
 }
 
 /// <summary>Detects one server that was declared twice, under two addresses.</summary>

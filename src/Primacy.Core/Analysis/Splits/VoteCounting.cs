@@ -36,7 +36,7 @@ internal static class VoteCounting
     /// <summary>A WAL receiver shows that it streams for a moment in each attempt, also one that fails.</summary>
     static Vote FollowerVote(ClusterView view, Member follower, Member head, DateTimeOffset? since)
     {
-        if (follower.State?.Timeline is { } timeline && timeline != head.State!.Timeline)
+        if (follower.State?.Timeline is { } timeline && head.State!.Timeline is { } current && timeline != current)
             return MemberVote(follower, null, $"names {head.Id}, but does not stream its timeline");
         return
             follower.LastKnown?.SideChangedAt is { } changed

@@ -24,7 +24,17 @@ internal sealed class RepairReadinessCheck(
     {
         var routing = CheckRouterAsync(view.Cluster, cancellation);
         var members = await Task.WhenAll(view.Members.Select(one => CheckAsync(view, one, routing, cancellation)));
-        return new(view.Cluster, time.GetUtcNow(), [.. members]);
+        var context = new AutomationContext(
+            directory.FindCluster(view.Cluster)?.Repair ?? RepairMode.Observe,
+            directory.OptionsOf(view.Cluster)
+        )
+        {
+            Managers = directory.ManagersOf(view.Cluster),
+        };
+        return new(view.Cluster, time.GetUtcNow(), [.. members])
+        {
+            Outlook = AutomationOutlook.Of(context, view, [.. members]),
+        };
     }
 
     async Task<MemberRepairReadiness> CheckAsync(
@@ -60,8 +70,7 @@ internal sealed class RepairReadinessCheck(
         );
         var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
-        var exportsRows =
-            mode is not (RepairMode.Observe or RepairMode.Propose or RepairMode.Fence or RepairMode.Rejoin);
+        var exportsRows = mode is RepairMode.Protect;
         return new(
             member.Id,
             [
@@ -69,6 +78,7 @@ internal sealed class RepairReadinessCheck(
                 .. (await dryRun).Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
                 .. await routing,
+                .. CheckManager(view, mode),
                 .. await settings,
                 .. await host,
                 .. mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
@@ -77,6 +87,11 @@ internal sealed class RepairReadinessCheck(
             ]
         );
     }
+
+    RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>
+        mode >= RepairMode.Fence && directory.ManagersOf(view.Cluster).Check(view, mode) is { } objection
+            ? [new("manager", false, objection.Reason)]
+            : [];
 
     async Task<RepairRequirement[]> CheckRouterAsync(string name, CancellationToken cancellation)
     {

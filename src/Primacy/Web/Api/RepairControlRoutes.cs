@@ -126,6 +126,9 @@ internal sealed record RepairReadinessReport(
     IReadOnlyList<RepairRequirementReport> Requirements
 )
 {
+    /// <summary>The reaction of automation to each kind of split.</summary>
+    public IReadOnlyList<SplitOutlookReport> Automation { get; init; } = [];
+
     public static RepairReadinessReport From(RepairReadiness readiness) =>
         new(
             readiness.Cluster,
@@ -143,8 +146,17 @@ internal sealed record RepairReadinessReport(
                     one.Detail
                 ),
             ]
-        );
+        )
+        {
+            Automation = [.. readiness.Outlook.Select(one => new SplitOutlookReport(one.Kind, one.Acts, one.Detail))],
+        };
 }
+
+/// <summary>The reaction of automation to one kind of split, as the API returns it.</summary>
+/// <param name="Kind">passed-over, returned, unused-primary or writes-on-both.</param>
+/// <param name="Acts">True if it would fence a server.</param>
+/// <param name="Detail">The action, or the reason why there is none.</param>
+internal sealed record SplitOutlookReport(string Kind, bool Acts, string Detail);
 
 /// <summary>A requirement of a repair for one member as the losing primary.</summary>
 /// <param name="Instance">The member.</param>

@@ -5,8 +5,8 @@ using Primacy.Topology;
 namespace Primacy.Simulation.Checks;
 
 /// <summary>
-/// A primary is only recommended if a quorum or a majority supports it, or if no client transaction would be lost with
-/// the others. The recommendation stays until there is other evidence.
+/// A primary is only recommended if a quorum or a majority supports it, if no client transaction would be lost with
+/// the others, or as a successor with client work. The recommendation stays until there is other evidence.
 /// </summary>
 sealed class RecommendationChecks
 {
@@ -19,7 +19,15 @@ sealed class RecommendationChecks
             return;
         var others = verdict.Subjects.Where(id => id != kept).ToArray();
         var lost = others.Sum(other => seen.Samples[other.Name].ClientCommitsNotIn(seen.Samples[kept.Name]));
-        if (lost == 0 || IsElected(kept, verdict, seen) || Votes(kept.Name, seen) * 2 > seen.Samples.Count)
+        var isSuccessor =
+            keep.Basis is RecommendationBasis.Returned
+            && others.All(other => IsSuccessor(seen.Samples[kept.Name], seen.Samples[other.Name]));
+        if (
+            lost == 0
+            || isSuccessor
+            || IsElected(kept, verdict, seen)
+            || Votes(kept.Name, seen) * 2 > seen.Samples.Count
+        )
         {
             _justified = (kept, verdict.Subjects);
             return;
@@ -33,6 +41,9 @@ sealed class RecommendationChecks
             $"would keep {kept} and lose {lost} client transactions on the others: {reason}"
         );
     }
+
+    static bool IsSuccessor(ProbeSample kept, ProbeSample former) =>
+        kept.Branch.Timeline > former.Branch.Timeline && kept.ClientCommitsNotIn(former) > 0;
 
     static bool IsCounted(Verdict verdict, InstanceId kept, InstanceId other) =>
         verdict.Divergences.Any(pair =>

@@ -283,6 +283,7 @@ public sealed class DivergenceReaderTests
             "postgres",
             ProbeExtensions.GenerousTimeout,
             TimeProvider.System,
+            reserved: null,
             Cancellation
         );
         var positions = SqlText.TidArray(

@@ -8,7 +8,7 @@ using Xunit;
 
 namespace Primacy.Tests.Repair.Fencing;
 
-/// <summary>Fencing a real server by closing its databases.</summary>
+/// <summary>Fencing a real server by settings, or by closing its databases.</summary>
 public sealed class SqlFenceTests : FenceContract
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -64,34 +64,72 @@ public sealed class SqlFenceTests : FenceContract
     }
 
     [Fact]
-    public async Task Reopen_AllowsConnectionsAgain()
+    public async Task Lift_OpensOnlyTheDatabasesThatTheFenceClosed()
     {
         await using var fixture = await FenceLab.StartAsync();
+        await fixture.Servers.RunAsync(1, "CREATE DATABASE retired OWNER shop ALLOW_CONNECTIONS false");
         var (block, target) = (Block(fixture), await fixture.GetTargetAsync());
         await block.FenceAsync(await FenceLab.OrderAsync(block, target), Cancellation);
+        var other = target with { StartedAt = target.StartedAt.AddSeconds(1) };
 
-        var other = target with { Timeline = new TimelineId(9) };
-        Assert.NotNull(await block.ReopenAsync(other, ["orders"], Cancellation));
+        Assert.NotNull(await block.LiftAsync(other, opensAll: true, () => null, Cancellation));
         Assert.Equal("postgres", await fixture.OpenAsync());
-        Assert.Null(await block.ReopenAsync(target, ["orders", "bil ling"], Cancellation));
-
+        Assert.Null(await block.LiftAsync(target, opensAll: true, () => null, Cancellation));
         Assert.Equal("bil ling, orders, postgres", await fixture.OpenAsync());
+        Assert.Equal("0", await fixture.Servers.QueryAsync(1, "SELECT count(*)::text FROM pg_db_role_setting"));
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Settings_HoldWritesInPostgres_AndRestoreTheFormerValues(int? major)
+    {
+        const string Files =
+            "SELECT string_agg(name || '=' || setting, ' ') FROM pg_file_settings WHERE name IN ('synchronous_standby_names', 'default_transaction_read_only')";
+        await using var fixture = await FenceLab.StartAsync(major);
+        await fixture.Servers.RunAsync(
+            1,
+            "CREATE TABLE here (x int); ALTER TABLE here OWNER TO shop",
+            $"ALTER ROLE {Primacy.Lab.LabCluster.MonitorRole} SUPERUSER",
+            "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"it''s\")'",
+            "SELECT pg_reload_conf()"
+        );
+        await LabPolling.UntilAsync(async () =>
+            await fixture.Servers.QueryAsync(1, "SHOW synchronous_standby_names") != ""
+        );
+        var before = await fixture.Servers.QueryAsync(1, Files);
+        var (block, target) = (Block(fixture), await fixture.GetTargetAsync());
+
+        Assert.IsType<FenceResult.Fenced>(await block.FenceNowAsync(target, () => null, Cancellation));
+        Assert.IsType<FenceResult.Fenced>(await block.FenceNowAsync(target, () => null, Cancellation));
+
+        await using var client = await fixture.ConnectAsync("postgres", "shop");
+        var refused = await Assert.ThrowsAsync<PostgresException>(() =>
+            WalEvidenceLab.RunAsync(client, "INSERT INTO here VALUES (1)")
+        );
+        Assert.Equal(PostgresErrorCodes.ReadOnlySqlTransaction, refused.SqlState);
+        await WalEvidenceLab.RunAsync(client, "SELECT * FROM here");
+
+        Assert.Null(await block.LiftAsync(target, opensAll: false, () => null, Cancellation));
+        await using var restarted = await fixture.ConnectAsync("postgres", "shop");
+        await WalEvidenceLab.RunAsync(restarted, "SET synchronous_commit = local; INSERT INTO here VALUES (1)");
+        await using var check = await fixture.ConnectAsync("postgres");
+        await using var files = new NpgsqlCommand(Files, check);
+        Assert.Equal(before, await files.ExecuteScalarAsync(Cancellation));
     }
 
     [Fact]
-    public async Task CheckAvailability_DescribesUndo()
+    public async Task Fence_LeavesTheDatabaseOfAManagerOpen()
     {
         await using var fixture = await FenceLab.StartAsync();
+        var block = new SqlFence(_ => fixture.Settings, TimeProvider.System)
+        {
+            FindManagedDatabases = _ => ["bil ling"],
+        };
 
-        var order = await FenceLab.OrderAsync(Block(fixture), await fixture.GetTargetAsync());
-
-        // The description is saved before the action, and it is all that is left after a crash.
-        Assert.EndsWith(
-            " To undo it: ALTER DATABASE \"bil ling\" ALLOW_CONNECTIONS true; "
-                + "ALTER DATABASE orders ALLOW_CONNECTIONS true;",
-            order.Approved.Description,
-            StringComparison.Ordinal
+        Assert.IsType<FenceResult.Fenced>(
+            await block.FenceNowAsync(await fixture.GetTargetAsync(), () => null, Cancellation)
         );
+        Assert.Equal("bil ling, postgres", await fixture.OpenAsync());
     }
 
     [Fact]
@@ -106,7 +144,7 @@ public sealed class SqlFenceTests : FenceContract
         await fixture.Servers.RunAsync(1, availability.Remedy);
 
         Assert.IsType<ActionAvailability.Possible>(await Block(fixture).CheckAvailabilityAsync(target, Cancellation));
-        Assert.Contains("GRANT shop TO ", availability.Remedy, StringComparison.Ordinal);
+        Assert.Contains("GRANT ALTER SYSTEM ON PARAMETER ", availability.Remedy, StringComparison.Ordinal);
         Assert.Contains("GRANT pg_signal_backend TO ", availability.Remedy, StringComparison.Ordinal);
     }
 
@@ -120,7 +158,7 @@ public sealed class SqlFenceTests : FenceContract
 
         var impossible = Assert.IsType<ActionAvailability.Impossible>(availability);
         Assert.Contains("contains tables", impossible.Reason, StringComparison.Ordinal);
-        Assert.Contains("CREATE DATABASE primacy", impossible.Remedy, StringComparison.Ordinal);
+        Assert.Contains("GRANT ALTER SYSTEM ON PARAMETER ", impossible.Remedy, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -165,7 +203,7 @@ public sealed class SqlFenceTests : FenceContract
 
         var why = Assert.IsType<FenceResult.Unknown>(outcome).Reason;
         Assert.Contains("WAL still advances", why, StringComparison.Ordinal);
-        Assert.Contains("To undo it: ALTER DATABASE", why, StringComparison.Ordinal);
+        Assert.Contains("--reopen, or: ALTER DATABASE", why, StringComparison.Ordinal);
     }
 
     static SqlFence Block(FenceLab fixture) => new(_ => fixture.Settings, TimeProvider.System);

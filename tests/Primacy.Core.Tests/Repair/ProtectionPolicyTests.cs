@@ -1,0 +1,270 @@
+using Primacy.Analysis;
+using Primacy.Failovers;
+using Primacy.Topology;
+using Xunit;
+using static Primacy.Repair.SplitCluster;
+
+namespace Primacy.Repair;
+
+/// <summary>The decisions of <c>repair: protect</c>, and the end of a fence.</summary>
+public sealed class ProtectionPolicyTests
+{
+    static readonly ActionAvailability Yes = new ActionAvailability.Possible("Does it.", "");
+    static readonly AvailableActions Actions = new(Yes, [new("sql", FenceEffect.BlocksWrites, Yes)])
+    {
+        Rejoins = [new("command", null, Yes)],
+    };
+    static readonly AutomationContext Protect = new(RepairMode.Protect, RepairOptions.Default)
+    {
+        Managers = new(true, HaManagers.None),
+    };
+
+    /// <summary>Two members, and clients have committed on both. a never stopped.</summary>
+    static readonly SplitCluster Both = new()
+    {
+        Members = [Established(Primary("a", 3, 0x5040)), Promoted(Primary("b", 4, 0x5100))],
+        Comparisons = [Forked("a", "b", 0x5000, 2, 0x40)],
+    };
+
+    static readonly SplitCluster Returned = Both.With(Restarted(Both.Members[0]));
+
+    /// <summary>Clients stay on a, and b has only just been promoted.</summary>
+    static readonly SplitCluster Unused = Both with
+    {
+        Comparisons = [Both.Comparisons[0] with { OtherWrote = new(new(0x5000), new(0x5100), 3, 0, null, null) }],
+    };
+
+    static readonly ManagerReport Quorum = Report("Patroni", "etcd", ("b", ServerRole.Primary, "leader")) with
+    {
+        HasQuorum = true,
+        CanHaveQuorum = true,
+    };
+    static readonly ManagerReport Pgpool = Report("pgpool", "pool:9999", ("a", ServerRole.Primary, "up")) with
+    {
+        IsRouter = true,
+    };
+
+    [Fact]
+    public void Primary_ReturnedOrPassedOver_IsFencedAtOnce()
+    {
+        Assert.Equal("fence a now", Outcome(Returned));
+        Assert.Equal("fence a now", Outcome(Both with { Claims = [Quorum], Comparisons = [] }));
+        Assert.Equal(
+            "fence a now",
+            Outcome(Returned, Protect with { IsMuted = true, LastRun = new("other", Noon, false) })
+        );
+        Assert.Equal("undecidable", Outcome(Both));
+        Assert.Equal("inconclusive", Outcome(Both.With(Standby("c", "b"))));
+    }
+
+    [Theory]
+    [InlineData(2, 0, "fence a now")]
+    [InlineData(65, 60, "fence a now")]
+    [InlineData(60, 1, "undecidable")]
+    public void UnreachablePrimary_HasReturnedOnlyIfItsClientsPaused(int span, int pause, string expected)
+    {
+        var older = Both.Members[0];
+        var absent = older.LastKnown! with
+        {
+            PreviouslyReachableUntil = Noon.AddSeconds(-70),
+            ReachableSince = Noon.AddSeconds(-2),
+        };
+        var counts = Both.Comparisons[0].OneWrote! with
+        {
+            FirstCommitAt = Noon,
+            LastCommitAt = Noon.AddSeconds(span),
+            LongestPause = TimeSpan.FromSeconds(pause),
+        };
+
+        Assert.Equal(
+            expected,
+            Outcome(
+                Both.With(older with { LastKnown = absent }) with
+                {
+                    Comparisons = [Both.Comparisons[0] with { OneWrote = counts }],
+                }
+            )
+        );
+    }
+
+    [Fact]
+    public void NewPrimary_IsFencedOnlyAfterTheRouterHasStayed()
+    {
+        Assert.Equal("new-primary", Outcome(Unused));
+        Assert.True(Decide(Unused).IsWaiting);
+        Assert.Equal("fence b later", Outcome(Unused, Protect with { HasRouterStayed = true }));
+        Assert.Equal("new-primary", Outcome(Unused.With(Restarted(Unused.Members[0]))));
+        Assert.Equal(
+            "no-client-work",
+            Outcome(
+                Unused with
+                {
+                    Comparisons =
+                    [
+                        Unused.Comparisons[0] with
+                        {
+                            OneWrote = new(new(0x5000), new(0x5040), 1, 0, null, null),
+                        },
+                    ],
+                }
+            )
+        );
+    }
+
+    [Fact]
+    public void Router_HasStayedIfClientsCommitAfterItsTime()
+    {
+        var later = Unused with
+        {
+            Comparisons = [Unused.Comparisons[0] with { OneWrote = new(new(0x5000), new(0x5040), 3, 3, null, null) }],
+        };
+        var brief = new RepairOptions { RouterTime = TimeSpan.FromSeconds(5) };
+
+        Assert.True(Follow(brief, Unused, Unused, later));
+        Assert.False(Follow(brief, later, later, later));
+        Assert.False(Follow(RepairOptions.Default, Unused, Unused, later));
+
+        static bool Follow(RepairOptions options, params SplitCluster[] polls) =>
+            polls
+                .Aggregate(default(RouterWait), (wait, poll) => wait.Next(poll.View, poll.Assessment.Split!, options))
+                .HasStayed;
+    }
+
+    [Fact]
+    public void Fence_HasBrakes()
+    {
+        var underPatroni = Returned.With(
+            Change(Returned.Members[1], state => state with { Managers = HaManagers.Patroni })
+        );
+
+        Assert.Equal("manager-unstated", Outcome(Returned, Protect with { Managers = default }));
+        Assert.Equal("manager-unlisted", Outcome(underPatroni));
+        Assert.Contains(
+            "manager-unlisted",
+            Outcome(underPatroni, Protect with { Mode = RepairMode.Fence }),
+            StringComparison.Ordinal
+        );
+        Assert.Equal("manager-paused", Outcome(Returned with { Claims = [Quorum with { IsPaused = true }] }));
+        Assert.Equal("maintenance", Outcome(Returned, Protect with { IsInMaintenance = true }));
+        Assert.Equal("other-cluster", Outcome(Returned, Protect with { OtherCluster = "stock" }));
+        Assert.Equal("disarmed", Outcome(Returned, Protect with { LastRun = new("other", Noon, HasFailed: true) }));
+        Assert.Equal("last-primary", Outcome(Returned.With(Fenced(Returned.Members[1]))));
+        Assert.Equal("router", Outcome(Returned with { Claims = [Pgpool] }));
+        Assert.Equal("fence a now", Outcome(Returned with { Claims = [Pgpool with { CanBeMoved = true }] }));
+    }
+
+    [Fact]
+    public void FencedPrimary_IsRejoinedWithinTheLimitAndWithItsRows()
+    {
+        var fenced = Returned.With(Fenced(Returned.Members[0]));
+        var generous = Protect with { Options = new() { MaxLostTransactions = 2 } };
+
+        Assert.StartsWith(
+            "a is fenced, and only b accepts writes",
+            fenced.Assessment.Headline.Summary,
+            StringComparison.Ordinal
+        );
+        Assert.Equal("over-limit", Outcome(fenced));
+        Assert.True(Decide(fenced, generous).Plan is { Rejoins: true, NeedsRows: true, LossLimit: 2 });
+        Assert.Equal(
+            "rows-not-saved",
+            Outcome(fenced, generous with { MissingRows = new(ObjectionCodes.RowsNotSaved, "") })
+        );
+    }
+
+    [Fact]
+    public void Fence_IsLiftedOnlyByQuorumFollowersOrANewRole()
+    {
+        var alone = Returned.With(
+            Fenced(Returned.Members[0]),
+            Silent("b") with
+            {
+                LastKnown = Returned.Members[1].LastKnown,
+            }
+        );
+        var elected = Quorum with { Members = [Quorum.Members[0] with { Name = "a" }] };
+
+        Assert.Null(Reason(alone));
+        Assert.Null(Reason(alone with { Claims = [elected with { At = Noon.AddSeconds(-20) }] }));
+        Assert.Null(Reason(alone.With(Standby("c", "a", 3))));
+        Assert.EndsWith("with a quorum.", Reason(alone with { Claims = [elected] }), StringComparison.Ordinal);
+        Assert.Equal("Every other member follows a.", Reason(alone.With(Standby("b", "a", 3))));
+        Assert.NotNull(Reason(Both.With(Fenced(Standby("a", "b")))));
+        Assert.Null(
+            Reason(
+                Both.With(
+                    Change(Both.Members[0], state => state with { ClosedDatabases = "shop" }),
+                    Standby("b", "a", 3)
+                )
+            )
+        );
+
+        static string? Reason(SplitCluster cluster) => FenceRelease.FindReason(cluster.View, cluster.View[new("a")]!);
+    }
+
+    [Fact]
+    public void OnlyPrimary_WithClosedDatabases_IsCriticalAndNotRouted()
+    {
+        var open = Both.With(Standby("b", "a", 3)) with { Comparisons = [] };
+        var closed = open.With(Change(open.Members[0], state => state with { ClosedDatabases = "shop" }));
+        var succession = PrimarySuccession.From(new(new(new(7501), [open.Members[0].LastKnown!]), []));
+
+        Assert.Equal("a", ClientRouting.Of(open.View, [], succession).Primary?.Id.Name);
+        Assert.Null(ClientRouting.Of(closed.View, [], succession).Primary);
+        Assert.Equal(VerdictCode.WritesBlocked, closed.Assessment.Headline.Code);
+        Assert.EndsWith("primacy plan orders --reopen", closed.Assessment.Headline.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(null, null)]
+    [InlineData(true, "")]
+    [InlineData(false, "ANY 1 (\"it's\", größer)")]
+    public void FenceSettings_AreReadFromTheirOwnValue(bool? readOnly, string? names)
+    {
+        var former = new FenceSettings(readOnly, names);
+
+        Assert.Equal(former, FenceSettings.Parse(former.SetStatements.First().Split('\'')[1]));
+        Assert.Null(FenceSettings.Parse("primacy_fences"));
+    }
+
+    static Member Established(Member member) =>
+        member with
+        {
+            LastKnown = member.LastKnown! with { RoleSince = Noon.AddHours(-1) },
+        };
+
+    static Member Promoted(Member member) =>
+        member with
+        {
+            LastKnown = member.LastKnown! with { RoleChanged = true, RoleSince = Noon.AddSeconds(-10) },
+        };
+
+    static Member Restarted(Member member) =>
+        member with
+        {
+            LastKnown = member.LastKnown! with
+            {
+                PreviousPostmasterSeenAt = Noon.AddSeconds(-20),
+                StartObservedAt = Noon.AddSeconds(-1),
+            },
+        };
+
+    static Member Fenced(Member member) =>
+        Change(member, state => state with { IsReadOnly = true, SynchronousStandbyNames = FenceSettings.Mark });
+
+    static Member Change(Member member, Func<ServerState, ServerState> change) =>
+        member with
+        {
+            Newest = member.Newest! with { Outcome = new ProbeOutcome.Answered(change(member.State!)) },
+        };
+
+    static AutomationDecision Decide(SplitCluster cluster, AutomationContext? context = null) =>
+        AutomationPolicy.Decide(context ?? Protect, cluster.View, cluster.Assessment, cluster.Incidents, _ => Actions);
+
+    static string Outcome(SplitCluster cluster, AutomationContext? context = null) =>
+        Decide(cluster, context) switch
+        {
+            { Fence: { } fence } => $"fence {fence.Loser.Instance} {(fence.IsUrgent ? "now" : "later")}",
+            var other => string.Join(" ", other.Objections.Select(one => one.Code)),
+        };
+}

@@ -1,0 +1,170 @@
+using Npgsql;
+using Primacy.Lab;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Hosting;
+using Primacy.Tests.Lab;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary><c>repair: protect</c> and the life of a fence on real servers, judged by clients.</summary>
+[Trait("Category", "Slow")]
+public sealed class ProtectionTests : IAsyncLifetime
+{
+    const string None = "managers: none";
+
+    readonly ServiceLab _servers = new();
+
+    LabCluster Lab => _servers.Lab;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        await _servers.InitializeAsync();
+        await Lab.CreateShopAsync(1, Cancellation);
+        await RunAsync(
+            1,
+            "CREATE TABLE sold (mark text); CREATE TABLE beat (id serial); CREATE SCHEMA repmgr; CREATE TABLE repmgr.events (event text)"
+        );
+        await _servers.CaughtUpAsync(2);
+    }
+
+    public ValueTask DisposeAsync() => _servers.DisposeAsync();
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task ReturnedPrimary_IsFencedWithItsRowsSaved_AndReopenedWhenAllFollowIt(bool bySettings)
+    {
+        if (bySettings)
+            await Lab.AllowFenceBySettingsAsync(1, Cancellation);
+        await using var service = await ReturnAsync();
+
+        await service.NotifiedAsync("node-1 stays fenced");
+        await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
+        await service.PageShowsAsync("/metrics", "code=\"over-limit\"");
+        Assert.Contains("stranded", service.ExportedRows("public.sold.node-1.jsonl"), StringComparison.Ordinal);
+
+        await Lab.KillAsync(2, Cancellation);
+        await service.PlanShowsAsync("Lift the fence: primacy plan orders --reopen");
+        Assert.False(await service.RoutesAsync("primary/node-1"));
+        await service.RestartAsync();
+        await Lab.RejoinAsync(2, 1, Cancellation);
+        await Lab.RejoinAsync(3, 1, Cancellation);
+
+        await service.HealthyAsync();
+        await SellAsync(1, "again");
+        await LabPolling.UntilAsync(async () =>
+            await Lab.QueryScalarAsync<string>(2, "SHOW synchronous_standby_names", Cancellation) == ""
+        );
+    }
+
+    [Fact]
+    public async Task Fence_ThatAClientOverrides_IsTightened_AndLiftedByTheButton()
+    {
+        const string Insist =
+            "SET synchronous_commit = local; BEGIN READ WRITE; INSERT INTO sold VALUES ('insisted'); COMMIT";
+        await Lab.AllowFenceBySettingsAsync(1, Cancellation);
+        await using var service = await ReturnAsync();
+        await service.NotifiedAsync("Primacy has fenced node-1.");
+
+        await LabPolling.UntilAsync(async () =>
+            await Record.ExceptionAsync(() => RunAsync(1, Insist))
+                is PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState }
+        );
+        await service.NotifiedAsync("Clients have overridden the fence of node-1.");
+
+        await service.PageShowsAsync("/clusters/orders", "/repair/reopen?cluster=orders");
+        await service.SubmitAsync("/repair/reopen?cluster=orders&instance=node-1", "it is the right one");
+        await service.PlanShowsAsync("anna vetoed it.");
+        await SellAsync(1, "again");
+    }
+
+    [Fact]
+    public async Task Databases_ClosedWithoutAMark_AreAnOutageUntilReopened()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: propose");
+
+        await Lab.ExecuteAsync(1, "ALTER DATABASE shop ALLOW_CONNECTIONS false", Cancellation);
+
+        await service.PageShowsAsync("/api/v1/clusters/orders", "writes-blocked");
+        Assert.False(await service.RoutesAsync("primary/node-1?unknown=last"));
+        await service.PlanShowsAsync("The fence of node-1 is lifted.", "--reopen");
+        await SellAsync(1, "again");
+        await service.HealthyAsync();
+    }
+
+    [Fact]
+    public async Task Bookkeeping_IsNoClientWork_AndTheNewPrimaryIsFencedWhenClientsStay()
+    {
+        const string Settings = "mode: protect, vetoTime: 0s, bookkeeping: [shop.public.beat]";
+        await using var service = await ConfiguredRepairService.StartAsync(Lab, $"{Settings}, routerTime: 1h");
+        await service.PlanShowsAsync("The HA manager is not stated.", "--readiness");
+        service.Configure($"{Settings}, routerTime: 1h", None);
+        await service.PlanShowsAsync("acts     returned: Fenced at once.", "--readiness");
+
+        await Lab.PromoteAsync(2, Cancellation);
+        await RunAsync(2, "INSERT INTO repmgr.events VALUES ('standby_promote'); INSERT INTO beat DEFAULT VALUES");
+        await SellAsync(1, "first");
+
+        await service.PlanShowsAsync("node-2 is a new primary without client work.");
+        Assert.DoesNotContain(
+            service.Receiver.Bodies,
+            body => body.Contains("does not repair", StringComparison.Ordinal)
+        );
+        service.Configure($"{Settings}, routerTime: 0s", None);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await SellAsync(1, "more");
+            return await Record.ExceptionAsync(() => RunAsync(2, "SELECT")) is PostgresException;
+        });
+    }
+
+    [Fact]
+    public async Task Standbys_StayRoutedWithUnknownLast_WhileThePrimaryIsDown()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: observe");
+
+        await Lab.StopAsync(1, Cancellation);
+
+        await service.PageShowsAsync("/api/v1/clusters/orders", "no-primary");
+        Assert.True(await service.RoutesAsync("replica/node-2?unknown=last&lag=16 MB"));
+        Assert.False(await service.RoutesAsync("replica/node-2"));
+    }
+
+    /// <summary>Lets node-1 fail with a commit that no standby has, and return after clients have used node-2.</summary>
+    async Task<ConfiguredRepairService> ReturnAsync()
+    {
+        await _servers.CaughtUpAsync(2);
+        var service = await ConfiguredRepairService.StartAsync(
+            Lab.Instances.Select(one => one.Port),
+            Lab.Password,
+            "mode: protect",
+            None
+        );
+        await Lab.StopAsync(3, Cancellation);
+        await Lab.StopAsync(2, Cancellation);
+        await SellAsync(1, "stranded");
+        await Lab.KillAsync(1, Cancellation);
+        await Lab.StartAsync(2, Cancellation);
+        await Lab.PromoteAsync(2, Cancellation);
+        await SellAsync(2, "kept");
+        await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-2"));
+        var seen = service.Cycle;
+        await LabPolling.UntilAsync(() => Task.FromResult(service.Cycle > seen + 3));
+        await Lab.StartAsync(1, Cancellation);
+        return service;
+    }
+
+    Task SellAsync(int number, string mark) => RunAsync(number, $"INSERT INTO sold VALUES ('{mark}')");
+
+    async Task RunAsync(int number, string sql)
+    {
+        await using var client = new NpgsqlConnection(
+            Lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase) + ";Pooling=false"
+        );
+        await client.OpenAsync(Cancellation);
+        await WalEvidenceLab.RunAsync(client, sql);
+    }
+}
