@@ -108,7 +108,9 @@ internal static class PlanValidator
         return [.. missing];
     }
 
-    /// <summary>Returns a sentence if the losing primary has become the one that the cluster uses; otherwise null.</summary>
+    /// <summary>
+    /// Returns a sentence if the losing primary has become the one that the cluster uses; otherwise null.
+    /// </summary>
     public static string? FindReversal(RepairPlan plan, ClusterView view)
     {
         var (keep, loser) = (plan.Case.Keep.Instance, plan.Case.Loser.Instance);

@@ -39,7 +39,9 @@ internal sealed record RepairCase
     /// <summary>True if a router that Primacy may move does not send writes to the primary to keep.</summary>
     public bool NeedsRouterMove { get; init; }
 
-    /// <summary>True if Patroni runs on a member. It rejoins servers itself, and <c>primacy rejoin</c> refuses them.</summary>
+    /// <summary>
+    /// True if Patroni runs on a member. It rejoins servers itself, and <c>primacy rejoin</c> refuses them.
+    /// </summary>
     public bool IsUnderPatroni { get; init; }
 
     /// <summary>All votes, one sentence each.</summary>

@@ -82,8 +82,8 @@ internal enum RepairMode
     Rejoin,
 
     /// <summary>
-    /// A primary that has returned or was passed over is fenced at once. Its rows are saved, and it is made a standby if
-    /// little is lost.
+    /// A primary that has returned or was passed over is fenced at once. Its rows are saved, and it is made a standby
+    /// if little is lost.
     /// </summary>
     Protect,
 }

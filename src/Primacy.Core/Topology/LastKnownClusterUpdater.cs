@@ -97,20 +97,31 @@ internal static class LastKnownClusterUpdater
                 lastKnown.Instances[i],
                 FindFollowedPrimary(lastKnown.Instances[i], view, previousCluster)
             );
-            if (followed != standby.FollowedPrimary)
-                (changed ??= [.. lastKnown.Instances])[i] = standby.Following(followed, view.At);
+            var source =
+                followed is not null && view[standby.Instance] is { State.Upstream.IsStreaming: true } member
+                    ? view.Replication.UpstreamOf(member)?.Id
+                    : null;
+            if (followed != standby.FollowedPrimary || (source is not null && source != (standby.Source ?? followed)))
+                (changed ??= [.. lastKnown.Instances])[i] = standby.Following(followed, source, view.At);
         }
         return changed is null ? lastKnown : lastKnown with { Instances = [.. changed] };
     }
 
-    static LastKnownState Following(this LastKnownState standby, InstanceId? primary, DateTimeOffset now)
+    /// <summary>A standby whose source is promoted has another primary, but has not changed sides.</summary>
+    static LastKnownState Following(
+        this LastKnownState standby,
+        InstanceId? primary,
+        InstanceId? source,
+        DateTimeOffset now
+    )
     {
-        var side = standby.FollowedPrimary ?? standby.Side;
+        var former = standby.Source ?? standby.FollowedPrimary;
+        source ??= former;
         return standby with
         {
             FollowedPrimary = primary,
-            Side = primary is null ? side : null,
-            SideChangedAt = primary is not null && side is not null && primary != side ? now : standby.SideChangedAt,
+            Source = source == primary ? null : source,
+            SideChangedAt = former is not null && source != former ? now : standby.SideChangedAt,
         };
     }
 
@@ -205,7 +216,7 @@ internal static class LastKnownClusterUpdater
             SeenAt = newest.At,
             StartedAt = state.StartedAt,
             FollowedPrimary = previous?.FollowedPrimary,
-            Side = previous?.Side,
+            Source = previous?.Source,
             SideChangedAt = previous?.SideChangedAt,
             SameServerAs = previous?.SameServerAs,
             Address = state.Address ?? previous?.Address,

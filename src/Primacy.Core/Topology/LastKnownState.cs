@@ -68,10 +68,12 @@ internal sealed record LastKnownState
     /// </summary>
     public InstanceId? FollowedPrimary { get; init; }
 
-    /// <summary>The former <see cref="FollowedPrimary"/> while that is unknown. It does not have to be persisted.</summary>
-    public InstanceId? Side { get; init; }
+    /// <summary>
+    /// The server that it last streamed from, unless that is <see cref="FollowedPrimary"/>. It is not persisted.
+    /// </summary>
+    public InstanceId? Source { get; init; }
 
-    /// <summary>Time at which it began to follow another primary. It does not have to be persisted.</summary>
+    /// <summary>Time at which it began to stream from another server. It is not persisted.</summary>
     public DateTimeOffset? SideChangedAt { get; init; }
 
     /// <summary>An earlier instance that leads to the same server; null if there is none.</summary>

@@ -26,9 +26,8 @@ internal static class RepairReadinessOutput
         foreach (var same in kinds.GroupBy(one => (one.Acts, one.Detail)))
         {
             var names = string.Join(", ", same.Select(one => one.Kind));
-            screen.Line(
-                ConsoleOutput.Sanitize($"    {(same.Key.Acts ? "acts" : "no"), -8} {names}: {same.Key.Detail}")
-            );
+            var detail = ConsoleOutput.Sanitize($"{names}: {same.Key.Detail}");
+            screen.Line($"    {(same.Key.Acts ? "acts" : "no"), -8} {detail}");
         }
     }
 

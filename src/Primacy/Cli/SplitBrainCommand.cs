@@ -19,7 +19,9 @@ using Spectre.Console;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy lab split-brain</c> causes a split brain on real servers and shows its automatic repair.</summary>
+/// <summary>
+/// <c>primacy lab split-brain</c> causes a split brain on real servers and shows its automatic repair.
+/// </summary>
 internal static class SplitBrainCommand
 {
     static readonly HelpSection Examples = new(

@@ -7,7 +7,9 @@ using Primacy.Repair.Readiness;
 
 namespace Primacy.Hosting;
 
-/// <summary>Runs automatic repairs, standing orders and readiness checks, keeps fences, and exports their metrics.</summary>
+/// <summary>
+/// Runs automatic repairs, standing orders and readiness checks, keeps fences, and exports their metrics.
+/// </summary>
 internal sealed partial class RepairService(
     RepairDirectory directory,
     RepairAutomation automation,

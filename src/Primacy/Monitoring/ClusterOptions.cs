@@ -41,7 +41,9 @@ internal sealed record ClusterOptions
 
     public ClusterPolicy Policy { get; init; } = ClusterPolicy.Default;
 
-    /// <summary>The tables that are known to be bookkeeping: the listed ones, and those of a configured repmgr.</summary>
+    /// <summary>
+    /// The tables that are known to be bookkeeping: the listed ones, and those of a configured repmgr.
+    /// </summary>
     public EquatableArray<TablePattern> Bookkeeping =>
         Managers.Repmgr is { } repmgr
             ? [.. RepairOptions.Bookkeeping, new(repmgr.Database, "repmgr", null)]

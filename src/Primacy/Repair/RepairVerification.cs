@@ -5,7 +5,8 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>
-/// Checks after the last fence whether the cluster has one primary again, clients can commit there, and the loser streams from it.
+/// Checks after the last fence whether the cluster has one primary again, clients can commit there, and the loser
+/// streams from it.
 /// </summary>
 internal sealed class RepairVerification(
     RepairPlan plan,
@@ -47,7 +48,9 @@ internal sealed class RepairVerification(
         return null;
     }
 
-    /// <summary>Gives the router back the backend that moving it has detached. Returns the result after a space.</summary>
+    /// <summary>
+    /// Gives the router back the backend that moving it has detached. Returns the result after a space.
+    /// </summary>
     async Task<string> AttachAsync(ClusterView view, CancellationToken cancellation) =>
         router is not null && plan.Steps.Any(step => step.Kind is PlanStepKind.MoveRouter)
             ? $" {(await router.AttachAsync(view, plan.Case.Loser.Instance, cancellation)).Outcome}"

@@ -26,13 +26,14 @@ public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixtu
     ];
 
     /// <summary>
-    /// Options that need a plan, automation or an unreachable server. The tests of repairs set those up.
+    /// Options that need a plan, a fence, automation or an unreachable server. The tests of repairs set those up.
     /// </summary>
     static readonly HashSet<string> RepairOptions =
     [
         "--execute",
         "--veto",
         "--rearm",
+        "--reopen",
         "--close",
         "--stop",
         "--withdraw",

@@ -44,6 +44,8 @@ public sealed class SecondPrimaryTests(KubernetesLabFixture fixture) : IClassFix
 
         var broken = await lab.PodAsync(former, Cancellation);
         var kept = primaries.Single(pod => pod != former);
+        // What repmgr writes is not the work of clients: without this, only the former primary would have any.
+        await lab.QueryAsync<object>(kept, "CREATE TABLE kept AS SELECT 41 AS answer", Cancellation);
         await lab.QueryAsync<object>(former, "CREATE TABLE lost AS SELECT 42 AS answer", Cancellation);
         var plan = await ExecuteAsync(watcher, directory, former, kept);
 
@@ -51,6 +53,7 @@ public sealed class SecondPrimaryTests(KubernetesLabFixture fixture) : IClassFix
         Assert.Contains("rejoin (pod) done", plan, StringComparison.Ordinal);
         Assert.NotEqual(broken!.Metadata.Uid, (await lab.PodAsync(former, Cancellation))!.Metadata.Uid);
         Assert.Null(await lab.QueryAsync<string>(former, "SELECT to_regclass('lost')::text", Cancellation));
+        Assert.Equal("41", await lab.QueryAsync<string>(former, "SELECT answer::text FROM kept", Cancellation));
         Assert.NotEmpty(Directory.EnumerateFiles(directory["state/branches"], "*", SearchOption.AllDirectories));
         Assert.Contains(
             $"The pod shop/{former} with UID {broken.Metadata.Uid} is gone",

@@ -28,7 +28,7 @@ public sealed class ConflictingManagerTests
             },
             lab => pgpools.StartAsync(lab, count: 2, detachesServers: true)
         );
-        // Both sides need client data from the start, so that the first notification is already undecidable.
+        // Both sides need client data from the start, or the side without any would decide it.
         await cluster.Lab.StopReceivingAsync(2);
         await cluster.InsertOrdersAsync(1);
         await cluster.Lab.FailOverAsync(from: 1, to: 2);
@@ -55,8 +55,8 @@ public sealed class ConflictingManagerTests
             new(VerdictCode.MultiplePrimaries)
             {
                 Kind = SubKind.Returned,
-                IsUndecidable = true,
-                KeepBeforeWrites = "node-2",
+                Keep = "node-2",
+                Texts = ["it was promoted while node-1 was down"],
                 Evidence = [pgpools.DescribeVote(0, "node-1"), pgpools.DescribeVote(1, "node-2")],
             }
         );

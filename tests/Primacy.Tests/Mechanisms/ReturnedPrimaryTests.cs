@@ -31,7 +31,7 @@ public sealed class ReturnedPrimaryTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
-    public async Task M1_Returned_primary_with_new_client_data_is_undecidable(int? major)
+    public async Task M1_Returned_primary_with_new_client_data_is_not_recommended(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync(
             WithTwoServers("M1 old primary returns and takes orders", major)
@@ -51,8 +51,8 @@ public sealed class ReturnedPrimaryTests
             new(VerdictCode.MultiplePrimaries)
             {
                 Kind = SubKind.Returned,
-                IsUndecidable = true,
-                KeepBeforeWrites = "node-2",
+                Keep = "node-2",
+                Texts = ["it was promoted while node-1 was down"],
             }
         );
     }

@@ -256,8 +256,24 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
             _cluster.Timeout,
             TimeProvider.System
         );
-        var result = await client.QueryAsync("SELECT current_setting('port'), lo_create(0)", Cancellation);
-        return Lab.Instances.Single(server => $"{server.RealPort}" == result.Rows[0][0]).Number;
+        string? port = null;
+        await Eventually.Holds(
+            async () =>
+            {
+                try
+                {
+                    var result = await client.QueryAsync("SELECT current_setting('port'), lo_create(0)", Cancellation);
+                    port = result.Rows[0][0];
+                }
+                catch (IOException)
+                {
+                    // After a change, pgpool restarts its processes, and their clients have to connect again.
+                }
+                return port is not null;
+            },
+            "pgpool keeps a connection"
+        );
+        return Lab.Instances.Single(server => $"{server.RealPort}" == port).Number;
     }
 
     async Task DetachAsync(int number)

@@ -133,7 +133,9 @@ public sealed class ProtectionTests : IAsyncLifetime
         Assert.False(await service.RoutesAsync("replica/node-2"));
     }
 
-    /// <summary>Lets node-1 fail with a commit that no standby has, and return after clients have used node-2.</summary>
+    /// <summary>
+    /// Lets node-1 fail with a commit that no standby has, and return after clients have used node-2.
+    /// </summary>
     async Task<ConfiguredRepairService> ReturnAsync()
     {
         await _servers.CaughtUpAsync(2);

@@ -49,7 +49,9 @@ internal sealed class AutomationContextReader(
         };
     }
 
-    /// <summary>A split whose loser was fenced long ago only waits for an operator, and says nothing about the network.</summary>
+    /// <summary>
+    /// A split whose loser was fenced long ago only waits for an operator, and says nothing about the network.
+    /// </summary>
     static bool IsContained(ClusterSnapshot snapshot, Incident split, DateTimeOffset now) =>
         now - split.Since > RecentTime
         && snapshot.View.Primaries.Count > 1

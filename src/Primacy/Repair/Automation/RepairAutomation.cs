@@ -179,8 +179,8 @@ internal sealed class RepairAutomation(
     }
 
     /// <summary>
-    /// Exports the rows of a fenced primary at once, since its manager may rewind it at any moment. Returns why they are
-    /// not all saved; null if they are, or if there are none.
+    /// Exports the rows of a fenced primary at once, since its manager may rewind it at any moment. Returns why they
+    /// are not all saved; null if they are, or if there are none.
     /// </summary>
     Objection? SaveRows(ClusterSnapshot snapshot, FollowedSplit split)
     {

@@ -25,7 +25,9 @@ internal sealed class LoserRowExport(string root, RepairDirectory directory, Div
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
 
-    /// <summary>Returns the export that has at least these client transactions, and starts it if there is none.</summary>
+    /// <summary>
+    /// Returns the export that has at least these client transactions, and starts it if there is none.
+    /// </summary>
     /// <param name="loser">The fenced server.</param>
     /// <param name="keep">The primary to compare it with.</param>
     /// <param name="commits">Its client transactions as counted so far; null if they are not counted.</param>

@@ -73,7 +73,9 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
         !one.Gaps.Except(other.Gaps).Any()
         && other.Sides.All(side => one.Sides.Any(own => (own.Instance, own.Fork) == (side.Instance, side.Fork)));
 
-    /// <summary>Runs an export while a check of the space passes. The directory gets its name when it is finished.</summary>
+    /// <summary>
+    /// Runs an export while a check of the space passes. The directory gets its name when it is finished.
+    /// </summary>
     public static async Task<DataDivergence> WriteAsync(
         string path,
         Func<ExportDirectory, CancellationToken, Task<DataDivergence>> export,

@@ -32,7 +32,9 @@ internal static class SettingsFence
               AND (current_setting('is_superuser')::bool OR usesysid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
         """;
 
-    /// <summary>Sets the fence unless it is there. Returns the values that it has replaced; null if it has no effect.</summary>
+    /// <summary>
+    /// Sets the fence unless it is there. Returns the values that it has replaced; null if it has no effect.
+    /// </summary>
     /// <exception cref="Npgsql.PostgresException">The server rejects ALTER SYSTEM.</exception>
     public static async Task<FenceSettings?> SetAsync(
         PostgresConnection session,

@@ -15,7 +15,9 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
 {
     public const string Slug = "sql";
 
-    /// <summary>A commit that changes nothing, but flushes the asynchronous commits of the terminated sessions.</summary>
+    /// <summary>
+    /// A commit that changes nothing, but flushes the asynchronous commits of the terminated sessions.
+    /// </summary>
     const string FlushSql =
         "ALTER ROLE CURRENT_USER SET debug_pretty_print = on; ALTER ROLE CURRENT_USER RESET debug_pretty_print";
 
@@ -325,7 +327,9 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
             : new FenceResult.Unknown($"WAL still advances, so the server is written to in another way. {undo}");
     }
 
-    /// <summary>Identifies the server on the connection that makes the changes, so that it cannot be another one.</summary>
+    /// <summary>
+    /// Identifies the server on the connection that makes the changes, so that it cannot be another one.
+    /// </summary>
     Task<FenceResult> ChangeAsync(
         RepairTarget loser,
         Func<PostgresConnection, DatabaseAccess, CancellationToken, Task<FenceResult>> change,
