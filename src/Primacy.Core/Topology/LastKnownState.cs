@@ -69,11 +69,11 @@ internal sealed record LastKnownState
     public InstanceId? FollowedPrimary { get; init; }
 
     /// <summary>
-    /// The server that it last streamed from, unless that is <see cref="FollowedPrimary"/>. It is not persisted.
+    /// The server that it last streamed from, unless that is <see cref="FollowedPrimary"/>. A restart forgets it.
     /// </summary>
     public InstanceId? Source { get; init; }
 
-    /// <summary>Time at which it began to stream from another server. It is not persisted.</summary>
+    /// <summary>Time at which it began to stream from another server. A restart forgets it.</summary>
     public DateTimeOffset? SideChangedAt { get; init; }
 
     /// <summary>An earlier instance that leads to the same server; null if there is none.</summary>

@@ -37,6 +37,10 @@ internal sealed record StoredLastKnownState
 
     public string? Followed { get; init; }
 
+    public string? Source { get; init; }
+
+    public DateTimeOffset? SideChangedAt { get; init; }
+
     public required DateTimeOffset SeenAt { get; init; }
 
     public string? Address { get; init; }
@@ -62,6 +66,8 @@ internal sealed record StoredLastKnownState
             FormerSeenAt = remembered.PreviousPostmasterSeenAt,
             OtherRoleSeenAt = remembered.OtherRoleSeenAt,
             Followed = remembered.FollowedPrimary?.Name,
+            Source = remembered.Source?.Name,
+            SideChangedAt = remembered.SideChangedAt,
             SeenAt = remembered.SeenAt,
             Address = remembered.Address,
             ReplicatesAs = remembered.ApplicationName,
@@ -87,6 +93,8 @@ internal sealed record StoredLastKnownState
             PreviousPostmasterSeenAt = FormerSeenAt,
             OtherRoleSeenAt = OtherRoleSeenAt,
             FollowedPrimary = Followed is { } head ? new InstanceId(head) : null,
+            Source = Source is { } source ? new InstanceId(source) : null,
+            SideChangedAt = SideChangedAt,
             SeenAt = SeenAt,
             Address = Address,
             ApplicationName = ReplicatesAs,

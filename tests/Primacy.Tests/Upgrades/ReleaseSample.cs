@@ -25,10 +25,13 @@ sealed class ReleaseSample(string release)
     /// <summary>The key of the incident that was open when the sample was made.</summary>
     public string Incident => File.ReadAllText(this["incident"]).Trim();
 
-    /// <summary>The responses of the API, by path.</summary>
+    /// <summary>
+    /// The responses of the API that come from the journal, by path. That of a cluster comes from its servers.
+    /// </summary>
     public IEnumerable<(string Path, JsonElement Body)> Responses =>
         Directory
             .GetFiles(this[""], "api-*.json")
+            .Where(file => file != this["api-clusters-base.json"])
             .Select(file => (PathOf(Path.GetFileNameWithoutExtension(file)["api-".Length..]), Read(file)));
 
     public static ReleaseSample Of(string release)
@@ -73,7 +76,10 @@ sealed class ReleaseSample(string release)
     }
 
     string PathOf(string name) =>
-        name == "report"
-            ? $"/api/v1/incidents/{Uri.EscapeDataString(Incident)}/report"
-            : $"/api/v1/{name.Replace('-', '/')}";
+        name switch
+        {
+            "report" => $"/api/v1/incidents/{Uri.EscapeDataString(Incident)}/report",
+            "clusters-base-divergence" => $"/api/v1/clusters/base/divergence?at={Uri.EscapeDataString(Incident)}",
+            _ => $"/api/v1/{name.Replace('-', '/')}",
+        };
 }

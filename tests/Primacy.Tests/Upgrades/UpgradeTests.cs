@@ -26,6 +26,7 @@ public sealed partial class UpgradeTests
         "/repair state",
         "/repair endedAt",
         "/repair outcome",
+        "/repair remains",
         " text",
         " details",
     ];

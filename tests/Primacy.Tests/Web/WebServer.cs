@@ -121,6 +121,7 @@ sealed class WebServer : IAsyncDisposable
         builder.Services.AddSingleton(journal);
         builder.Services.AddSingleton<IRepairStore>(journal.Repairs);
         builder.Services.AddSingleton<IDivergenceStore>(journal.Divergences);
+        builder.Services.AddSingleton<DivergenceHistory>();
         builder.Services.AddSingleton<IncidentLookup>(key =>
             server!.History.FirstOrDefault(one => one.Key == key) ?? journal.Incident(key)
         );
