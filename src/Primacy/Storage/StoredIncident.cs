@@ -133,7 +133,7 @@ internal sealed record StoredSplitSide(
     int? Clients,
     string? PromotedAt,
     bool NothingLost,
-    bool? Fenced = null
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] bool? Fenced = null
 )
 {
     public static StoredSplitSide Of(SplitSide side) =>
@@ -243,7 +243,7 @@ internal sealed record StoredTransactionCounts(
     long ClientCommits,
     string? FirstCommitAt,
     string? LastCommitAt,
-    TimeSpan? LongestPause = null
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] TimeSpan? LongestPause = null
 )
 {
     public static StoredTransactionCounts? Of(TransactionCounts? tally) =>
