@@ -97,10 +97,9 @@ internal static class LastKnownClusterUpdater
                 lastKnown.Instances[i],
                 FindFollowedPrimary(lastKnown.Instances[i], view, previousCluster)
             );
-            var source =
-                followed is not null && view[standby.Instance] is { State.Upstream.IsStreaming: true } member
-                    ? view.Replication.UpstreamOf(member)?.Id
-                    : null;
+            var source = view[standby.Instance] is { State.Upstream.IsStreaming: true } member
+                ? view.Replication.UpstreamOf(member)?.Id
+                : null;
             if (followed != standby.FollowedPrimary || (source is not null && source != (standby.Source ?? followed)))
                 (changed ??= [.. lastKnown.Instances])[i] = standby.Following(followed, source, view.At);
         }

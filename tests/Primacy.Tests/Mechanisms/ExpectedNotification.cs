@@ -31,7 +31,7 @@ internal sealed record ExpectedNotification(string Slug)
     public IReadOnlyList<string> Texts { get; init; } = [];
 
     /// <summary>
-    /// Sentences that the evidence must finally contain; managers may only be polled again after the notification.
+    /// Ends of sentences that the evidence must finally contain; it may still grow after the notification.
     /// </summary>
     public IReadOnlyList<string> Evidence { get; init; } = [];
 

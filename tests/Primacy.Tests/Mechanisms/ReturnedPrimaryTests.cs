@@ -24,7 +24,7 @@ public sealed class ReturnedPrimaryTests
             {
                 Kind = SubKind.Returned,
                 Keep = "node-2",
-                Texts = ["nothing would be lost"],
+                Evidence = [": nothing would be lost with it."],
             }
         );
     }

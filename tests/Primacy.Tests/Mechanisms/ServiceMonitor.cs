@@ -88,7 +88,10 @@ internal sealed class ServiceMonitor : IAsyncDisposable
         var since = Newest!.Cycle;
         await WaitForAsync(() => Newest!.Cycle > since + PollsAfterwards, "further polls");
         await WaitForAsync(
-            () => expected.Evidence.All(Evidence(Newest!).Contains),
+            () =>
+                expected.Evidence.All(end =>
+                    Evidence(Newest!).Any(sentence => sentence.EndsWith(end, StringComparison.Ordinal))
+                ),
             string.Join('\n', expected.Evidence)
         );
         Assert.DoesNotContain(Received, expected.IsContradictedBy);
