@@ -36,9 +36,8 @@ internal static class LabRejoinCommand
         if (!File.Exists(Path.Combine(lab.PostgresDirectory, "pg_rewind")))
             return $"PostgreSQL {lab.PostgresVersion} was downloaded without pg_rewind";
         var account = ServerAccount.Choose();
-        var result = await account
-            .Command(program[0], [.. program[1..], "version"], lab.Directory)
-            .ExecuteAsync(cancellation);
+        // As in the command, env starts it: setpriv itself still has the capabilities of root.
+        var result = await account.Command("env", [.. program, "version"], lab.Directory).ExecuteAsync(cancellation);
         return result.ExitCode == 0 ? null : $"The user {account.Name} may not run {program[0]}";
     }
 }

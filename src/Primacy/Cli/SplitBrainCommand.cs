@@ -244,6 +244,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         await UntilAsync(
             s =>
                 s.View.Primaries is [var only]
+                && only.Id.Name == Name(Promoted)
                 && s.View.FollowersOf(only).Any()
                 && s.View.At - only.LastKnown!.RoleSince > FailoverTime,
             "a completed failover",

@@ -69,6 +69,10 @@ internal static class ProbeExtensions
     public static async Task<ProbeOutcome.Failed> ObserveFailureAsync(this InstanceProbe probe) =>
         Assert.IsType<ProbeOutcome.Failed>((await probe.ObserveAsync()).Outcome);
 
-    public static async Task<ServerState> ObserveStateAsync(this InstanceProbe probe) =>
-        Assert.IsType<ProbeOutcome.Answered>((await probe.ObserveAsync()).Outcome).State;
+    public static async Task<ServerState> ObserveStateAsync(this InstanceProbe probe)
+    {
+        var outcome = (await probe.ObserveAsync()).Outcome;
+        Assert.True(outcome is ProbeOutcome.Answered, $"{outcome}");
+        return ((ProbeOutcome.Answered)outcome).State;
+    }
 }
