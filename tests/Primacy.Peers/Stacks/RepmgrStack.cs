@@ -124,8 +124,9 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         await StartDaemonAsync(node);
     }
 
+    /// <summary>The hosts of all stacks share /tmp, where repmgr keeps files during a rejoin by default.</summary>
     string Rejoin(string primary) =>
-        $"node rejoin --force-rewind -d postgresql://repmgr@{primary}/{Options.RepmgrDatabase}";
+        $"node rejoin --force-rewind --config-archive-dir ~ -d postgresql://repmgr@{primary}/{Options.RepmgrDatabase}";
 
     string Command(string words) =>
         JsonSerializer.Serialize<string[]>(["sh", Hosts.RemoteShell, "{instance}", .. $"{Repmgr} {words}".Split(' ')]);
