@@ -118,17 +118,18 @@ internal static class RepairCaseFinder
 
     /// <summary>Identifies the server of a member; null if it does not answer or is on no timeline.</summary>
     public static RepairTarget? Target(ClusterView view, Member member) =>
-        member.State is { Timeline: { } timeline } state
-            ? new(
-                view.Cluster,
-                member.Id,
-                member.Instance.Host,
-                member.Instance.Port,
-                state.System,
-                timeline,
-                state.StartedAt
-            )
-            : null;
+        member.State?.Timeline is null ? null : TargetOnAnyTimeline(view, member);
+
+    /// <summary>
+    /// Identifies the server of a member that answers. A standby without a source of WAL shows no timeline, which
+    /// lifting a fence does not need.
+    /// </summary>
+    public static RepairTarget TargetOnAnyTimeline(ClusterView view, Member member)
+    {
+        var (instance, state) = (member.Instance, member.State!);
+        var timeline = state.Timeline ?? default;
+        return new(view.Cluster, member.Id, instance.Host, instance.Port, state.System, timeline, state.StartedAt);
+    }
 
     static bool IsPairOf(Divergence pair, InstanceId one, InstanceId other) =>
         (pair.Older == one && pair.Newer == other) || (pair.Older == other && pair.Newer == one);

@@ -26,6 +26,9 @@ internal sealed class SnapshotFeed
     /// <summary>The newest snapshot of each cluster, by name.</summary>
     public ImmutableSortedDictionary<string, ClusterSnapshot> Newest => Volatile.Read(ref _newest);
 
+    /// <summary>Returns the newest snapshot of the same cluster; the given one if the cluster was removed.</summary>
+    public ClusterSnapshot NewestOf(ClusterSnapshot snapshot) => Newest.GetValueOrDefault(snapshot.Cluster) ?? snapshot;
+
     public void Publish(ClusterSnapshot snapshot)
     {
         var isNewSplit =

@@ -69,7 +69,7 @@ internal sealed class DirectFence(
     {
         var (result, outcome) = await FenceAsync(snapshot.View, request, stop);
         if (result is FenceResult.Fenced || !isRetry)
-            request.Report(feed.Newest.GetValueOrDefault(snapshot.Cluster) ?? snapshot, outcome);
+            request.Report(feed.NewestOf(snapshot), outcome);
         return (result, time.GetTimestamp());
     }
 

@@ -47,7 +47,7 @@ internal sealed class FenceKeeper(
             {
                 if (member.State is not { } state || !FenceRelease.IsOwned(state))
                     continue;
-                var server = TargetOf(snapshot.View, member);
+                var server = RepairCaseFinder.TargetOnAnyTimeline(snapshot.View, member);
                 seen.Add(server);
                 if (repairs.Policy.FindObjection(snapshot.Cluster) is null)
                     Evaluate(snapshot, member, server, stop);
@@ -73,7 +73,8 @@ internal sealed class FenceKeeper(
         CancellationToken cancellation
     )
     {
-        if (await fence.LiftAsync(TargetOf(view, member), opensAll, objection, cancellation) is { } error)
+        var server = RepairCaseFinder.TargetOnAnyTimeline(view, member);
+        if (await fence.LiftAsync(server, opensAll, objection, cancellation) is { } error)
             return StepResult.Failed(
                 $"The fence of {member.Id} was not lifted: {error} {FenceDescription.ManualRemedy(member.State!)}"
             );
@@ -86,18 +87,6 @@ internal sealed class FenceKeeper(
                 : "";
         return StepResult.Done($"The fence of {member.Id} is lifted.{moved}");
     }
-
-    /// <summary>A standby without a source of WAL shows no timeline, which lifting a fence does not need.</summary>
-    static RepairTarget TargetOf(ClusterView view, Member member) =>
-        new(
-            view.Cluster,
-            member.Id,
-            member.Instance.Host,
-            member.Instance.Port,
-            member.State!.System,
-            member.State.Timeline ?? default,
-            member.State.StartedAt
-        );
 
     bool IsPossiblyFenced((string Host, int Port) address) =>
         feed
@@ -155,7 +144,7 @@ internal sealed class FenceKeeper(
         var isNotified = !result.IsDone || member.State!.Role is ServerRole.Primary;
         var next = result.IsDone ? "Check that clients can commit." : "Lift it by hand.";
         if (result.IsDone || !isRetry)
-            log.Write(Newest(snapshot), new(ReopenAction, $"{reason} {result.Outcome}", isNotified ? next : null));
+            log.Write(feed.NewestOf(snapshot), new(ReopenAction, $"{reason} {result.Outcome}", isNotified ? next : null));
     }
 
     async Task TightenAsync(ClusterSnapshot snapshot, RepairTarget loser, KeptFence kept, CancellationToken stop)
@@ -174,7 +163,7 @@ internal sealed class FenceKeeper(
                 : "Stop these clients, or the server.";
         if (outcome != kept.Outcome)
             log.Write(
-                Newest(snapshot),
+                feed.NewestOf(snapshot),
                 new(LeakAction, $"Clients have overridden the fence of {loser.Instance}. {outcome}", next)
             );
         kept.Outcome = outcome;
@@ -203,7 +192,7 @@ internal sealed class FenceKeeper(
 
     string? FindObjection(ClusterSnapshot snapshot, RepairTarget loser)
     {
-        var view = Newest(snapshot).View;
+        var view = feed.NewestOf(snapshot).View;
         return repairs.Policy.FindObjection(loser.Cluster)
             ?? (
                 view[loser.Instance]?.State is not { IsFenced: true } ? "Its fence was lifted."
@@ -216,8 +205,6 @@ internal sealed class FenceKeeper(
         view.Primaries.FirstOrDefault(one => !one.State!.IsFenced) is { } open
             ? RepairCaseFinder.Target(view, open)
             : null;
-
-    ClusterSnapshot Newest(ClusterSnapshot snapshot) => feed.Newest.GetValueOrDefault(snapshot.Cluster) ?? snapshot;
 
     sealed class KeptFence(FenceLeak leak)
     {
