@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -89,9 +88,9 @@ internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSp
         var user = options.Monitor.QuotedUser;
         return exception switch
         {
-            PostgresException { SqlState: PostgresErrorCodes.UndefinedTable or "3F000" } =>
+            ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName } =>
                 $"is not a monitor: its database {options.Monitor.Database} has no table pgautofailover.node",
-            PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege, Routine: not "InitPostgres" } =>
+            ServerErrorException { SqlState: SqlStates.InsufficientPrivilege, Routine: not "InitPostgres" } =>
                 $"cannot be queried, for lack of privileges in the database {options.Monitor.Database}: "
                     + $"GRANT USAGE ON SCHEMA pgautofailover TO {user}; GRANT SELECT ON pgautofailover.node TO {user}",
             _ => $"cannot be queried: {_connection.Classify(exception).Detail}",

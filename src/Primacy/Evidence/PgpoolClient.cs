@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -62,7 +61,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
         };
 
     string DescribeError(Exception exception) =>
-        exception is PostgresException { SqlState: PostgresErrorCodes.UndefinedObject }
+        exception is ServerErrorException { SqlState: SqlStates.UndefinedObject }
             ? "is not pgpool but PostgreSQL itself: configure the port of pgpool, which is 9999 by default"
             : $"cannot be queried: {_connection.Classify(exception).Detail}";
 

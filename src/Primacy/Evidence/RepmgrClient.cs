@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -80,7 +79,7 @@ internal sealed class RepmgrClient(
             return (await _connection.QueryAsync("SELECT repmgr.repmgrd_is_paused()", cancellation)).Rows is [["t"]];
         }
         // The library is missing or has another version, so repmgrd cannot run here either.
-        catch (PostgresException e) when (e.SqlState is ['4', '2', ..] or ['5', '8', ..] or ['X', 'X', ..])
+        catch (ServerErrorException e) when (e.SqlState is ['4', '2', ..] or ['5', '8', ..] or ['X', 'X', ..])
         {
             _pollsWithoutPause = PollsAfterPauseError;
             return false;
@@ -125,13 +124,11 @@ internal sealed class RepmgrClient(
         var (failure, detail) = _connection.Classify(exception);
         return (exception, failure) switch
         {
-            (PostgresException { SqlState: PostgresErrorCodes.UndefinedTable or "3F000" }, _) =>
+            (ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName }, _) =>
                 $"has no nodes in database {settings.Database}: set the right one with managers: repmgr: database",
-            (
-                PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege, Routine: not "InitPostgres" },
-                _
-            ) => $"cannot be queried, for lack of privileges in the database {settings.Database}: "
-                + $"GRANT USAGE ON SCHEMA repmgr TO {settings.QuotedUser}; GRANT SELECT ON repmgr.nodes TO {settings.QuotedUser}",
+            (ServerErrorException { SqlState: SqlStates.InsufficientPrivilege, Routine: not "InitPostgres" }, _) =>
+                $"cannot be queried, for lack of privileges in the database {settings.Database}: "
+                    + $"GRANT USAGE ON SCHEMA repmgr TO {settings.QuotedUser}; GRANT SELECT ON repmgr.nodes TO {settings.QuotedUser}",
             (_, ProbeFailure.DatabaseMissing) =>
                 $"cannot be queried: {detail}; set the right database with managers: repmgr: database",
             _ => $"cannot be queried: {detail}",

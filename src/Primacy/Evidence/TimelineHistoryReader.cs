@@ -86,8 +86,7 @@ internal sealed class TimelineHistoryReader(TimeProvider time, TimeSpan timeout)
                 }
                 : history;
         }
-        catch (Npgsql.PostgresException e)
-            when (ReplicationErrors.FindMissingFileListPrivilege(e, settings) is { } missing)
+        catch (ServerErrorException e) when (ReplicationErrors.FindMissingFileListPrivilege(e, settings) is { } missing)
         {
             return history with { MissingPrivileges = [.. history.MissingPrivileges, missing] };
         }

@@ -61,7 +61,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
                 CountAsync(other, comparer.Other, comparer.CountOther, cancellation)
             );
         }
-        catch (Npgsql.PostgresException e) when (ReplicationErrors.IsWalRemoved(e))
+        catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
         {
             Error = ConnectionErrors.Describe(e);
         }
@@ -78,7 +78,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
             await ReadAsync(comparer, cancellation);
             return true;
         }
-        catch (Npgsql.PostgresException e) when (ReplicationErrors.IsWalRemoved(e))
+        catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
         {
             return false;
         }

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -42,7 +41,7 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
             return state.Closed is null ? state : await read(ClosedSql, Convert);
         }
         // Some sites revoke the access to catalogs. The server can be monitored nevertheless.
-        catch (PostgresException error) when (error.SqlState is PostgresErrorCodes.InsufficientPrivilege)
+        catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege)
         {
             _isForbidden = true;
             return default;

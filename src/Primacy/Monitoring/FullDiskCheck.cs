@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 
 namespace Primacy.Monitoring;
@@ -38,10 +37,10 @@ internal sealed class FullDiskCheck(PostgresConnection connection, TimeProvider 
             await connection.QueryAsync(Spill);
             return _isFull = false;
         }
-        catch (PostgresException error) when (error.InvariantSeverity is "ERROR")
+        catch (ServerErrorException error) when (error.Severity is "ERROR")
         {
             // Other errors, such as a temp_file_limit of our role, say nothing about the server.
-            return _isFull = error.SqlState is PostgresErrorCodes.DiskFull;
+            return _isFull = error.SqlState is SqlStates.DiskFull;
         }
     }
 

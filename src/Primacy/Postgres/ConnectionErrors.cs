@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -10,7 +9,7 @@ internal static class ConnectionErrors
 {
     public static bool IsExpected(Exception error) =>
         error
-            is NpgsqlException
+            is ServerErrorException
                 or ConnectionFailureException
                 or IOException
                 or UnauthorizedAccessException

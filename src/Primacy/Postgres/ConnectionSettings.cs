@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Files;
 using Primacy.Topology;
 
@@ -85,6 +84,25 @@ internal sealed record ConnectionSettings
 
     /// <summary>Omits all secrets.</summary>
     public override string ToString() => $"host={Host} port={Port} user={User} dbname={Database}";
+}
+
+/// <summary>The values of libpq's sslmode.</summary>
+internal enum SslMode
+{
+    Disable,
+    Allow,
+    Prefer,
+    Require,
+    VerifyCA,
+    VerifyFull,
+}
+
+/// <summary>The values of libpq's channel_binding.</summary>
+internal enum ChannelBinding
+{
+    Disable,
+    Prefer,
+    Require,
 }
 
 /// <summary>

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Text;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -86,8 +85,8 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     bool MayDependOnTls(Exception error) =>
         _login is not { IsRequested: true }
         && (
-            error is PostgresException rejection
-                ? rejection.SqlState is PostgresErrorCodes.InvalidAuthorizationSpecification
+            error is ServerErrorException rejection
+                ? rejection.SqlState is SqlStates.InvalidAuthorizationSpecification
                 : ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.Tls or ProbeFailure.Configuration
         );
 

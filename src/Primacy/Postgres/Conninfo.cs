@@ -42,7 +42,7 @@ internal static class Conninfo
                 ("dbname", settings.Database),
                 ("passfile", settings.PassFile),
                 ("sslmode", NameOf(settings.SslMode)),
-                ("channel_binding", settings.ChannelBinding is Npgsql.ChannelBinding.Require ? "require" : null),
+                ("channel_binding", settings.ChannelBinding is ChannelBinding.Require ? "require" : null),
                 ("sslrootcert", settings.SslRootCert),
                 ("sslcert", settings.SslCert),
                 ("sslkey", settings.SslKey),
@@ -58,11 +58,11 @@ internal static class Conninfo
             ? value
             : $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "\\'", StringComparison.Ordinal)}'";
 
-    static string NameOf(Npgsql.SslMode mode) =>
+    static string NameOf(SslMode mode) =>
         mode switch
         {
-            Npgsql.SslMode.VerifyCA => "verify-ca",
-            Npgsql.SslMode.VerifyFull => "verify-full",
+            SslMode.VerifyCA => "verify-ca",
+            SslMode.VerifyFull => "verify-full",
             _ => mode.ToString().ToLowerInvariant(),
         };
 

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Text;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -99,29 +98,4 @@ internal sealed record RowDescription(string[] Names, uint[] Types)
 
     static ConnectionFailureException Malformed() =>
         MessageFraming.ProtocolViolation($"its description of a result is malformed");
-}
-
-/// <summary>
-/// Parses the server's ErrorResponse message. See https://www.postgresql.org/docs/current/protocol-error-fields.html.
-/// </summary>
-internal static class ErrorResponse
-{
-    public static PostgresException Parse(ReadOnlySpan<byte> body)
-    {
-        var fields = new Dictionary<char, string>();
-        foreach (var range in body.Split((byte)0))
-        {
-            if (body[range] is [var type, .. var text])
-                fields[(char)type] = Encoding.UTF8.GetString(text);
-        }
-        return new PostgresException(
-            messageText: fields.GetValueOrDefault('M', ""),
-            severity: fields.GetValueOrDefault('S', ""),
-            invariantSeverity: fields.GetValueOrDefault('V', ""),
-            sqlState: fields.GetValueOrDefault('C', ""),
-            // The details of a failed statement may contain data of users.
-            detail: fields.GetValueOrDefault('V') is "FATAL" ? fields.GetValueOrDefault('D') : null,
-            routine: fields.GetValueOrDefault('R')
-        );
-    }
 }

@@ -5,7 +5,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -143,14 +142,14 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// <summary>
     /// Runs a statement in the simple query protocol, which replication connections and pgpool support, too.
     /// </summary>
-    /// <exception cref="PostgresException">The server reports an error.</exception>
+    /// <exception cref="ServerErrorException">The server reports an error.</exception>
     public async Task<QueryResult> QueryAsync(string sql)
     {
         FrontendMessages.Query(Output, sql);
         await SendAsync();
         string[] columns = [];
         var rows = new List<string?[]>();
-        PostgresException? error = null;
+        ServerErrorException? error = null;
         while (true)
         {
             switch (await ReadAnswerAsync(error))
@@ -164,7 +163,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
                     rows.Add(ReadRow(Message.Span, columns.Length));
                     break;
                 case 'E':
-                    error = ErrorResponse.Parse(Message.Span);
+                    error = ServerErrorException.Parse(Message.Span);
                     break;
                 case 'Z':
                     return error is null ? new QueryResult(columns, rows) : throw error;
@@ -173,7 +172,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     }
 
     /// <summary>Runs a statement that returns one row.</summary>
-    /// <exception cref="PostgresException">The server reports an error.</exception>
+    /// <exception cref="ServerErrorException">The server reports an error.</exception>
     public async Task<string?[]> QueryRowAsync(string sql) =>
         (await QueryAsync(sql)).Rows is [var row, ..]
             ? row
@@ -199,7 +198,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// <param name="error">
     /// An error that the server has reported before. It explains a loss of the connection better than the network does.
     /// </param>
-    public async ValueTask<char> ReadMessageAsync(PostgresException? error = null)
+    public async ValueTask<char> ReadMessageAsync(ServerErrorException? error = null)
     {
         char type;
         int start;
@@ -223,7 +222,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
 
     /// <summary>Reads the next message of the answer to a query, within <see cref="SilenceMax"/>.</summary>
     /// <inheritdoc cref="ReadMessageAsync"/>
-    public ValueTask<char> ReadAnswerAsync(PostgresException? error)
+    public ValueTask<char> ReadAnswerAsync(ServerErrorException? error)
     {
         var reading = ReadMessageAsync(error);
         return reading.IsCompleted || SilenceMax is not { } limit ? reading : new(WithinAsync(reading.AsTask(), limit));

@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Text;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -181,9 +180,9 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
         while (type is 'N' or 'v');
         if (type is not 'E')
             return type;
-        var error = ErrorResponse.Parse(connection.Message.Span);
+        var error = ServerErrorException.Parse(connection.Message.Span);
         // As psql does, because this file is used without being configured.
-        throw error.SqlState is PostgresErrorCodes.InvalidPassword && settings is { Password: null, PasswordFile: null }
+        throw error.SqlState is SqlStates.InvalidPassword && settings is { Password: null, PasswordFile: null }
             ? Failure($"{error.MessageText}; the password is from {PassFile.PathOf(settings)}")
             : error;
     }

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -31,17 +30,17 @@ internal static class ProbeFailureClassifier
 
     /// <summary>Returns whether the server cancelled a statement because of its timeout.</summary>
     public static bool IsTimeout(Exception exception) =>
-        exception is PostgresException { SqlState: PostgresErrorCodes.QueryCanceled };
+        exception is ServerErrorException { SqlState: SqlStates.QueryCanceled };
 
     static Classification? Recognize(Exception cause) =>
         cause switch
         {
             ConnectionFailureException classified => new(classified.Failure, classified.Message),
-            PostgresException { SqlState: PostgresErrorCodes.QueryCanceled }
+            ServerErrorException { SqlState: SqlStates.QueryCanceled }
             or TimeoutException
             or OperationCanceledException
             or SocketException { SocketErrorCode: SocketError.TimedOut } => new(ProbeFailure.TimedOut, ""),
-            PostgresException error => new(ClassifyServerError(error), Message(error)),
+            ServerErrorException error => new(ClassifyServerError(error), Message(error)),
             SocketException socket => new(ClassifySocketError(socket.SocketErrorCode), socket.Message),
             EndOfStreamException => new(ProbeFailure.Disconnected, "it closed the connection without an error message"),
             // With TLS 1.3, a server rejects the client's certificate after the handshake.
@@ -60,81 +59,77 @@ internal static class ProbeFailureClassifier
         };
 
     /// <summary>Classifies an error of the server, by its code because messages are localized.</summary>
-    static ProbeFailure ClassifyServerError(PostgresException error) =>
+    static ProbeFailure ClassifyServerError(ServerErrorException error) =>
         error.SqlState switch
         {
-            PostgresErrorCodes.CannotConnectNow
-                when error.MessageText.Contains("shutting down", StringComparison.Ordinal) => ProbeFailure.ShuttingDown,
-            PostgresErrorCodes.CannotConnectNow => ProbeFailure.StartingUp,
-            PostgresErrorCodes.AdminShutdown or PostgresErrorCodes.CrashShutdown => ProbeFailure.ShuttingDown,
-            PostgresErrorCodes.TooManyConnections when IsOwnLimit(error) => ProbeFailure.Permission,
-            PostgresErrorCodes.TooManyConnections => ProbeFailure.TooManyClients,
-            PostgresErrorCodes.InvalidCatalogName when IsDirectoryMissing(error) => ProbeFailure.ServerError,
-            PostgresErrorCodes.InvalidCatalogName or DatabaseDropped => ProbeFailure.DatabaseMissing,
-            PostgresErrorCodes.InsufficientPrivilege => ProbeFailure.Permission,
+            SqlStates.CannotConnectNow when error.MessageText.Contains("shutting down", StringComparison.Ordinal) =>
+                ProbeFailure.ShuttingDown,
+            SqlStates.CannotConnectNow => ProbeFailure.StartingUp,
+            SqlStates.AdminShutdown or SqlStates.CrashShutdown => ProbeFailure.ShuttingDown,
+            SqlStates.TooManyConnections when IsOwnLimit(error) => ProbeFailure.Permission,
+            SqlStates.TooManyConnections => ProbeFailure.TooManyClients,
+            SqlStates.InvalidCatalogName when IsDirectoryMissing(error) => ProbeFailure.ServerError,
+            SqlStates.InvalidCatalogName or SqlStates.DatabaseDropped => ProbeFailure.DatabaseMissing,
+            SqlStates.InsufficientPrivilege => ProbeFailure.Permission,
             // A database with ALLOW_CONNECTIONS false.
-            PostgresErrorCodes.ObjectNotInPrerequisiteState => ProbeFailure.Permission,
-            PostgresErrorCodes.LockNotAvailable => ProbeFailure.TimedOut,
+            SqlStates.ObjectNotInPrerequisiteState => ProbeFailure.Permission,
+            SqlStates.LockNotAvailable => ProbeFailure.TimedOut,
             // Session timeouts, and a query that conflicts with replay on a standby.
-            PostgresErrorCodes.SerializationFailure
-            or IdleInTransactionSessionTimeout
-            or TransactionTimeout
-            or IdleSessionTimeout => ProbeFailure.Disconnected,
-            PostgresErrorCodes.ProtocolViolation when IsPooler(error) => ProbeFailure.NotPostgres,
-            PostgresErrorCodes.ProtocolViolation
-            or PostgresErrorCodes.FeatureNotSupported
-            or PostgresErrorCodes.UndefinedFunction
-            or PostgresErrorCodes.UndefinedTable
-            or PostgresErrorCodes.UndefinedColumn => ProbeFailure.Protocol,
+            SqlStates.SerializationFailure
+            or SqlStates.IdleInTransactionSessionTimeout
+            or SqlStates.TransactionTimeout
+            or SqlStates.IdleSessionTimeout => ProbeFailure.Disconnected,
+            SqlStates.ProtocolViolation when IsPooler(error) => ProbeFailure.NotPostgres,
+            SqlStates.ProtocolViolation
+            or SqlStates.FeatureNotSupported
+            or SqlStates.UndefinedFunction
+            or SqlStates.UndefinedTable
+            or SqlStates.UndefinedColumn => ProbeFailure.Protocol,
             ['2', '8', ..] => ProbeFailure.Authentication,
             // Invalid values and unknown names, as in the connection's options, and limits that the role has.
-            ['2', '2', ..] or ['4', '2', ..] or ['5', '4', ..] or PostgresErrorCodes.ConfigurationLimitExceeded =>
+            ['2', '2', ..] or ['4', '2', ..] or ['5', '4', ..] or SqlStates.ConfigurationLimitExceeded =>
                 ProbeFailure.Configuration,
             _ => ProbeFailure.ServerError,
         };
-
-    const string DatabaseDropped = "57P04";
-    const string IdleInTransactionSessionTimeout = "25P03";
-    const string IdleSessionTimeout = "57P05";
-    const string TransactionTimeout = "25P04";
 
     /// <summary>
     /// Checks for a connection limit of the role or the database, which applies to Primacy and not to other clients.
     /// All limits have the same code; the name of the server's function is not localized.
     /// </summary>
-    static bool IsOwnLimit(PostgresException error) => error.Routine is "InitializeSessionUserId" or "CheckMyDatabase";
+    static bool IsOwnLimit(ServerErrorException error) =>
+        error.Routine is "InitializeSessionUserId" or "CheckMyDatabase";
 
     /// <summary>Checks for a database whose directory is gone: only then do the details contain a path.</summary>
-    static bool IsDirectoryMissing(PostgresException error) => error.Detail?.Contains('/') is true;
+    static bool IsDirectoryMissing(ServerErrorException error) => error.Detail?.Contains('/') is true;
 
     /// <summary>
     /// Checks for an error of PgBouncer or a similar pooler. PostgreSQL always names the function that reports an
     /// error.
     /// </summary>
-    static bool IsPooler(PostgresException error) => error.Routine is null;
+    static bool IsPooler(ServerErrorException error) => error.Routine is null;
 
     /// <summary>Returns the server's own message, with an explanation of what it means where it needs one.</summary>
-    static string Message(PostgresException error)
+    static string Message(ServerErrorException error)
     {
         var explanation = error.SqlState switch
         {
             // The system identifier has no other source.
-            PostgresErrorCodes.InsufficientPrivilege
+            SqlStates.InsufficientPrivilege
                 when error.MessageText.Contains("pg_control_system", StringComparison.Ordinal) =>
                 "GRANT EXECUTE ON FUNCTION pg_control_system() to our role",
-            PostgresErrorCodes.FeatureNotSupported
+            SqlStates.FeatureNotSupported
                 when error.MessageText.Contains("Aurora", StringComparison.OrdinalIgnoreCase) =>
                 "Amazon Aurora does not replicate by WAL, so Primacy cannot monitor it",
-            PostgresErrorCodes.ProtocolViolation when IsPooler(error) =>
+            SqlStates.ProtocolViolation when IsPooler(error) =>
                 "this is a connection pooler such as PgBouncer: declare the servers behind it",
-            PostgresErrorCodes.InvalidCatalogName when IsDirectoryMissing(error) =>
+            SqlStates.InvalidCatalogName when IsDirectoryMissing(error) =>
                 $"{error.Detail} Its data directory is damaged or was removed",
-            PostgresErrorCodes.UndefinedFile or PostgresErrorCodes.IoError =>
+            SqlStates.UndefinedFile or SqlStates.IoError =>
                 "a file of the server is missing or unreadable, perhaps its data directory is damaged or was removed",
-            PostgresErrorCodes.DataCorrupted or PostgresErrorCodes.IndexCorrupted => "its data is damaged",
-            PostgresErrorCodes.DiskFull => "its disk is full",
-            PostgresErrorCodes.OutOfMemory => "it is out of memory",
-            PostgresErrorCodes.ConfigFileError => "its configuration files contain an error",
+            SqlStates.DataCorrupted or SqlStates.IndexCorrupted => "its data is damaged",
+            SqlStates.DiskFull => "its disk is full",
+            SqlStates.OutOfMemory => "it is out of memory",
+            SqlStates.ConfigFileError => "its configuration files contain an error",
             _ => null,
         };
         return explanation is null ? error.MessageText : $"{error.MessageText}; {explanation}";

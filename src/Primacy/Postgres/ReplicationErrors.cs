@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -12,18 +11,18 @@ internal static class ReplicationErrors
     /// Returns the missing privilege that makes a replication connection fail; null for other errors.
     /// </summary>
     public static MissingPrivilege? FindMissingReplicationPrivilege(Exception exception, ConnectionSettings settings) =>
-        FindPostgresException(exception) switch
+        FindServerError(exception) switch
         {
-            { SqlState: PostgresErrorCodes.InsufficientPrivilege } => new(
+            { SqlState: SqlStates.InsufficientPrivilege } => new(
                 HistoriesAndWal,
                 $"ALTER ROLE {Quote(settings.User)} REPLICATION"
             ),
-            { SqlState: PostgresErrorCodes.TooManyConnections } error
+            { SqlState: SqlStates.TooManyConnections } error
                 when error.MessageText.Contains("max_wal_senders", StringComparison.Ordinal) => new(
                 HistoriesAndWal,
                 "ALTER SYSTEM SET max_wal_senders to one more than are in use, and restart"
             ),
-            { SqlState: PostgresErrorCodes.InvalidAuthorizationSpecification } error
+            { SqlState: SqlStates.InvalidAuthorizationSpecification } error
                 when error.MessageText.Contains("pg_hba.conf", StringComparison.Ordinal) => new(
                 HistoriesAndWal,
                 $"host {settings.Database} {Quote(settings.User)} ADDRESS scram-sha-256, a line of pg_hba.conf"
@@ -33,23 +32,23 @@ internal static class ReplicationErrors
 
     /// <summary>Returns the missing privilege that is needed to list WAL files; null for other errors.</summary>
     public static MissingPrivilege? FindMissingFileListPrivilege(Exception exception, ConnectionSettings settings) =>
-        FindPostgresException(exception) is { SqlState: PostgresErrorCodes.InsufficientPrivilege }
+        FindServerError(exception) is { SqlState: SqlStates.InsufficientPrivilege }
             ? new("the modification time of the history file", $"GRANT pg_monitor TO {Quote(settings.User)}")
             : null;
 
     /// <summary>Returns whether the server has removed the requested WAL.</summary>
     public static bool IsWalRemoved(Exception exception) =>
-        FindPostgresException(exception) is { SqlState: PostgresErrorCodes.UndefinedFile };
+        FindServerError(exception) is { SqlState: SqlStates.UndefinedFile };
 
     /// <summary>Returns whether the server or the network has failed, and not Primacy itself.</summary>
     public static bool IsExpected(Exception exception) =>
         ConnectionErrors.IsExpected(exception) || exception is InvalidDataException;
 
-    static PostgresException? FindPostgresException(Exception? exception)
+    static ServerErrorException? FindServerError(Exception? exception)
     {
-        while (exception is not (null or PostgresException))
+        while (exception is not (null or ServerErrorException))
             exception = exception.InnerException;
-        return exception as PostgresException;
+        return exception as ServerErrorException;
     }
 
     static string Quote(string role) => $"\"{role.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";

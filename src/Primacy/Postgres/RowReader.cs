@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 
 namespace Primacy.Postgres;
 
@@ -46,13 +45,13 @@ internal sealed class RowReader(PostgresConnection connection)
     }
 
     /// <summary>Returns the next row, which is valid until the next call; null after the last.</summary>
-    /// <exception cref="PostgresException">The server reports an error.</exception>
+    /// <exception cref="ServerErrorException">The server reports an error.</exception>
     public async ValueTask<ResultRow?> ReadAsync()
     {
         // Stays null unless a row is returned, so that nothing is read after the end or an error.
         if (Interlocked.Exchange(ref _running, null) is not { } statement)
             return null;
-        PostgresException? error = null;
+        ServerErrorException? error = null;
         while (true)
         {
             switch (await connection.ReadAnswerAsync(error))
@@ -65,7 +64,7 @@ internal sealed class RowReader(PostgresConnection connection)
                     statement.Columns = RowDescription.Parse(connection.Message.Span) with { Names = [] };
                     break;
                 case 'E':
-                    error = ErrorResponse.Parse(connection.Message.Span);
+                    error = ServerErrorException.Parse(connection.Message.Span);
                     break;
                 case 'Z':
                     return error is null ? null : throw error;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Npgsql;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;

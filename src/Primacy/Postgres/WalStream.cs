@@ -108,7 +108,7 @@ internal sealed class WalStream(PostgresConnection connection)
     async ValueTask<char> ReadMessageAsync() =>
         await connection.ReadMessageAsync() is var type and not 'E'
             ? type
-            : throw ErrorResponse.Parse(connection.Message.Span);
+            : throw ServerErrorException.Parse(connection.Message.Span);
 }
 
 /// <summary>A message in a stream of WAL.</summary>

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Runtime.Versioning;
-using Npgsql;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Monitoring;

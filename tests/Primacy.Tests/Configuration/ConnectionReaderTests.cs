@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
 using Primacy.Monitoring;
@@ -141,7 +140,7 @@ public sealed class ConnectionReaderTests
     [InlineData("sslmode=verify-full", true, SslMode.VerifyFull, RootDefault)]
     [InlineData("sslrootcert=system", false, SslMode.VerifyFull, "system")]
     [InlineData("sslrootcert=system sslmode=verify-full", false, SslMode.VerifyFull, "system")]
-    public void Read_SslMode_MatchesLibpq(string text, bool hasRoot, SslMode mode, string? root)
+    internal void Read_SslMode_MatchesLibpq(string text, bool hasRoot, SslMode mode, string? root)
     {
         var environment = hasRoot ? TestEnvironment.Nothing.WithFiles(RootDefault) : TestEnvironment.Nothing;
 

@@ -1,5 +1,4 @@
 using System.Net;
-using Npgsql;
 using Primacy.Configuration;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
@@ -85,7 +84,7 @@ public sealed class PostgresExporterEnvironmentTests : IDisposable
     [InlineData("host=db1 sslmode=disable", "", SslMode.Disable)]
     [InlineData("host=db1", "allow", SslMode.Allow)]
     [InlineData("host=/var/run/postgresql/", "", SslMode.Prefer)]
-    public void DataSourceName_WithoutSslMode_RequiresTls(string text, string variable, SslMode expected)
+    internal void DataSourceName_WithoutSslMode_RequiresTls(string text, string variable, SslMode expected)
     {
         var options = Valid(Load(("DATA_SOURCE_NAME", text), ("PGSSLMODE", variable)));
 

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Configuration;
 using Primacy.Configuration.PostgresExporter;
 using Primacy.Configuration.Yaml;

@@ -133,7 +133,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
                 Port = server.Port,
                 User = LabCluster.MonitorRole,
                 Password = Lab.Password,
-                SslMode = Npgsql.SslMode.Disable,
+                SslMode = SslMode.Disable,
                 // Sessions of the same name do not count as clients, whose presence can decide a recommendation.
                 ApplicationName = "primacy lab",
             }

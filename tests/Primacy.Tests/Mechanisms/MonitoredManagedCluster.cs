@@ -70,7 +70,7 @@ internal sealed class MonitoredManagedCluster : IAsyncDisposable
                 Port = port,
                 User = PeerEnvironment.MonitorRole,
                 Password = password,
-                SslMode = Npgsql.SslMode.Disable,
+                SslMode = SslMode.Disable,
             }
         );
 }

@@ -45,6 +45,6 @@ internal sealed class PgpoolServers : IAsyncDisposable
             Port = pgpool.Port,
             User = LabCluster.MonitorRole,
             Password = lab.Password,
-            SslMode = Npgsql.SslMode.Disable,
+            SslMode = SslMode.Disable,
         };
 }

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Tests.Postgres;

@@ -4,6 +4,7 @@ using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Xunit;
+using SslMode = Primacy.Postgres.SslMode;
 
 namespace Primacy.Tests.Monitoring;
 

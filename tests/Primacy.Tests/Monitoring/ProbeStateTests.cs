@@ -3,6 +3,7 @@ using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Xunit;
+using SslMode = Primacy.Postgres.SslMode;
 
 namespace Primacy.Tests.Monitoring;
 
@@ -223,7 +224,7 @@ public sealed class ProbeStateTests
         {
             Host = servers.Lab.Instances[0].SocketDirectory,
             User = LabCluster.SuperuserRole,
-            SslMode = Npgsql.SslMode.Prefer,
+            SslMode = SslMode.Prefer,
         };
 
         var state = await servers.Probe(settings).ObserveStateAsync();

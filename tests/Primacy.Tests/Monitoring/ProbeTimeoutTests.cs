@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
-using Npgsql;
 using Primacy.Monitoring;
+using Primacy.Postgres;
 using Primacy.Tests.Postgres;
 using Primacy.Topology;
 using Xunit;
@@ -13,7 +13,7 @@ public sealed class ProbeTimeoutTests
     [InlineData(SslMode.Disable)]
     [InlineData(SslMode.Prefer)]
     [InlineData(SslMode.Require)]
-    public async Task Probe_SilentServer_TimesOutWhileConnecting(SslMode ssl)
+    internal async Task Probe_SilentServer_TimesOutWhileConnecting(SslMode ssl)
     {
         await using var server = FakePostgresServer.Start(session => session.StaySilentAsync());
         await using var probe = ProbeExtensions.Of(server, ProbeExtensions.ShortTimeout, ssl);
@@ -166,7 +166,7 @@ public sealed class ProbeTimeoutTests
     [Theory]
     [InlineData(SslMode.Disable)]
     [InlineData(SslMode.Require)]
-    public async Task Probe_ServerStopsRespondingDuringLogin_ConnectsAgain(SslMode ssl)
+    internal async Task Probe_ServerStopsRespondingDuringLogin_ConnectsAgain(SslMode ssl)
     {
         await using var server = FakePostgresServer.Start(session => session.StaySilentAsync());
         var settings = ProbeExtensions.Settings(server.Port) with

@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using Npgsql;
 using Primacy.Evidence;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -33,7 +32,7 @@ public sealed class ProbeTlsTests : IDisposable
     [InlineData(SslMode.Require)]
     [InlineData(SslMode.VerifyCA)]
     [InlineData(SslMode.VerifyFull)]
-    public async Task Probe_TrustedCertificate_Connects(SslMode mode)
+    internal async Task Probe_TrustedCertificate_Connects(SslMode mode)
     {
         var failure = await ObserveFailureAsync(settings => settings with { SslMode = mode, SslRootCert = _root });
 
@@ -64,7 +63,7 @@ public sealed class ProbeTlsTests : IDisposable
     [InlineData(SslMode.Require)]
     [InlineData(SslMode.VerifyCA)]
     [InlineData(SslMode.VerifyFull)]
-    public async Task Probe_CertificateOfOtherRoot_IsRejected(SslMode mode)
+    internal async Task Probe_CertificateOfOtherRoot_IsRejected(SslMode mode)
     {
         using var other = Certificates.SelfSigned("localhost");
         var root = _directory["other.crt"];

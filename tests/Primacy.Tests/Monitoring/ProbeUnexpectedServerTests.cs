@@ -1,7 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
-using Npgsql;
 using Primacy.Monitoring;
+using Primacy.Postgres;
 using Primacy.Tests.Postgres;
 using Primacy.Topology;
 using Xunit;
@@ -12,7 +12,7 @@ public sealed class ProbeUnexpectedServerTests
 {
     static readonly SslMode[] Modes = [SslMode.Disable, SslMode.Prefer, SslMode.Require];
 
-    public static TheoryData<string, SslMode> Greetings { get; } =
+    public static TheoryData<string, string> Greetings { get; } =
         new(
             from text in new[]
             {
@@ -21,13 +21,14 @@ public sealed class ProbeUnexpectedServerTests
                 "\u0001\u0002\u0003\u0004garbage",
             }
             from mode in Modes
-            select (text, mode)
+            select (text, mode.ToString())
         );
 
     [Theory]
     [MemberData(nameof(Greetings))]
-    public async Task Probe_GreetingOfOtherProtocol_ReturnsNotPostgres(string text, SslMode ssl)
+    public async Task Probe_GreetingOfOtherProtocol_ReturnsNotPostgres(string text, string mode)
     {
+        var ssl = Enum.Parse<SslMode>(mode);
         await using var server = FakePostgresServer.Start(async session =>
         {
             await session.WriteAsync(Encoding.Latin1.GetBytes(text));
@@ -42,7 +43,7 @@ public sealed class ProbeUnexpectedServerTests
     [InlineData(SslMode.Disable)]
     [InlineData(SslMode.Prefer)]
     [InlineData(SslMode.Require)]
-    public async Task Probe_WebServer_ReturnsNotPostgres(SslMode ssl)
+    internal async Task Probe_WebServer_ReturnsNotPostgres(SslMode ssl)
     {
         await using var server = FakePostgresServer.Start(async session =>
         {
@@ -71,7 +72,7 @@ public sealed class ProbeUnexpectedServerTests
     [InlineData(SslMode.Disable)]
     [InlineData(SslMode.Prefer)]
     [InlineData(SslMode.Require)]
-    public async Task Probe_ClosedWithoutResponse_ReturnsDisconnected(SslMode ssl)
+    internal async Task Probe_ClosedWithoutResponse_ReturnsDisconnected(SslMode ssl)
     {
         await using var server = FakePostgresServer.Start(_ => Task.CompletedTask);
         await using var probe = ProbeExtensions.Of(server, ProbeExtensions.GenerousTimeout, ssl);

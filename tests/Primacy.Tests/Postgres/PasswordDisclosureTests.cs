@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography.X509Certificates;
-using Npgsql;
 using Primacy.Configuration;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Postgres;
@@ -29,7 +28,7 @@ public sealed class PasswordDisclosureTests
     [Theory]
     [InlineData(SslMode.Prefer, false)]
     [InlineData(SslMode.Require, true)]
-    public async Task Discovered_server_that_requests_clear_text_gets_no_password(SslMode ssl, bool hasTls)
+    internal async Task Discovered_server_that_requests_clear_text_gets_no_password(SslMode ssl, bool hasTls)
     {
         using var certificate = hasTls ? Certificates.SelfSigned("localhost") : null;
         var responses = new ConcurrentQueue<string>();

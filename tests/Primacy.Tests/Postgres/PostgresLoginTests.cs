@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Xunit;
@@ -52,7 +51,7 @@ public sealed class ProbeFailureClassifierTests
     [InlineData("XX000", "cache lookup failed for relation 1262", nameof(ProbeFailure.ServerError))]
     public void Classify_ServerError_KeepsMessage(string sqlState, string message, string expected)
     {
-        var failure = Classify(new PostgresException(message, "FATAL", "FATAL", sqlState, routine: "PostgresMain"));
+        var failure = Classify(new ServerErrorException(sqlState, message) { Routine = "PostgresMain" });
 
         Assert.Equal(new ProbeOutcome.Failed(Enum.Parse<ProbeFailure>(expected), message), failure);
     }
@@ -62,7 +61,7 @@ public sealed class ProbeFailureClassifierTests
     {
         const string Message = "Function pg_last_wal_receive_lsn() is currently not supported for Aurora";
 
-        var failure = Classify(new PostgresException(Message, "ERROR", "ERROR", "0A000"));
+        var failure = Classify(new ServerErrorException("0A000", Message));
 
         Assert.Equal(ProbeFailure.Protocol, failure.Failure);
         Assert.Equal(
@@ -78,7 +77,7 @@ public sealed class ProbeFailureClassifierTests
     [InlineData("XX001", "invalid page in block 0", "its data is damaged")]
     public void Classify_ServerFault_ExplainsMessage(string sqlState, string message, string explanation)
     {
-        var failure = Classify(new PostgresException(message, "FATAL", "FATAL", sqlState));
+        var failure = Classify(new ServerErrorException(sqlState, message));
 
         Assert.Equal(ProbeFailure.ServerError, failure.Failure);
         Assert.StartsWith($"{message}; {explanation}", failure.Detail, StringComparison.Ordinal);
@@ -107,7 +106,7 @@ public sealed class ProbeFailureClassifierTests
         {
             { new OperationCanceledException(), nameof(ProbeFailure.TimedOut) },
             { new IOException("Exception while reading", new TimeoutException()), nameof(ProbeFailure.TimedOut) },
-            { new PostgresException("canceling statement", "ERROR", "ERROR", "57014"), nameof(ProbeFailure.TimedOut) },
+            { new ServerErrorException("57014", "canceling statement"), nameof(ProbeFailure.TimedOut) },
             {
                 new IOException("Exception while reading", new EndOfStreamException()),
                 nameof(ProbeFailure.Disconnected)
@@ -133,12 +132,7 @@ public sealed class ProbeFailureClassifierTests
     [Fact]
     public void Classify_PgControlSystemDenied_ContainsGrant()
     {
-        var denied = new PostgresException(
-            "permission denied for function pg_control_system",
-            "ERROR",
-            "ERROR",
-            "42501"
-        );
+        var denied = new ServerErrorException("42501", "permission denied for function pg_control_system");
 
         Assert.Contains(
             "GRANT EXECUTE ON FUNCTION pg_control_system()",
@@ -152,7 +146,7 @@ public sealed class ProbeFailureClassifierTests
     {
         var message = "first\r\n  second\n" + new string('x', 5000);
 
-        var detail = Classify(new PostgresException(message, "FATAL", "FATAL", "XX000")).Detail;
+        var detail = Classify(new ServerErrorException("XX000", message)).Detail;
 
         Assert.StartsWith("first; second; x", detail, StringComparison.Ordinal);
         Assert.InRange(detail.Length, 1, 400);

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Tests.Monitoring;
 using Xunit;
@@ -23,7 +22,7 @@ public sealed class RowReaderTests
         );
         var reader = new RowReader(connection);
 
-        await Assert.ThrowsAsync<PostgresException>(async () =>
+        await Assert.ThrowsAsync<ServerErrorException>(async () =>
             await reader.ReadAllAsync("SELECT 1 / n FROM generate_series(-3, 3) AS n").CountAsync(cancellation)
         );
         var first = await reader

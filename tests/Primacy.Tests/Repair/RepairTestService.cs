@@ -201,7 +201,7 @@ sealed class RepairTestService : IAsyncDisposable
                         Port = server.Port,
                         User = user,
                         Password = lab.Password,
-                        SslMode = Npgsql.SslMode.Disable,
+                        SslMode = SslMode.Disable,
                     }
                 )),
             ],

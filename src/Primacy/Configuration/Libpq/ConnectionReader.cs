@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 using Primacy.Files;
 using Primacy.Postgres;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using Npgsql;
 using Primacy.Files;
 using Primacy.Postgres;
 

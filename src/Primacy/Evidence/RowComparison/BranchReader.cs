@@ -81,7 +81,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax)
         {
             return await ReadOnAsync(isLast, cancellation);
         }
-        catch (Npgsql.PostgresException e) when (ReplicationErrors.IsWalRemoved(e))
+        catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
         {
             return ReadResult.WalRemoved;
         }

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Topology;
@@ -198,7 +197,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
             await read();
             return null;
         }
-        catch (PostgresException error)
+        catch (ServerErrorException error)
         {
             return error.SqlState.StartsWith("22", StringComparison.Ordinal)
                 ? $"the server reports error {error.SqlState}"

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 
 namespace Primacy.Postgres.Pipelining;
 
@@ -9,8 +8,6 @@ namespace Primacy.Postgres.Pipelining;
 /// </summary>
 internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyncDisposable
 {
-    const string FeatureNotSupported = PostgresErrorCodes.FeatureNotSupported;
-
     const string UseCatalogPath = "SET search_path = pg_catalog";
 
     const string UseRolePath = "RESET search_path";
@@ -78,7 +75,7 @@ internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyn
         while (await connection.ReadMessageAsync().ConfigureAwait(false) is var type and not 'Z')
         {
             if (type is 'E')
-                throw ErrorResponse.Parse(connection.Message.Span);
+                throw ServerErrorException.Parse(connection.Message.Span);
         }
     }
 
@@ -118,18 +115,18 @@ internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyn
     /// Drops a statement that failed and requests another attempt if that can help: if a table was altered, so that the
     /// cached plan has another result type, or if the text consists of several statements, which cannot be prepared.
     /// </summary>
-    void DropStatement(PipelinedQuery query, PreparedQuery statement, PostgresException complaint, bool wasPrepared)
+    void DropStatement(PipelinedQuery query, PreparedQuery statement, ServerErrorException complaint, bool wasPrepared)
     {
         if (statement.HasMultipleStatements)
             return;
         _statementsToClose.Add(statement.Name);
         _statements.Remove(query.Name);
-        if (complaint.SqlState is PostgresErrorCodes.SyntaxError && query.Sql.TrimEnd(' ', '\n', ';').Contains(';'))
+        if (complaint.SqlState is SqlStates.SyntaxError && query.Sql.TrimEnd(' ', '\n', ';').Contains(';'))
         {
             _statements[query.Name] = new PreparedQuery(statement.Name, query.Sql) { HasMultipleStatements = true };
             query.RequestRetry();
         }
-        else if (wasPrepared && complaint.SqlState is FeatureNotSupported)
+        else if (wasPrepared && complaint.SqlState is SqlStates.FeatureNotSupported)
         {
             query.RequestRetry();
         }

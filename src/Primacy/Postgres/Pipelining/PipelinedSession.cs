@@ -1,5 +1,3 @@
-using Npgsql;
-
 namespace Primacy.Postgres.Pipelining;
 
 /// <summary>
@@ -159,7 +157,7 @@ internal sealed class PipelinedSession(
 
     /// <summary>True if the connection was lost for a reason unrelated to the query.</summary>
     static bool IsConnectionLoss(Exception failure, CancellationToken cancellation) =>
-        !cancellation.IsCancellationRequested && failure is (NpgsqlException or IOException);
+        !cancellation.IsCancellationRequested && failure is (ServerErrorException or IOException);
 
     async Task DisconnectAsync(Task sending)
     {

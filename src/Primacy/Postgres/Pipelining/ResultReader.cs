@@ -1,5 +1,3 @@
-using Npgsql;
-
 namespace Primacy.Postgres.Pipelining;
 
 /// <summary>Reads the result of one query from the messages of the server.</summary>
@@ -23,7 +21,7 @@ internal sealed class ResultReader
     }
 
     /// <summary>The error that the server reported.</summary>
-    public PostgresException? ServerError { get; private set; }
+    public ServerErrorException? ServerError { get; private set; }
 
     /// <summary>The reason for which there is no usable result.</summary>
     public Exception? Failure => (Exception?)ServerError ?? _exception;
@@ -43,7 +41,7 @@ internal sealed class ResultReader
                     ProcessRow(start, length);
                     break;
                 case 'E':
-                    ServerError ??= Primacy.Postgres.ErrorResponse.Parse(body);
+                    ServerError ??= ServerErrorException.Parse(body);
                     break;
                 case 'T' when !_isComplete:
                     _columns = RowDescription.Parse(body);

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -32,7 +31,7 @@ internal static class DatabaseClosure
                         + $"ALTER DATABASE {database.Quoted} SET application_name = '{FenceSettings.Mark}'"
                 );
         }
-        catch (PostgresException refused)
+        catch (ServerErrorException refused)
         {
             return $"{refused.MessageText}.";
         }

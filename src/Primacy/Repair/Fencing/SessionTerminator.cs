@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Fencing;
@@ -79,7 +78,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
                 );
                 return $"The database {database.Quoted} still accepts connections.";
             }
-            catch (PostgresException refused) when (IsConnectionRefused(refused)) { }
+            catch (ServerErrorException refused) when (IsConnectionRefused(refused)) { }
         }
         return null;
     }
@@ -95,7 +94,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
             await session.QueryAsync($"SELECT pg_terminate_backend(pid)::text {SessionsSql}");
             return "";
         }
-        catch (PostgresException refused)
+        catch (ServerErrorException refused)
         {
             return $" The server reports: {refused.MessageText}.";
         }
@@ -104,8 +103,6 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
     /// <summary>
     /// Returns whether a database accepts no connections. If pg_hba.conf rejects our role, the catalog is the evidence.
     /// </summary>
-    static bool IsConnectionRefused(PostgresException refused) =>
-        refused.SqlState
-            is PostgresErrorCodes.ObjectNotInPrerequisiteState
-                or PostgresErrorCodes.InvalidAuthorizationSpecification;
+    static bool IsConnectionRefused(ServerErrorException refused) =>
+        refused.SqlState is SqlStates.ObjectNotInPrerequisiteState or SqlStates.InvalidAuthorizationSpecification;
 }

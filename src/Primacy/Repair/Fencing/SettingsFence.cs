@@ -35,7 +35,7 @@ internal static class SettingsFence
     /// <summary>
     /// Sets the fence unless it is there. Returns the values that it has replaced; null if it has no effect.
     /// </summary>
-    /// <exception cref="Npgsql.PostgresException">The server rejects ALTER SYSTEM.</exception>
+    /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
     public static async Task<FenceSettings?> SetAsync(
         PostgresConnection session,
         TimeProvider time,

@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Evidence.RowComparison;
 using Primacy.Postgres;
 
@@ -208,7 +207,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
                 if ((await session.QueryRowAsync($"SELECT {DatabaseQueries.HasTables}::text"))[0] == "true")
                     return database;
             }
-            catch (PostgresException)
+            catch (ServerErrorException)
             {
                 // The role may not connect there. The check that writes have stopped covers that database, too.
             }
@@ -257,7 +256,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
                 error = null;
         }
         // Operators make postgresql.auto.conf read-only.
-        catch (PostgresException rejected) when (rejected.InvariantSeverity is "ERROR")
+        catch (ServerErrorException rejected) when (rejected.Severity is "ERROR")
         {
             error = rejected.MessageText;
         }

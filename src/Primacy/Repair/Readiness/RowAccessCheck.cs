@@ -1,4 +1,3 @@
-using Npgsql;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Readiness;
@@ -64,7 +63,7 @@ internal static class RowAccessCheck
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
-            var remedy = fault is PostgresException { SqlState: PostgresErrorCodes.InvalidAuthorizationSpecification }
+            var remedy = fault is ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification }
                 ? $" Add to its pg_hba.conf, with Primacy's address: host all {role} ADDRESS scram-sha-256"
                 : "";
             return Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");

@@ -66,8 +66,7 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
             );
             await connection.QueryAsync("CHECKPOINT");
         }
-        catch (Npgsql.PostgresException denied)
-            when (denied.SqlState == Npgsql.PostgresErrorCodes.InsufficientPrivilege)
+        catch (ServerErrorException denied) when (denied.SqlState == SqlStates.InsufficientPrivilege)
         {
             report("It may take minutes. To have it at once, run CHECKPOINT on the primary as a superuser.");
         }
@@ -119,7 +118,7 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
             }
             return data;
         }
-        catch (Npgsql.PostgresException missing) when (ReplicationErrors.IsWalRemoved(missing))
+        catch (ServerErrorException missing) when (ReplicationErrors.IsWalRemoved(missing))
         {
             return null;
         }
