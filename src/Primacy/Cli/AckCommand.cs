@@ -74,12 +74,8 @@ internal static class AckCommand
             : ServiceRequest.Send(
                 HttpMethod.Put,
                 path,
-                new AcknowledgementOrder
-                {
-                    Why = arguments.GetRequiredValue(Comment)!,
-                    Until = times.GetEnd(arguments),
-                },
-                ApiJson.Compact.AcknowledgementOrder
+                new AcknowledgementBody { Why = arguments.GetRequiredValue(Comment)!, Until = times.GetEnd(arguments) },
+                ApiJson.Compact.AcknowledgementBody
             );
         return ServiceClient.ShowAsync(
             arguments,

@@ -128,11 +128,11 @@ internal static class IncidentsShowCommand
             output.Write(text);
             return text is null ? ExitCodes.Failed : ExitCodes.Success;
         }
-        var (request, type) = (ServiceRequest.Get(path), ApiJson.Compact.StoryReport);
+        var (request, type) = (ServiceRequest.Get(path), ApiJson.Compact.IncidentTimelineReport);
         if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } timeline)
             return ExitCodes.Failed;
         if (format == "json")
-            output.WriteLine(JsonSerializer.Serialize(timeline, ApiJson.Readable.StoryReport));
+            output.WriteLine(JsonSerializer.Serialize(timeline, ApiJson.Readable.IncidentTimelineReport));
         else
             Write(new ConsoleOutput(output), timeline);
         return ExitCodes.Success;
@@ -163,7 +163,7 @@ internal static class IncidentsShowCommand
         return null;
     }
 
-    static void Write(ConsoleOutput screen, StoryReport timeline)
+    static void Write(ConsoleOutput screen, IncidentTimelineReport timeline)
     {
         var incident = timeline.Incident;
         screen.Headline(
@@ -178,7 +178,7 @@ internal static class IncidentsShowCommand
             screen.Line(gap);
     }
 
-    static string[] Row(MomentReport entry) =>
+    static string[] Row(TimelineEntryReport entry) =>
         [
             entry.At.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.fff", CultureInfo.InvariantCulture),
             entry.Kind,

@@ -79,14 +79,14 @@ internal static class MaintenanceCommand
                     ServiceRequest.Send(
                         HttpMethod.Post,
                         Path,
-                        new MaintenanceOrder
+                        new MaintenanceBody
                         {
                             Cluster = arguments.GetRequiredValue(Cluster),
                             From = times.GetStart(arguments),
                             Until = times.GetEnd(arguments),
                             Reason = arguments.GetRequiredValue(Reason),
                         },
-                        ApiJson.Compact.MaintenanceOrder
+                        ApiJson.Compact.MaintenanceBody
                     ),
                     json => json.MaintenanceReport,
                     (screen, window) => screen.Line($"{window.Id} until {IncidentsCommand.Time(window.Until)} UTC"),

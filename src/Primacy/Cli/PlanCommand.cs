@@ -139,13 +139,13 @@ internal static class PlanCommand
 
     static async Task<int> InstructAsync(ParseResult arguments, Option control, CancellationToken cancellation)
     {
-        var order = new RepairControlOrder
+        var order = new RepairControlBody
         {
             Reason = arguments.GetValue(Reason) ?? "none given",
             Instance = control is Option<string> instance ? arguments.GetValue(instance) : arguments.GetValue(Keep),
         };
         var path = PathOf(arguments, $"repair/{control.Name.TrimStart('-')}");
-        var request = ServiceRequest.Send(HttpMethod.Post, path, order, ApiJson.Compact.RepairControlOrder) with
+        var request = ServiceRequest.Send(HttpMethod.Post, path, order, ApiJson.Compact.RepairControlBody) with
         {
             Timeout = CommandTimeout,
         };
@@ -184,13 +184,13 @@ internal static class PlanCommand
         CancellationToken cancellation
     )
     {
-        var order = new PlanOrder
+        var order = new PlanApprovalBody
         {
             Hash = hash,
             Reason = arguments.GetRequiredValue(Reason)!,
             Keep = arguments.GetValue(Keep),
         };
-        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(arguments), order, ApiJson.Compact.PlanOrder);
+        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(arguments), order, ApiJson.Compact.PlanApprovalBody);
         var type = ApiJson.Compact.RunReport;
         if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } started)
             return ExitCodes.Failed;

@@ -12,7 +12,9 @@ using Primacy.Timelines;
 using Primacy.Web;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
+using Primacy.Web.Docs;
 using Primacy.Web.Live;
+using Primacy.Web.Pages;
 
 namespace Primacy.Hosting;
 
@@ -26,13 +28,13 @@ internal static class WebServices
     public static void Add(IServiceCollection services)
     {
         // Authentication methods are tried in this order. A proxy may log in to the listener or send a token of its
-        // own,
-        // but the user is the person that it names.
+        // own, but the user is the person that it names.
         services.AddSingleton<IAuthenticationMethod, ProxyAuthentication>();
         services.AddSingleton<IAuthenticationMethod, ListenerAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BearerTokenAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BasicTokenAuthentication>();
         services.AddSingleton<Authenticator>();
+        services.AddSingleton<Authorization>();
         services.AddSingleton<DeniedRequestLog>();
         services.AddSingleton<AntiforgeryTokens>();
         services.AddSingleton<ActiveMutes>();
@@ -52,6 +54,7 @@ internal static class WebServices
         services.AddSingleton<RepairControlFragment>();
         services.AddSingleton<ClusterPageFactory>();
         services.AddSingleton<TimelineBuilder>();
+        AddEndpoints(services);
         services.AddSingleton<MeterReadings>();
         services.AddSingleton<MetricsPage>();
         services.AddSingleton<ConfiguredTargets>();
@@ -66,6 +69,32 @@ internal static class WebServices
             compression.EnableForHttps = true;
         });
         services.Configure<GzipCompressionProviderOptions>(gzip => gzip.Level = CompressionLevel.Fastest);
+    }
+
+    static void AddEndpoints(IServiceCollection services)
+    {
+        services.AddSingleton<ClusterLookup>();
+        services.AddSingleton<Forms>();
+        services.AddSingleton<ClusterRoutes>();
+        services.AddSingleton<DivergenceRoutes>();
+        services.AddSingleton<PlanRoutes>();
+        services.AddSingleton<RepairControlRoutes>();
+        services.AddSingleton<IncidentRoutes>();
+        services.AddSingleton<PostmortemRoutes>();
+        services.AddSingleton<AcknowledgementRoutes>();
+        services.AddSingleton<SilenceRoutes>();
+        services.AddSingleton<MaintenanceRoutes>();
+        services.AddSingleton<ReceiverRoutes>();
+        services.AddSingleton<ReloadRoutes>();
+        services.AddSingleton<IEndpoints, HealthEndpoints>();
+        services.AddSingleton<IEndpoints, RoutingEndpoints>();
+        services.AddSingleton<IEndpoints, ApiEndpoints>();
+        services.AddSingleton<IEndpoints, PageEndpoints>();
+        services.AddSingleton<IEndpoints, MutePages>();
+        services.AddSingleton<IEndpoints, PlanPages>();
+        services.AddSingleton<IEndpoints, RepairControlPages>();
+        services.AddSingleton<IEndpoints, IncidentPages>();
+        services.AddSingleton<IEndpoints, ManualEndpoints>();
     }
 
     static ClusterLabelLookup LabelsOf(IServiceProvider provider) =>

@@ -5,24 +5,16 @@ using Primacy.Monitoring;
 namespace Primacy.Web;
 
 /// <summary>Health checks for supervisors: liveness and readiness.</summary>
-internal static class HealthEndpoints
+internal sealed class HealthEndpoints(WatcherLiveness liveness) : IEndpoints
 {
-    public static void Map(IEndpointRouteBuilder app)
+    public void Map(IEndpointRouteBuilder app)
     {
-        app.MapGet(
-            "/healthz",
-            SecurityHeaders.Wrap(context => Respond(context, context.Service<WatcherLiveness>().StalledClusters()))
-        );
-        app.MapGet(
-            "/readyz",
-            SecurityHeaders.Wrap(context => Respond(context, context.Service<WatcherLiveness>().PendingClusters()))
-        );
+        app.MapRead("/healthz", _ => Respond(liveness.StalledClusters()));
+        app.MapRead("/readyz", _ => Respond(liveness.PendingClusters()));
     }
 
-    static Task Respond(HttpContext context, IReadOnlyList<string> faults) =>
-        faults.Count == 0
-            ? context.Text(StatusCodes.Status200OK, ["ok"])
-            : context.Text(StatusCodes.Status503ServiceUnavailable, faults);
+    static IResult Respond(IReadOnlyList<string> faults) =>
+        faults.Count == 0 ? PlainText.Of(200, "ok") : PlainText.Of(503, faults);
 }
 
 /// <summary>

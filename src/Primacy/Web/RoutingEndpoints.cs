@@ -1,8 +1,6 @@
 using System.Globalization;
 using Primacy.Failovers;
-using Primacy.Monitoring;
 using Primacy.Topology;
-using Primacy.Web.Api;
 
 namespace Primacy.Web;
 
@@ -10,41 +8,41 @@ namespace Primacy.Web;
 /// Health checks for load balancers, with the status codes of Patroni: 200 or 503. See
 /// https://patroni.readthedocs.io/en/latest/rest_api.html#health-check-endpoints.
 /// </summary>
-internal static class RoutingEndpoints
+internal sealed class RoutingEndpoints(ClusterLookup clusters, WatcherLiveness liveness) : IEndpoints
 {
-    public static void Map(IEndpointRouteBuilder app)
+    public void Map(IEndpointRouteBuilder app)
     {
         foreach (var (path, role) in new[] { ("primary", ServerRole.Primary), ("replica", ServerRole.Standby) })
         {
-            var handler = SecurityHeaders.Wrap(context => Respond(context, role));
+            RequestDelegate handler = context => Respond(context, role).ExecuteAsync(context);
             // HAProxy checks with OPTIONS by default. Without an instance, all its servers would pass such a check.
             app.MapGet($"/clusters/{{name}}/{path}", handler);
             app.MapMethods($"/clusters/{{name}}/{path}/{{instance}}", ["GET", "HEAD", "OPTIONS"], handler);
         }
     }
 
-    static Task Respond(HttpContext context, ServerRole role)
+    IResult Respond(HttpContext context, ServerRole role)
     {
-        var (name, instance) = (context.RouteText("name"), context.RouteText("instance"));
+        var (name, instance) = (context.Route("name"), context.Route("instance"));
         var (unknown, lag) = (context.Request.Query["unknown"].ToString(), context.Request.Query["lag"].ToString());
         if (unknown is not ("" or "none" or "last"))
-            return context.Text(400, [$"'unknown' must be none or last, got '{unknown}'."]);
+            return PlainText.Of(400, $"'unknown' must be none or last, got '{unknown}'.");
         if (ParseLag(lag) is not { } lagMax)
-            return context.Text(400, [$"'lag' must be a size such as 1048576, 512kB or 16MB, got '{lag}'."]);
-        if (!context.Service<SnapshotFeed>().Newest.TryGetValue(name, out var snapshot))
-            return context.Text(503, [ClusterRoutes.NotFoundMessage(context, name)]);
+            return PlainText.Of(400, $"'lag' must be a size such as 1048576, 512kB or 16MB, got '{lag}'.");
+        if (clusters.Find(name) is not { } snapshot)
+            return PlainText.Of(503, clusters.NotFound(name).Message);
         var view = snapshot.View;
         if (instance.Length > 0 && view[new(instance)] is null)
-            return context.Text(
+            return PlainText.Of(
                 404,
-                [$"There is no instance '{instance}'. Members: {string.Join(", ", view.Members.Select(m => m.Id))}."]
+                $"There is no instance '{instance}'. Members: {string.Join(", ", view.Members.Select(m => m.Id))}."
             );
 
         var routing = ClientRouting.Of(view, snapshot.Incidents, snapshot.Succession);
-        var isCurrent = snapshot.IsComplete && !context.Service<WatcherLiveness>().IsStale(snapshot);
+        var isCurrent = snapshot.IsComplete && !liveness.IsStale(snapshot);
         var state = isCurrent ? snapshot.Assessment.Headline.Summary : "There is no current check of all members.";
         if (!(routing.IsKnown && isCurrent) && unknown != "last")
-            return context.Text(503, [$"The primary is not known. {state}"]);
+            return PlainText.Of(503, $"The primary is not known. {state}");
         var members =
             role is ServerRole.Primary
                 ? new[] { routing.Primary }.OfType<Member>()
@@ -55,7 +53,7 @@ internal static class RoutingEndpoints
                 .Where(m => instance.Length == 0 || m.Id.Name == instance)
                 .Select(m => $"{m.Id} {m.Instance.Host} {m.Instance.Port}"),
         ];
-        return lines.Length > 0 ? context.Text(200, lines) : context.Text(503, [state]);
+        return lines.Length > 0 ? PlainText.Of(200, lines) : PlainText.Of(503, state);
     }
 
     static ulong? ParseLag(string text)

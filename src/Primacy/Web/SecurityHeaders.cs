@@ -10,14 +10,6 @@ internal static class SecurityHeaders
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
         + "base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-    /// <summary>Adds the security headers before a handler runs.</summary>
-    public static RequestDelegate Wrap(RequestDelegate handler) =>
-        context =>
-        {
-            Write(context);
-            return handler(context);
-        };
-
     public static void Write(HttpContext context)
     {
         var headers = context.Response.Headers;

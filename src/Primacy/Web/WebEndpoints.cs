@@ -1,27 +1,26 @@
 using Primacy.Web.Access;
-using Primacy.Web.Api;
-using Primacy.Web.Docs;
-using Primacy.Web.Pages;
 
 namespace Primacy.Web;
 
 /// <summary>All endpoints except the metrics.</summary>
 internal static class WebEndpoints
 {
-    /// <summary>Checks read access before any endpoint, including the metrics.</summary>
-    public static void Guard(IApplicationBuilder app) =>
-        app.Use(next => context => Authorization.CheckReaderAsync(context, next));
+    /// <summary>Checks read access before any endpoint, including the metrics, and handles their errors.</summary>
+    public static void Guard(IApplicationBuilder app)
+    {
+        app.Use(ErrorResponses.CatchAsync);
+        app.Use(app.ApplicationServices.GetRequiredService<Authorization>().CheckReaderAsync);
+    }
 
     public static void Map(IEndpointRouteBuilder app)
     {
-        HealthEndpoints.Map(app);
-        RoutingEndpoints.Map(app);
-        ApiEndpoints.Map(app);
-        PageEndpoints.Map(app);
-        MutePages.Map(app);
-        PlanPages.Map(app);
-        RepairControlPages.Map(app);
-        IncidentPages.Map(app);
-        ManualEndpoints.Map(app);
+        foreach (var endpoints in app.ServiceProvider.GetServices<IEndpoints>())
+            endpoints.Map(app);
     }
+}
+
+/// <summary>A group of endpoints, which receives its services by its constructor.</summary>
+internal interface IEndpoints
+{
+    void Map(IEndpointRouteBuilder app);
 }

@@ -1,4 +1,3 @@
-using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
@@ -6,72 +5,58 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Acknowledgements of incidents.</summary>
-internal static class AcknowledgementRoutes
+internal sealed class AcknowledgementRoutes(
+    MuteService mutes,
+    ActiveMutes active,
+    IncidentLookup incidents,
+    TimeProvider time
+)
 {
     const string Path = "/api/v1/incidents/{id}/acknowledgement";
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("GET", Path, "Get the acknowledgement of an incident.", SecurityHeaders.Wrap(One))
-        {
-            Id = "getAcknowledgement",
-            Parameters = [IncidentRoutes.Key],
-            Response = ApiJson.Compact.AcknowledgementReport,
-            ErrorStatuses = [404],
-        },
-        new(
+        new ApiOperation("GET", Path, "getAcknowledgement", "Get the acknowledgement of an incident.")
+            .Takes(ApiParameter.Incident)
+            .Fails(404)
+            .Returns((AcknowledgementRoutes routes, ApiRequest request) => routes.Get(request.Id)),
+        new ApiOperation(
             "PUT",
             Path,
-            "Acknowledge an incident: mutes its notifications until it gets worse.",
-            Authorization.ForAction(PutAsync)
+            "acknowledge",
+            "Acknowledge an incident: mutes its notifications until it gets worse."
         )
-        {
-            Id = "acknowledge",
-            Parameters = [IncidentRoutes.Key],
-            Body = ApiJson.Strict.AcknowledgementOrder,
-            Response = ApiJson.Compact.AcknowledgementReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 404, 415, 422, 503],
-        },
-        new("DELETE", Path, "Withdraw an acknowledgement.", Authorization.ForAction(Delete))
-        {
-            Id = "unacknowledge",
-            Parameters = [IncidentRoutes.Key, ApiParameter.Reason],
-            Response = ApiJson.Compact.AcknowledgementReport,
-            IsMutation = true,
-            ErrorStatuses = [404, 503],
-        },
+            .Requires(Permission.Mute)
+            .Takes(ApiParameter.Incident)
+            .Fails(404, 422, 503)
+            .Returns(
+                (AcknowledgementRoutes routes, ApiRequest request, AcknowledgementBody body) =>
+                    routes.Put(request, body)
+            ),
+        new ApiOperation("DELETE", Path, "unacknowledge", "Withdraw an acknowledgement.")
+            .Requires(Permission.Mute)
+            .Takes(ApiParameter.Incident, ApiParameter.Reason)
+            .Fails(404, 503)
+            .Returns((AcknowledgementRoutes routes, ApiRequest request) => routes.Delete(request)),
     ];
 
-    static Task One(HttpContext context)
-    {
-        var (key, now) = (context.RouteText("id"), context.Service<TimeProvider>().GetUtcNow());
-        var incident = context.Service<IncidentLookup>()(key);
-        return context.Service<ActiveMutes>().FindAcknowledgements(key, incident, now).FirstOrDefault() is { } known
-            ? context.Json(AcknowledgementReport.From(known), ApiJson.Compact.AcknowledgementReport)
-            : context.Error(404, $"Incident '{key}' is not acknowledged.");
-    }
-
-    static async Task PutAsync(HttpContext context, Actor actor)
-    {
-        if (await RequestBody.ReadAsync(context, ApiJson.Strict.AcknowledgementOrder) is { } order)
-            await context.ActAsync(
-                acts => acts.Acknowledge(context.RouteText("id"), order.Until.ToUniversalTime(), order.Why, actor),
-                AcknowledgementReport.From,
-                ApiJson.Compact.AcknowledgementReport
-            );
-    }
-
-    static Task Delete(HttpContext context, Actor actor) =>
-        context.ActAsync(
-            acts => acts.Unacknowledge(context.RouteText("id"), context.Reason(), actor),
-            AcknowledgementReport.From,
-            ApiJson.Compact.AcknowledgementReport
+    AcknowledgementReport Get(string key) =>
+        AcknowledgementReport.From(
+            active.FindAcknowledgements(key, incidents(key), time.GetUtcNow()).FirstOrDefault()
+                ?? throw new RequestException(404, $"Incident '{key}' is not acknowledged.")
         );
+
+    AcknowledgementReport Put(ApiRequest request, AcknowledgementBody body) =>
+        AcknowledgementReport.From(
+            mutes.Acknowledge(request.Id, body.Until.ToUniversalTime(), body.Why, request.Actor).OrThrow()
+        );
+
+    AcknowledgementReport Delete(ApiRequest request) =>
+        AcknowledgementReport.From(mutes.Unacknowledge(request.Id, request.Reason, request.Actor).OrThrow());
 }
 
 /// <summary>Request body that acknowledges an incident.</summary>
-internal sealed record AcknowledgementOrder
+internal sealed record AcknowledgementBody
 {
     public required string Why { get; init; }
 

@@ -8,29 +8,23 @@ internal static class AuditRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             "/api/v1/audit",
-            "List the audit log: user, action, address and reason, newest first.",
-            Authorization.ForUser((context, _) => ListAsync(context), Permission.Read)
+            "listAudit",
+            "List the audit log: user, action, address and reason, newest first."
         )
-        {
-            Id = "listAudit",
-            Parameters = [ApiParameter.Limit, ApiParameter.After],
-            Response = ApiJson.Compact.IReadOnlyListAuditReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 503],
-        },
+            .Requires(Permission.Read)
+            .Paged()
+            .Fails(503)
+            .Returns((MuteService mutes, ApiRequest request) => List(mutes, new Paging(request))),
     ];
 
-    static Task ListAsync(HttpContext context) =>
-        new PagedQuery<AuditEntry, AuditReport>(
-            "an audit entry",
-            context.Service<MuteService>().ReadAudit,
-            entry => entry.Id,
-            AuditReport.Of,
-            ApiJson.Compact.IReadOnlyListAuditReport
-        ).RespondAsync(context);
+    static IReadOnlyList<AuditReport> List(MuteService mutes, Paging paging) =>
+        paging.Page(
+            mutes.ReadAudit(paging.AfterId("an audit entry"), paging.Limit).Select(AuditReport.Of),
+            entry => $"{entry.Id}"
+        );
 }
 
 /// <summary>An entry of the audit log, as <c>/api/v1/audit</c> returns it.</summary>

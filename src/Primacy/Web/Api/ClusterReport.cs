@@ -47,10 +47,10 @@ internal sealed record ClusterReport
     public required IReadOnlyList<ComparisonReport> Comparisons { get; init; }
 
     /// <summary>Reports of HA managers.</summary>
-    public required IReadOnlyList<ClaimReport> Claims { get; init; }
+    public required IReadOnlyList<ManagerViewReport> Claims { get; init; }
 
     /// <summary>Members that held WAL of a diverged branch and are not proven to have left it.</summary>
-    public required IReadOnlyList<StrayReport> Strays { get; init; }
+    public required IReadOnlyList<DivergedMemberReport> Strays { get; init; }
 
     /// <summary>
     /// The shorter interval in milliseconds at which the cluster is checked after a change; null at other times.
@@ -89,9 +89,11 @@ internal sealed record ClusterReport
             Comparisons = [.. snapshot.View.Evidence.WalComparisons.Select(ComparisonReport.Of)],
             Claims =
             [
-                .. snapshot.View.Evidence.ManagerReports.Select(report => ClaimReport.From(snapshot.View, report)),
+                .. snapshot.View.Evidence.ManagerReports.Select(report =>
+                    ManagerViewReport.From(snapshot.View, report)
+                ),
             ],
-            Strays = [.. snapshot.View.DivergedMembers.Select(StrayReport.From)],
+            Strays = [.. snapshot.View.DivergedMembers.Select(DivergedMemberReport.From)],
             AttentionMilliseconds = snapshot.AttentionInterval?.TotalMilliseconds,
             At = snapshot.At,
             TookMilliseconds = snapshot.Duration.TotalMilliseconds,
@@ -120,7 +122,7 @@ internal sealed record ClaimedMemberReport(string Name, string? Instance, string
 /// <param name="Paused">True if automatic failover is paused.</param>
 /// <param name="Fault">The reason why there is no answer; null if there is one.</param>
 /// <param name="Members">The servers that the manager knows.</param>
-internal sealed record ClaimReport(
+internal sealed record ManagerViewReport(
     string Manager,
     string Source,
     DateTimeOffset At,
@@ -130,7 +132,7 @@ internal sealed record ClaimReport(
     IReadOnlyList<ClaimedMemberReport> Members
 )
 {
-    public static ClaimReport From(ClusterView view, ManagerReport report) =>
+    public static ManagerViewReport From(ClusterView view, ManagerReport report) =>
         new(
             report.Manager,
             report.Source,
@@ -230,7 +232,7 @@ internal sealed record DivergenceReport(
 /// <param name="Reached">The last position that it reached on its own branch.</param>
 /// <param name="Bytes">WAL past the fork; a lower bound.</param>
 /// <param name="At">Time of that observation.</param>
-internal sealed record StrayReport(
+internal sealed record DivergedMemberReport(
     string Instance,
     string Against,
     string? Fork,
@@ -239,7 +241,7 @@ internal sealed record StrayReport(
     DateTimeOffset At
 )
 {
-    public static StrayReport From(DivergedMember diverged) =>
+    public static DivergedMemberReport From(DivergedMember diverged) =>
         new(
             diverged.Instance.Name,
             diverged.OtherPrimary.Name,

@@ -1,56 +1,59 @@
 using Primacy.Monitoring;
+using Primacy.Topology;
 
 namespace Primacy.Web.Api;
 
 /// <summary>Observed clusters.</summary>
-internal static class ClusterRoutes
+internal sealed class ClusterRoutes(ClusterLookup clusters, ClusterHistory history, TimeProvider time)
 {
-    static readonly ApiParameter s_name = new("name", "path", "string", "The cluster's name.");
+    const string Path = "/api/v1/clusters";
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("GET", "/api/v1/clusters", "List the clusters with their newest observation.", SecurityHeaders.Wrap(List))
-        {
-            Id = "listClusters",
-            Response = ApiJson.Compact.IReadOnlyListClusterReport,
-        },
-        new("GET", "/api/v1/clusters/{name}", "Get the newest observation of a cluster.", SecurityHeaders.Wrap(One))
-        {
-            Id = "getCluster",
-            Parameters = [s_name],
-            Response = ApiJson.Compact.ClusterReport,
-            ErrorStatuses = [404],
-        },
-        new(
+        new ApiOperation("GET", Path, "listClusters", "List the clusters with their newest observation.").Returns(
+            (SnapshotFeed feed, ApiRequest _) => List(feed)
+        ),
+        new ApiOperation("GET", $"{Path}/{{name}}", "getCluster", "Get the newest observation of a cluster.")
+            .Takes(ApiParameter.Cluster)
+            .Fails(404)
+            .Returns((ClusterLookup clusters, ApiRequest request) => ClusterReport.From(clusters.Get(request.Cluster))),
+        new ApiOperation(
             "GET",
-            "/api/v1/clusters/{name}/explanation",
-            "Explain a verdict: observed facts, conclusions and missing evidence.",
-            SecurityHeaders.Wrap(ExplanationEndpoint.Explain)
+            $"{Path}/{{name}}/explanation",
+            "explainCluster",
+            "Explain a verdict: observed facts, conclusions and missing evidence."
         )
-        {
-            Id = "explainCluster",
-            Parameters = [s_name, new("at", "query", "string", $"Explain a past time instead: {Instant.Forms}.")],
-            Response = ApiJson.Compact.ExplanationReport,
-            ErrorStatuses = [400, 404, 503],
-        },
+            .Takes(ApiParameter.Cluster, ApiParameter.Query("at", $"Explain a past time instead: {Instant.Forms}."))
+            .Fails(400, 404, 503)
+            .Returns(
+                (ClusterRoutes routes, ApiRequest request) => routes.Explain(request.Cluster, request.Query("at"))
+            ),
     ];
 
-    public static string NotFoundMessage(HttpContext context, string name) =>
-        context.Service<WatchedClusters>()().Any(cluster => cluster.Name == name)
-            ? $"The first check of cluster '{name}' has not finished yet."
-            : $"There is no cluster '{name}'. /api/v1/clusters lists the monitored clusters.";
-
-    static Task List(HttpContext context) =>
-        context.Json(
-            [.. context.Service<SnapshotFeed>().Newest.Values.Select(ClusterReport.From)],
-            ApiJson.Compact.IReadOnlyListClusterReport
-        );
-
-    static Task One(HttpContext context)
+    /// <summary>Returns the observation that was stored for a time in the query string, or ends the request.</summary>
+    public (DateTimeOffset At, HistoricalView Past, ClusterView View) ReadPast(string name, string text)
     {
-        var name = (string?)context.GetRouteValue("name") ?? "";
-        return context.Service<SnapshotFeed>().Newest.TryGetValue(name, out var snapshot)
-            ? context.Json(ClusterReport.From(snapshot), ApiJson.Compact.ClusterReport)
-            : context.Error(StatusCodes.Status404NotFound, NotFoundMessage(context, name));
+        var at =
+            Instant.Parse(text, time.GetUtcNow())
+            ?? throw new RequestException(400, $"Invalid time '{text}' for 'at'. Accepted: {Instant.Forms}.");
+        var past = history(name, at);
+        if (past.View is { } view)
+            return (at, past, view);
+        throw past.First is null && !clusters.Names.Contains(name)
+            ? clusters.NotFound(name)
+            : new RequestException(404, past.ExplainMissing(name, at));
+    }
+
+    static IReadOnlyList<ClusterReport> List(SnapshotFeed feed) => [.. feed.Newest.Values.Select(ClusterReport.From)];
+
+    ExplanationReport Explain(string name, string? text)
+    {
+        if (text is null)
+        {
+            var snapshot = clusters.Get(name);
+            return ExplanationReport.From(snapshot.View, snapshot.Assessment, askedFor: null);
+        }
+        var (at, _, view) = ReadPast(name, text);
+        return ExplanationReport.From(view, clusters.PolicyOf(name), at);
     }
 }

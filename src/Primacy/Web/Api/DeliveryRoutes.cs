@@ -7,36 +7,23 @@ internal static class DeliveryRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             "/api/v1/deliveries",
-            "List notifications with their delivery status, newest first.",
-            SecurityHeaders.Wrap(List)
+            "listDeliveries",
+            "List notifications with their delivery status, newest first."
         )
-        {
-            Id = "listDeliveries",
-            Parameters =
-            [
-                new("incident", "query", "string", "Only notifications of the incident with this key."),
-                ApiParameter.Limit,
-                ApiParameter.After,
-            ],
-            Response = ApiJson.Compact.IReadOnlyListDeliveryReport,
-            ErrorStatuses = [400, 503],
-        },
+            .Takes(ApiParameter.Query("incident", "Only notifications of the incident with this key."))
+            .Paged()
+            .Fails(503)
+            .Returns((DeliveryHistory history, ApiRequest request) => List(history, request)),
     ];
 
-    static Task List(HttpContext context)
+    static IReadOnlyList<DeliveryReport> List(DeliveryHistory history, ApiRequest request)
     {
-        var incident = context.Request.Query["incident"].ToString();
-        return new PagedQuery<DeliveryRecord, DeliveryReport>(
-            "a delivery",
-            (before, limit) =>
-                context.Service<DeliveryHistory>()(incident.Length == 0 ? null : incident, limit, before),
-            delivery => delivery.Id,
-            DeliveryReport.From,
-            ApiJson.Compact.IReadOnlyListDeliveryReport
-        ).RespondAsync(context);
+        var paging = new Paging(request);
+        var records = history(request.Query("incident"), paging.Limit, paging.AfterId("a delivery"));
+        return paging.Page(records.Select(DeliveryReport.From), delivery => $"{delivery.Id}");
     }
 }
 

@@ -1,60 +1,43 @@
-using Primacy.Monitoring;
 using Primacy.Repair;
 
 namespace Primacy.Web.Api;
 
 /// <summary>The rows that each side of a split has changed, in numbers.</summary>
-internal static class DivergenceRoutes
+internal sealed class DivergenceRoutes(
+    ClusterLookup clusters,
+    IDivergenceStore store,
+    DivergenceMonitor monitor,
+    DivergenceHistory history
+)
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             "/api/v1/clusters/{name}/divergence",
-            "Count the rows that each diverged server has changed since the fork.",
-            SecurityHeaders.Wrap(ShowAsync)
+            "getDivergence",
+            "Count the rows that each diverged server has changed since the fork."
         )
-        {
-            Id = "getDivergence",
-            Parameters =
-            [
-                new("name", "path", "string", "The cluster's name."),
-                new("at", "query", "string", "Return what was recorded during the incident with this key."),
-            ],
-            Response = ApiJson.Compact.DataDivergenceReport,
-            ErrorStatuses = [404, 503],
-        },
+            .Takes(
+                ApiParameter.Cluster,
+                ApiParameter.Query("at", "Return what was recorded during the incident with this key.")
+            )
+            .Fails(404, 503)
+            .Returns((DivergenceRoutes routes, ApiRequest request) => routes.GetAsync(request)),
     ];
 
-    static async Task ShowAsync(HttpContext context)
+    async Task<DataDivergenceReport> GetAsync(ApiRequest request)
     {
-        var (name, incident) = (context.RouteText("name"), context.Request.Query["at"].ToString());
-        try
-        {
-            var report =
-                incident.Length > 0
-                    ? context.Service<IDivergenceStore>().Find(incident)
-                    : await context.Service<DivergenceMonitor>().ReadAsync(name, context.RequestAborted);
-            if (report is { } && report.Cluster == name)
-                await context.Json(
-                    report with
-                    {
-                        OtherReports = context.Service<DivergenceHistory>().FindOthers(report),
-                    },
-                    ApiJson.Compact.DataDivergenceReport
-                );
-            else
-                await context.Error(StatusCodes.Status404NotFound, NotFoundMessage(context, name, incident));
-        }
-        catch (JournalException fault)
-        {
-            await context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
+        var (name, incident) = (request.Cluster, request.Query("at"));
+        var report = incident is null ? await monitor.ReadAsync(name, request.Aborted) : store.Find(incident);
+        if (report?.Cluster == name)
+            return report with { OtherReports = history.FindOthers(report) };
+        throw incident is null
+            ? clusters.NotFound(name)
+            : new RequestException(
+                404,
+                $"No divergence of {name} was recorded during an incident '{incident}'. "
+                    + "/api/v1/incidents?all=true lists all stored incidents."
+            );
     }
-
-    static string NotFoundMessage(HttpContext context, string name, string incident) =>
-        incident.Length == 0
-            ? ClusterRoutes.NotFoundMessage(context, name)
-            : $"No divergence of {name} was recorded during an incident '{incident}'. "
-                + "/api/v1/incidents?all=true lists all stored incidents.";
 }

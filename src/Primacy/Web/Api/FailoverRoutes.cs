@@ -1,5 +1,4 @@
 using Primacy.Incidents;
-using Primacy.Monitoring;
 using Primacy.Timelines;
 
 namespace Primacy.Web.Api;
@@ -9,38 +8,18 @@ internal static class FailoverRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("GET", "/api/v1/failovers", "List failovers and switchovers, newest first.", SecurityHeaders.Wrap(List))
-        {
-            Id = "listFailovers",
-            Parameters =
-            [
-                new("cluster", "query", "string", "Only failovers of this cluster."),
-                ApiParameter.Limit,
-                ApiParameter.After,
-            ],
-            Response = ApiJson.Compact.IReadOnlyListFailoverReport,
-            ErrorStatuses = [400, 503],
-        },
+        new ApiOperation("GET", "/api/v1/failovers", "listFailovers", "List failovers and switchovers, newest first.")
+            .Takes(ApiParameter.Query("cluster", "Only failovers of this cluster."))
+            .Paged()
+            .Fails(503)
+            .Returns((IncidentHistory history, ApiRequest request) => List(history, request)),
     ];
 
-    static Task List(HttpContext context)
+    static IReadOnlyList<FailoverReport> List(IncidentHistory history, ApiRequest request)
     {
-        if (Paging.Parse(context.Request) is not { } paging)
-            return Paging.RejectAsync(context);
-        var filter = IncidentFilter.FailoversOf(
-            context.Request.Query["cluster"] is [{ Length: > 0 } name] ? name : null
-        );
-        try
-        {
-            var records = context.Service<IncidentHistory>()(filter, paging.Limit, paging.After);
-            if (records is [.., var last])
-                paging.AddNextLink(context, records.Count, last.Key);
-            return context.Json([.. records.Select(FailoverReport.Of)], ApiJson.Compact.IReadOnlyListFailoverReport);
-        }
-        catch (JournalException fault)
-        {
-            return context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
+        var paging = new Paging(request);
+        var records = history(IncidentFilter.FailoversOf(request.Query("cluster")), paging.Limit, paging.After);
+        return paging.Page(records.Select(FailoverReport.Of), failover => failover.Key);
     }
 }
 

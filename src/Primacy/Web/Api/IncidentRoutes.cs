@@ -1,6 +1,5 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Timelines;
@@ -8,113 +7,67 @@ using Primacy.Timelines;
 namespace Primacy.Web.Api;
 
 /// <summary>Incidents of all clusters.</summary>
-internal static class IncidentRoutes
+internal sealed class IncidentRoutes(
+    IncidentHistory history,
+    IncidentLookup incidents,
+    ActiveMutes mutes,
+    TimeProvider time
+)
 {
-    /// <summary>The incident's key in the path.</summary>
-    public static ApiParameter Key { get; } =
-        new("id", "path", "string", "The incident's key, with each slash escaped as %2F.");
-
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             "/api/v1/incidents",
-            "List incidents, newest first; open ones by default.",
-            SecurityHeaders.Wrap(List)
+            "listIncidents",
+            "List incidents, newest first; open ones by default."
         )
-        {
-            Id = "listIncidents",
-            Parameters =
-            [
-                new("all", "query", "boolean", "Include resolved incidents; the same as state=all."),
-                new("state", "query", "string", $"Filter by state: {IncidentStateNames.Names}. The default is open."),
-                new("cluster", "query", "string", "Only incidents of this cluster."),
-                ApiParameter.Limit,
-                ApiParameter.After,
-            ],
-            Response = ApiJson.Compact.IReadOnlyListIncidentReport,
-            ErrorStatuses = [400, 503],
-        },
-        new("GET", "/api/v1/incidents/{id}", "Get an incident, open or resolved.", SecurityHeaders.Wrap(One))
-        {
-            Id = "getIncident",
-            Parameters = [Key],
-            Response = ApiJson.Compact.IncidentReport,
-            ErrorStatuses = [404, 503],
-        },
+            .Takes(
+                ApiParameter.All("Include resolved incidents; the same as state=all."),
+                ApiParameter.Query("state", $"Filter by state: {IncidentStateNames.Names}. The default is open."),
+                ApiParameter.Query("cluster", "Only incidents of this cluster.")
+            )
+            .Paged()
+            .Fails(503)
+            .Returns((IncidentRoutes routes, ApiRequest request) => routes.List(request)),
+        new ApiOperation("GET", "/api/v1/incidents/{id}", "getIncident", "Get an incident, open or resolved.")
+            .Takes(ApiParameter.Incident)
+            .Fails(404, 503)
+            .Returns((IncidentRoutes routes, ApiRequest request) => routes.Get(request.Id)),
     ];
 
     /// <summary>Describes an incident together with its mute and acknowledgement.</summary>
-    public static IncidentReport Report(Incident incident, ActiveMutes book, DateTimeOffset now)
+    public IncidentReport Report(Incident incident)
     {
-        var isOver = incident.Phase is IncidentPhase.Resolved;
+        var now = time.GetUtcNow();
+        var mute = incident.Phase is IncidentPhase.Resolved ? null : mutes.FindMute(incident, now);
+        var acknowledgement = mutes.FindAcknowledgement(incident, now);
         return IncidentReport.From(incident) with
         {
-            Muted = !isOver && book.FindMute(incident, now) is { } mute ? MuteReport.From(mute) : null,
-            Acknowledgement = book.FindAcknowledgement(incident, now) is { } known
-                ? AcknowledgementReport.From(known)
-                : null,
+            Muted = mute is null ? null : MuteReport.From(mute),
+            Acknowledgement = acknowledgement is null ? null : AcknowledgementReport.From(acknowledgement),
         };
     }
 
-    static Task List(HttpContext context)
+    public static IncidentState ParseState(string word) =>
+        IncidentStateNames.Parse(word)
+        ?? throw new RequestException(400, $"'state' must be one of {IncidentStateNames.Names}, got '{word}'.");
+
+    public static RequestException NotFound(string key) =>
+        new(404, $"There is no incident '{key}'. /api/v1/incidents?all=true lists all stored incidents.");
+
+    IReadOnlyList<IncidentReport> List(ApiRequest request)
     {
-        var (all, state) = (context.Request.Query["all"].ToString(), context.Request.Query["state"].ToString());
-        if (all is not ("" or "true" or "false"))
-            return context.Error(StatusCodes.Status400BadRequest, $"'all' must be true or false, got '{all}'.");
-        if (
-            IncidentStateNames.Parse(
-                state.Length > 0 ? state
-                : all == "true" ? "all"
-                : "open"
-            )
-            is not { } wanted
-        )
-            return context.Error(400, $"'state' must be one of {IncidentStateNames.Names}, got '{state}'.");
-        var cluster = context.Request.Query["cluster"].ToString();
-        if (Paging.Parse(context.Request) is not { } paging)
-            return Paging.RejectAsync(context);
-        try
-        {
-            var part = context.Service<IncidentHistory>()(
-                new(wanted, cluster.Length == 0 ? null : cluster),
-                paging.Limit,
-                paging.After
-            );
-            if (part.Count > 0)
-                paging.AddNextLink(context, part.Count, part[^1].Key);
-            var (book, now) = (context.Service<ActiveMutes>(), context.Service<TimeProvider>().GetUtcNow());
-            return context.Json(
-                [.. part.Select(incident => Report(incident, book, now))],
-                ApiJson.Compact.IReadOnlyListIncidentReport
-            );
-        }
-        catch (JournalException fault)
-        {
-            return context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
+        var all = request.Query("all");
+        if (all is not (null or "true" or "false"))
+            throw new RequestException(400, $"'all' must be true or false, got '{all}'.");
+        var state = ParseState(request.Query("state") ?? (all == "true" ? "all" : "open"));
+        var paging = new Paging(request);
+        var page = history(new(state, request.Query("cluster")), paging.Limit, paging.After);
+        return paging.Page(page.Select(Report), incident => incident.Key);
     }
 
-    static Task One(HttpContext context)
-    {
-        var key = context.RouteText("id");
-        try
-        {
-            return context.Service<IncidentLookup>()(key) is { } found
-                ? context.Json(
-                    Report(found, context.Service<ActiveMutes>(), context.Service<TimeProvider>().GetUtcNow()),
-                    ApiJson.Compact.IncidentReport
-                )
-                : context.Error(404, NotFoundMessage(key));
-        }
-        catch (JournalException fault)
-        {
-            return context.Error(503, fault.Message);
-        }
-    }
-
-    public static string NotFoundMessage(string key) =>
-        $"There is no incident '{key}'. /api/v1/incidents?all=true lists all stored incidents.";
+    IncidentReport Get(string key) => Report(incidents(key) ?? throw NotFound(key));
 }
 
 /// <summary>An incident as <c>/api/v1/incidents</c> returns it.</summary>

@@ -62,7 +62,7 @@ internal sealed record InstanceReport
     public required IReadOnlyList<MissingReport> Missing { get; init; }
 
     /// <summary>The origin of its timeline; null if that was not read.</summary>
-    public LineageReport? Lineage { get; init; }
+    public TimelineHistoryReport? Lineage { get; init; }
 
     /// <summary>The time of the newest probe.</summary>
     public DateTimeOffset? ObservedAt { get; init; }
@@ -99,7 +99,7 @@ internal sealed record InstanceReport
                     right.Grant
                 )),
             ],
-            Lineage = LineageReport.Of(view, member.Id),
+            Lineage = TimelineHistoryReport.Of(view, member.Id),
             ObservedAt = member.Newest?.At,
             TookMilliseconds = member.Newest?.Took.TotalMilliseconds,
         };
@@ -114,7 +114,7 @@ internal sealed record InstanceReport
 /// <param name="Switches">Its ancestors, oldest first; null if the role may not read them.</param>
 /// <param name="HistoryWrittenAt">The time when its history file was written, by the server's clock.</param>
 /// <param name="WalFiles">The files in pg_wal; null if they may not be listed.</param>
-internal sealed record LineageReport(
+internal sealed record TimelineHistoryReport(
     DateTimeOffset At,
     uint? Timeline,
     IReadOnlyList<SwitchReport>? Switches,
@@ -122,7 +122,7 @@ internal sealed record LineageReport(
     WalFilesReport? WalFiles
 )
 {
-    public static LineageReport? Of(ClusterView view, InstanceId instance)
+    public static TimelineHistoryReport? Of(ClusterView view, InstanceId instance)
     {
         foreach (var history in view.Evidence.TimelineHistories)
         {
@@ -132,7 +132,7 @@ internal sealed record LineageReport(
         return null;
     }
 
-    static LineageReport From(TimelineHistory history) =>
+    static TimelineHistoryReport From(TimelineHistory history) =>
         new(
             history.At,
             history.Timeline?.Value,

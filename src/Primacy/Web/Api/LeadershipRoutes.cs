@@ -5,18 +5,12 @@ internal static class LeadershipRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             "/api/v1/leadership",
-            "Get the role of this replica and the current leader, which sends notifications.",
-            SecurityHeaders.Wrap(context =>
-                context.Json(context.Service<LeadershipState>()(), ApiJson.Compact.LeadershipReport)
-            )
-        )
-        {
-            Id = "getLeadership",
-            Response = ApiJson.Compact.LeadershipReport,
-        },
+            "getLeadership",
+            "Get the role of this replica and the current leader, which sends notifications."
+        ).Returns((LeadershipState leadership, ApiRequest _) => leadership()),
     ];
 }
 

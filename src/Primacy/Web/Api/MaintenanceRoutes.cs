@@ -5,106 +5,67 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Maintenance windows.</summary>
-internal static class MaintenanceRoutes
+internal sealed class MaintenanceRoutes(MuteService mutes, TimeProvider time)
 {
+    const string Path = "/api/v1/maintenance";
+
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("GET", "/api/v1/maintenance", "List maintenance windows that have not ended.", SecurityHeaders.Wrap(List))
-        {
-            Id = "listMaintenance",
-            Parameters =
-            [
-                new("all", "query", "boolean", "Include windows that have ended."),
-                ApiParameter.Limit,
-                ApiParameter.After,
-            ],
-            Response = ApiJson.Compact.IReadOnlyListMaintenanceReport,
-            ErrorStatuses = [400],
-        },
-        new(
-            "POST",
-            "/api/v1/maintenance",
-            "Schedule a maintenance window for a cluster.",
-            Authorization.ForAction(PlanAsync)
-        )
-        {
-            Id = "planMaintenance",
-            Body = ApiJson.Strict.MaintenanceOrder,
-            Response = ApiJson.Compact.MaintenanceReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 415, 422, 503],
-        },
-        new("DELETE", "/api/v1/maintenance/{id}", "End a maintenance window now.", Authorization.ForAction(End))
-        {
-            Id = "endMaintenance",
-            Parameters = [new("id", "path", "string", "The window's id."), ApiParameter.Reason],
-            Response = ApiJson.Compact.MaintenanceReport,
-            IsMutation = true,
-            ErrorStatuses = [404, 503],
-        },
+        new ApiOperation("GET", Path, "listMaintenance", "List maintenance windows that have not ended.")
+            .Takes(ApiParameter.All("Include windows that have ended."))
+            .Paged()
+            .Returns((MaintenanceRoutes routes, ApiRequest request) => routes.List(request)),
+        new ApiOperation("POST", Path, "planMaintenance", "Schedule a maintenance window for a cluster.")
+            .Requires(Permission.Mute)
+            .Fails(422, 503)
+            .Returns(
+                (MaintenanceRoutes routes, ApiRequest request, MaintenanceBody body) => routes.Add(body, request.Actor)
+            ),
+        new ApiOperation("DELETE", $"{Path}/{{id}}", "endMaintenance", "End a maintenance window now.")
+            .Requires(Permission.Mute)
+            .Takes(new("id", "path", "string", "The window's id."), ApiParameter.Reason)
+            .Fails(404, 503)
+            .Returns((MaintenanceRoutes routes, ApiRequest request) => routes.End(request)),
     ];
 
-    /// <summary>Returns all windows, latest start first; of a recurring window only the newest.</summary>
-    public static IReadOnlyList<MaintenanceReport> Reports(Mutes mutes, bool isAll, DateTimeOffset now) =>
-        [
-            .. mutes
-                .Windows.Select(window => MaintenanceReport.Of(window, isRecurring: false, now))
-                .Concat(
-                    mutes
-                        .Recurring.Select(one => one.Newest(now))
-                        .OfType<MaintenanceWindow>()
-                        .Select(window => MaintenanceReport.Of(window, isRecurring: true, now))
-                )
-                .Where(window => isAll || window.Until > now)
-                .OrderByDescending(window => window.From)
-                .ThenBy(window => window.Id, StringComparer.Ordinal),
-        ];
-
-    static Task List(HttpContext context)
+    /// <summary>Schedules a window, or ends the request.</summary>
+    public MaintenanceReport Add(MaintenanceBody body, Actor actor)
     {
-        if (Paging.Parse(context.Request) is not { } paging)
-            return Paging.RejectAsync(context);
-        var isAll = context.Request.Query["all"] == "true";
-        var all = Reports(context.Service<ActiveMutes>().Mutes, isAll, Now(context));
-        var part = paging.PageOf(all, one => one.Id);
-        if (part.Count > 0)
-            paging.AddNextLink(context, part.Count, part[^1].Id);
-        return context.Json(part, ApiJson.Compact.IReadOnlyListMaintenanceReport);
-    }
-
-    static async Task PlanAsync(HttpContext context, Actor actor)
-    {
-        if (await RequestBody.ReadAsync(context, ApiJson.Strict.MaintenanceOrder) is { } order)
-            await context.ActAsync(
-                acts => acts.ScheduleMaintenance(Window(order, actor, Now(context)), actor),
-                done => MaintenanceReport.Of(done, isRecurring: false, Now(context)),
-                ApiJson.Compact.MaintenanceReport
-            );
-    }
-
-    static Task End(HttpContext context, Actor actor) =>
-        context.ActAsync(
-            acts => acts.EndMaintenance(context.RouteText("id"), context.Reason(), actor),
-            done => MaintenanceReport.Of(done, isRecurring: false, Now(context)),
-            ApiJson.Compact.MaintenanceReport
-        );
-
-    static MaintenanceWindow Window(MaintenanceOrder order, Actor actor, DateTimeOffset now) =>
-        new()
+        var window = new MaintenanceWindow
         {
             Id = Guid.NewGuid().ToString(),
-            Cluster = order.Cluster,
-            From = order.From?.ToUniversalTime() ?? now,
-            Until = order.Until.ToUniversalTime(),
+            Cluster = body.Cluster,
+            From = body.From?.ToUniversalTime() ?? time.GetUtcNow(),
+            Until = body.Until.ToUniversalTime(),
             By = actor.Name,
-            Reason = order.Reason,
+            Reason = body.Reason,
         };
+        return Report(mutes.ScheduleMaintenance(window, actor).OrThrow());
+    }
 
-    static DateTimeOffset Now(HttpContext context) => context.Service<TimeProvider>().GetUtcNow();
+    /// <summary>Returns the windows, latest start first; of a recurring window only the newest.</summary>
+    IReadOnlyList<MaintenanceReport> List(ApiRequest request)
+    {
+        var (now, isAll, known) = (time.GetUtcNow(), request.Query("all") == "true", mutes.Mutes);
+        var recurring = known.Recurring.Select(one => one.Newest(now)).OfType<MaintenanceWindow>();
+        var all = known
+            .Windows.Select(window => MaintenanceReport.Of(window, isRecurring: false, now))
+            .Concat(recurring.Select(window => MaintenanceReport.Of(window, isRecurring: true, now)))
+            .Where(window => isAll || window.Until > now)
+            .OrderByDescending(window => window.From)
+            .ThenBy(window => window.Id, StringComparer.Ordinal);
+        return new Paging(request).PageOf(all, window => window.Id);
+    }
+
+    MaintenanceReport End(ApiRequest request) =>
+        Report(mutes.EndMaintenance(request.Id, request.Reason, request.Actor).OrThrow());
+
+    MaintenanceReport Report(MaintenanceWindow window) =>
+        MaintenanceReport.Of(window, isRecurring: false, time.GetUtcNow());
 }
 
 /// <summary>Request body that schedules a maintenance window.</summary>
-internal sealed record MaintenanceOrder
+internal sealed record MaintenanceBody
 {
     public required string Cluster { get; init; }
 

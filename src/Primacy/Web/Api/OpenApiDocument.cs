@@ -8,15 +8,12 @@ using System.Text.Json.Serialization.Metadata;
 namespace Primacy.Web.Api;
 
 /// <summary>
-/// Writes the OpenAPI 3.1 description of the API from the served operations and the serialized types. The framework's
-/// generator describes handlers by reflection over their parameters and result types, and finds nothing in plain
-/// delegates. See https://spec.openapis.org/oas/v3.1.1.html.
+/// Writes the OpenAPI 3.1 description of the API from the served operations and the serialized types. See
+/// https://spec.openapis.org/oas/v3.1.1.html.
 /// </summary>
 internal static class OpenApiDocument
 {
     const string Json = "application/json";
-
-    static readonly int[] s_refusedActs = [401, 403];
 
     public static byte[] Write(IReadOnlyList<ApiOperation> operations)
     {
@@ -63,7 +60,7 @@ internal static class OpenApiDocument
     static JsonObject Describe(ApiOperation operation, OpenApiSchemas shapes)
     {
         var described = new JsonObject { ["operationId"] = operation.Id, ["summary"] = operation.Summary };
-        if (operation.IsMutation)
+        if (operation.Access is not null)
         {
             described["security"] = new JsonArray(
                 new JsonObject { ["token"] = new JsonArray() },
@@ -90,7 +87,7 @@ internal static class OpenApiDocument
                     : Content("text/plain", new JsonObject { ["type"] = "string" }),
             },
         };
-        foreach (var status in operation.ErrorStatuses.Concat(operation.IsMutation ? s_refusedActs : []).Order())
+        foreach (var status in operation.ErrorStatuses.Order())
         {
             answers[status.ToString(CultureInfo.InvariantCulture)] = new JsonObject
             {
@@ -191,7 +188,18 @@ internal sealed class OpenApiSchemas
         }
     }
 
-    /// <summary>Schema names are part of the published API: renaming a report type changes it.</summary>
+    /// <summary>Schema names are part of the published API: a renamed type keeps its released name here.</summary>
     static string NameOf(Type type) =>
-        type.Name.EndsWith("Report", StringComparison.Ordinal) ? type.Name[..^"Report".Length] : type.Name;
+        type.Name switch
+        {
+            nameof(IncidentTimelineReport) => "Story",
+            nameof(TimelineEntryReport) => "Moment",
+            nameof(TimelineHistoryReport) => "Lineage",
+            nameof(ManagerViewReport) => "Claim",
+            nameof(DivergedMemberReport) => "Stray",
+            nameof(PlanApprovalBody) => "PlanOrder",
+            var name when name.EndsWith("Body", StringComparison.Ordinal) => $"{name[..^"Body".Length]}Order",
+            var name when name.EndsWith("Report", StringComparison.Ordinal) => name[..^"Report".Length],
+            var name => name,
+        };
 }

@@ -127,7 +127,7 @@ internal sealed record PlanContentReport
 }
 
 /// <summary>Request body that approves a plan. The approver is the authenticated user.</summary>
-internal sealed record PlanOrder
+internal sealed record PlanApprovalBody
 {
     /// <summary>The hash of the plan that was reviewed.</summary>
     public required string Hash { get; init; }

@@ -1,5 +1,3 @@
-using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Web.Access;
@@ -7,116 +5,67 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Repair plans for a split, their approval and progress.</summary>
-internal static class PlanRoutes
+internal sealed class PlanRoutes(
+    ClusterLookup clusters,
+    RepairCoordinator repairs,
+    DivergenceMonitor divergences,
+    RepairDirectory directory,
+    RepairAutomation automation,
+    RepairLog log
+)
 {
-    const string Path = "/api/v1/clusters/{name}/plan";
-
-    static readonly ApiParameter s_name = new("name", "path", "string", "The cluster's name.");
-
-    static readonly ApiParameter s_keep = new(
-        "keep",
-        "query",
-        "string",
-        "The primary to keep, if the evidence does not decide."
-    );
+    const string Path = "/api/v1/clusters/{name}";
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
-            Path,
-            "Get the plan that ends a cluster's split, or the reasons why there is none.",
-            SecurityHeaders.Wrap(ShowAsync)
+            $"{Path}/plan",
+            "planCluster",
+            "Get the plan that ends a cluster's split, or the reasons why there is none."
         )
-        {
-            Id = "planCluster",
-            Parameters = [s_name, s_keep],
-            Response = ApiJson.Compact.PlanReport,
-            ErrorStatuses = [404, 503],
-        },
-        new(
-            "POST",
-            Path,
-            "Approve a plan by its hash and start it.",
-            Authorization.ForAction(Authorization.LeaderOnly(ApproveAsync), Permission.Approve)
-        )
-        {
-            Id = "approvePlan",
-            Parameters = [s_name],
-            Body = ApiJson.Strict.PlanOrder,
-            Response = ApiJson.Compact.RunReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 404, 409, 415, 422, 503],
-        },
-        new(
-            "GET",
-            "/api/v1/clusters/{name}/repair",
-            "Get the progress of the current or last repair.",
-            SecurityHeaders.Wrap(LastRun)
-        )
-        {
-            Id = "getRepair",
-            Parameters = [s_name],
-            Response = ApiJson.Compact.RunReport,
-            ErrorStatuses = [404, 503],
-        },
+            .Takes(
+                ApiParameter.Cluster,
+                ApiParameter.Query("keep", "The primary to keep, if the evidence does not decide.")
+            )
+            .Fails(404, 503)
+            .Returns((PlanRoutes routes, ApiRequest request) => routes.GetAsync(request)),
+        new ApiOperation("POST", $"{Path}/plan", "approvePlan", "Approve a plan by its hash and start it.")
+            .Requires(Permission.Approve, isLeaderOnly: true)
+            .Takes(ApiParameter.Cluster)
+            .Fails(404, 422, 503)
+            .Returns(
+                (PlanRoutes routes, ApiRequest request, PlanApprovalBody body) => routes.ApproveAsync(request, body)
+            ),
+        new ApiOperation("GET", $"{Path}/repair", "getRepair", "Get the progress of the current or last repair.")
+            .Takes(ApiParameter.Cluster)
+            .Fails(404, 503)
+            .Returns((PlanRoutes routes, ApiRequest request) => routes.GetRun(request.Cluster)),
     ];
 
-    static Task LastRun(HttpContext context)
-    {
-        try
-        {
-            return context.Service<RepairCoordinator>().GetLatestRun(context.RouteText("name")) is { } run
-                ? context.Json(RunReport.From(run), ApiJson.Compact.RunReport)
-                : context.Error(
-                    StatusCodes.Status404NotFound,
-                    $"No repair has run for cluster '{context.RouteText("name")}'."
-                );
-        }
-        catch (JournalException fault)
-        {
-            return context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
-    }
-
-    static async Task ShowAsync(HttpContext context)
-    {
-        var (name, keep) = (context.RouteText("name"), context.Request.Query["keep"].ToString());
-        try
-        {
-            var shown = await context
-                .Service<RepairCoordinator>()
-                .GetStatusAsync(name, keep.Length > 0 ? keep : null, context.RequestAborted);
-            if (shown is null)
-                await context.Error(StatusCodes.Status404NotFound, ClusterRoutes.NotFoundMessage(context, name));
-            else
-                await context.Json(
-                    PlanReport.From(shown, context.Service<DivergenceMonitor>().GetLatest(name)) with
-                    {
-                        Automation = context.Service<RepairDirectory>().FindCluster(name) is { } cluster
-                            ? AutomationReport.From(context.Service<RepairAutomation>().GetStatus(cluster))
-                            : null,
-                        StandingOrder = context.Service<RepairLog>().InstructionsFor(name).Order?.Description,
-                    },
-                    ApiJson.Compact.PlanReport
-                );
-        }
-        catch (JournalException fault)
-        {
-            await context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
-    }
-
-    static async Task ApproveAsync(HttpContext context, Actor actor)
-    {
-        if (await RequestBody.ReadAsync(context, ApiJson.Strict.PlanOrder) is not { } order)
-            return;
-        var approval = new PlanApproval(context.RouteText("name"), order.Hash, order.Keep, order.Reason, actor);
-        await context.ActAsync(
-            // The approval counts even if the client disconnects.
-            () => context.Service<RepairCoordinator>().ApproveAsync(approval, CancellationToken.None),
-            RunReport.From,
-            ApiJson.Compact.RunReport
+    RunReport GetRun(string name) =>
+        RunReport.From(
+            repairs.GetLatestRun(name) ?? throw new RequestException(404, $"No repair has run for cluster '{name}'.")
         );
+
+    async Task<PlanReport> GetAsync(ApiRequest request)
+    {
+        var name = request.Cluster;
+        var status =
+            await repairs.GetStatusAsync(name, request.Query("keep"), request.Aborted) ?? throw clusters.NotFound(name);
+        var cluster = directory.FindCluster(name);
+        return PlanReport.From(status, divergences.GetLatest(name)) with
+        {
+            Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),
+            StandingOrder = log.InstructionsFor(name).Order?.Description,
+        };
+    }
+
+    async Task<RunReport> ApproveAsync(ApiRequest request, PlanApprovalBody body)
+    {
+        var approval = new PlanApproval(request.Cluster, body.Hash, body.Keep, body.Reason, request.Actor);
+        // The approval counts even if the client disconnects.
+        var result = await repairs.ApproveAsync(approval, CancellationToken.None);
+        return RunReport.From(result.OrThrow());
     }
 }

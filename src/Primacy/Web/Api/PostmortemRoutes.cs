@@ -1,69 +1,58 @@
-using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Timelines;
 
 namespace Primacy.Web.Api;
 
 /// <summary>Incident reports for postmortems.</summary>
-internal static class PostmortemRoutes
+internal sealed class PostmortemRoutes(TimelineBuilder timelines, ClusterLookup clusters, IncidentRoutes incidents)
 {
+    const string Path = "/api/v1/incidents/{id}/report";
+
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
-            "/api/v1/incidents/{id}/report",
-            "Get an incident's timeline: observations, state changes, user actions and notifications.",
-            SecurityHeaders.Wrap(context =>
-                IncidentTimelineLoader.LoadAsync(context, timeline => Json(context, timeline))
-            )
+            Path,
+            "reportIncident",
+            "Get an incident's timeline: observations, state changes, user actions and notifications."
         )
-        {
-            Id = "reportIncident",
-            Parameters = [IncidentRoutes.Key],
-            Response = ApiJson.Compact.StoryReport,
-            ErrorStatuses = [404, 503],
-        },
-        new(
-            "GET",
-            "/api/v1/incidents/{id}/report.md",
-            "Get an incident's timeline as Markdown.",
-            SecurityHeaders.Wrap(context =>
-                IncidentTimelineLoader.LoadAsync(context, timeline => Markdown(context, timeline))
-            )
-        )
-        {
-            Id = "reportIncidentAsMarkdown",
-            Parameters = [IncidentRoutes.Key],
-            ErrorStatuses = [404, 503],
-        },
+            .Takes(ApiParameter.Incident)
+            .Fails(404, 503)
+            .Returns((PostmortemRoutes routes, ApiRequest request) => routes.JsonAsync(request.Context)),
+        new ApiOperation("GET", $"{Path}.md", "reportIncidentAsMarkdown", "Get an incident's timeline as Markdown.")
+            .Takes(ApiParameter.Incident)
+            .Fails(404, 503)
+            .Responds((PostmortemRoutes routes, ApiRequest request) => routes.MarkdownAsync(request.Context)),
     ];
 
-    static Task Json(HttpContext context, IncidentTimeline timeline)
+    /// <summary>Returns the timeline of the incident in the route, or ends the request.</summary>
+    public async Task<IncidentTimeline> LoadAsync(HttpContext context)
     {
-        Name(context, timeline, "json");
-        var incident = IncidentRoutes.Report(
-            timeline.Incident,
-            context.Service<ActiveMutes>(),
-            context.Service<TimeProvider>().GetUtcNow()
-        );
-        return context.Json(StoryReport.From(timeline, incident), ApiJson.Compact.StoryReport);
+        var key = context.Route("id");
+        return await timelines.BuildAsync(key, clusters.PolicyOf, context.RequestAborted)
+            ?? throw IncidentRoutes.NotFound(key);
     }
 
-    static Task Markdown(HttpContext context, IncidentTimeline timeline)
+    async Task<IncidentTimelineReport> JsonAsync(HttpContext context)
     {
-        Name(context, timeline, "md");
-        context.Response.ContentType = "text/markdown; charset=utf-8";
-        return context.Response.WriteAsync(TimelineMarkdown.Of(timeline), context.RequestAborted);
+        var timeline = await DownloadAsync(context, "json");
+        return IncidentTimelineReport.From(timeline, incidents.Report(timeline.Incident));
     }
 
-    /// <summary>Sets the name under which a browser saves the report.</summary>
-    static void Name(HttpContext context, IncidentTimeline timeline, string extension) =>
-        context.Response.Headers.ContentDisposition =
-            $"attachment; filename=\"{IncidentTimelineLoader.FileName(timeline, extension)}\"";
+    async Task<IResult> MarkdownAsync(HttpContext context) =>
+        TypedResults.Text(TimelineMarkdown.Of(await DownloadAsync(context, "md")), "text/markdown; charset=utf-8");
+
+    /// <summary>Loads the timeline, and names its file with characters that all systems accept.</summary>
+    async Task<IncidentTimeline> DownloadAsync(HttpContext context, string extension)
+    {
+        var timeline = await LoadAsync(context);
+        var name = timeline.Incident.Key.Select(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' ? c : '-');
+        context.Response.Headers.ContentDisposition = $"attachment; filename=\"{string.Concat(name)}.{extension}\"";
+        return timeline;
+    }
 }
 
 /// <summary>One entry of an incident's timeline.</summary>
-internal sealed record MomentReport
+internal sealed record TimelineEntryReport
 {
     public required DateTimeOffset At { get; init; }
 
@@ -77,7 +66,7 @@ internal sealed record MomentReport
 
     public required IReadOnlyList<string> Details { get; init; }
 
-    public static MomentReport From(TimelineEntry entry) =>
+    public static TimelineEntryReport From(TimelineEntry entry) =>
         new()
         {
             At = entry.At,
@@ -89,7 +78,7 @@ internal sealed record MomentReport
 }
 
 /// <summary>An incident with its timeline, for a postmortem.</summary>
-internal sealed record StoryReport
+internal sealed record IncidentTimelineReport
 {
     public required IncidentReport Incident { get; init; }
 
@@ -102,7 +91,7 @@ internal sealed record StoryReport
     public required double Seconds { get; init; }
 
     /// <summary>The entries, oldest first.</summary>
-    public required IReadOnlyList<MomentReport> Moments { get; init; }
+    public required IReadOnlyList<TimelineEntryReport> Moments { get; init; }
 
     /// <summary>The notifications, oldest first.</summary>
     public required IReadOnlyList<DeliveryReport> Deliveries { get; init; }
@@ -110,45 +99,14 @@ internal sealed record StoryReport
     /// <summary>Missing parts of the timeline, and why they are missing.</summary>
     public required IReadOnlyList<string> Gaps { get; init; }
 
-    public static StoryReport From(IncidentTimeline timeline, IncidentReport incident) =>
+    public static IncidentTimelineReport From(IncidentTimeline timeline, IncidentReport incident) =>
         new()
         {
             Incident = incident,
             Until = timeline.Until,
             Seconds = timeline.Duration.TotalSeconds,
-            Moments = [.. timeline.Entries.Select(MomentReport.From)],
+            Moments = [.. timeline.Entries.Select(TimelineEntryReport.From)],
             Deliveries = [.. timeline.Deliveries.Select(DeliveryReport.From)],
             Gaps = timeline.Gaps,
         };
-}
-
-/// <summary>Loads incident timelines for requests.</summary>
-internal static class IncidentTimelineLoader
-{
-    /// <summary>Loads the timeline of the incident in the route and passes it on, or responds with the error.</summary>
-    public static async Task LoadAsync(HttpContext context, Func<IncidentTimeline, Task> show)
-    {
-        var key = context.RouteText("id");
-        IncidentTimeline? timeline;
-        try
-        {
-            timeline = await context
-                .Service<TimelineBuilder>()
-                .BuildAsync(key, name => ExplanationEndpoint.PolicyOf(context, name), context.RequestAborted);
-        }
-        catch (JournalException fault)
-        {
-            await context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-            return;
-        }
-        if (timeline is null)
-            await context.Error(StatusCodes.Status404NotFound, IncidentRoutes.NotFoundMessage(key));
-        else
-            await show(timeline);
-    }
-
-    /// <summary>Returns a file name for a report, with characters that all systems accept.</summary>
-    public static string FileName(IncidentTimeline timeline, string extension) =>
-        string.Concat(timeline.Incident.Key.Select(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' ? c : '-'))
-        + $".{extension}";
 }

@@ -7,59 +7,47 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Tests of notification receivers.</summary>
-internal static class ReceiverRoutes
+internal sealed class ReceiverRoutes(ReceiverTester tester, MuteService mutes)
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "POST",
             "/api/v1/receivers/test",
-            "Send a test incident, firing and resolved, to one or all receivers.",
-            Authorization.ForAction(TestAsync)
+            "testReceivers",
+            "Send a test incident, firing and resolved, to one or all receivers."
         )
-        {
-            Id = "testReceivers",
-            Parameters = [new("receiver", "query", "string", "The name of a receiver; all if omitted.")],
-            Response = ApiJson.Compact.IReadOnlyListReceiverTestReport,
-            IsMutation = true,
-            ErrorStatuses = [404, 503],
-        },
+            .Requires(Permission.Mute)
+            .Takes(ApiParameter.Query("receiver", "The name of a receiver; all if omitted."))
+            .Fails(404, 503)
+            .Returns(
+                (ReceiverRoutes routes, ApiRequest request) =>
+                    routes.TestAsync(request.Query("receiver"), request.Actor)
+            ),
     ];
 
-    /// <summary>Runs a test after writing it to the audit log. Returns the results, or a status and an error.</summary>
-    public static async Task<(IReadOnlyList<ReceiverTestResult> Results, int Status, string Error)> RunAsync(
-        HttpContext context,
-        string name,
-        Actor actor
-    )
+    public IReadOnlyList<string> Names => tester.Names;
+
+    /// <summary>Tests a receiver, or all if the name is null, after writing the test to the audit log.</summary>
+    public async Task<IReadOnlyList<ReceiverTestReport>> TestAsync(string? name, Actor actor)
     {
-        var tester = context.Service<ReceiverTester>();
-        if (tester.Names.Count == 0)
-            return ([], 404, "No receiver is configured. See /docs/notifications.");
-        if (name.Length > 0 && !tester.Names.Contains(name))
-            return ([], 404, $"There is no receiver '{name}'. Receivers: {string.Join(", ", tester.Names)}.");
+        if (Names.Count == 0)
+            throw new RequestException(404, "No receiver is configured. See /docs/notifications.");
+        if (name is not null && !Names.Contains(name))
+            throw new RequestException(404, $"There is no receiver '{name}'. Receivers: {string.Join(", ", Names)}.");
         try
         {
-            context.Service<MuteService>().RecordAudit("receiver.test", name.Length > 0 ? name : "all", null, actor);
+            mutes.RecordAudit("receiver.test", name ?? "all", null, actor);
         }
         catch (JournalException fault)
         {
-            return ([], 503, $"Nothing was sent, because the journal cannot be written: {fault.Message}");
+            throw new RequestException(
+                503,
+                $"Nothing was sent, because the journal cannot be written: {fault.Message}"
+            );
         }
-        return (await tester.RunAsync(name.Length > 0 ? name : null, actor.Name) ?? [], 200, "");
-    }
-
-    static async Task TestAsync(HttpContext context, Actor actor)
-    {
-        var (results, status, error) = await RunAsync(context, context.Request.Query["receiver"].ToString(), actor);
-        await (
-            error.Length > 0
-                ? context.Error(status, error)
-                : context.Json(
-                    [.. results.Select(ReceiverTestReport.From)],
-                    ApiJson.Compact.IReadOnlyListReceiverTestReport
-                )
-        );
+        var results = await tester.RunAsync(name, actor.Name) ?? [];
+        return [.. results.Select(ReceiverTestReport.From)];
     }
 }
 

@@ -1,40 +1,24 @@
-using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
 /// <summary>Reloads the configuration, under the path that Prometheus and Alertmanager use.</summary>
-internal static class ReloadRoutes
+internal sealed class ReloadRoutes(MuteService mutes, Reload reload)
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("POST", "/-/reload", "Reload the configuration.", Authorization.ForAction(ReloadAsync, Permission.Approve))
-        {
-            Id = "reload",
-            IsMutation = true,
-            ErrorStatuses = [422, 503],
-        },
+        new ApiOperation("POST", "/-/reload", "reload", "Reload the configuration.")
+            .Requires(Permission.Approve)
+            .Fails(422, 503)
+            .Responds((ReloadRoutes routes, ApiRequest request) => routes.ReloadAsync(request)),
     ];
 
-    static async Task ReloadAsync(HttpContext context, Actor actor)
+    async Task<IResult> ReloadAsync(ApiRequest request)
     {
-        try
-        {
-            context
-                .Service<MuteService>()
-                .RecordAudit("configuration.reload", "configuration", context.Reason(), actor);
-        }
-        catch (JournalException fault)
-        {
-            await context.Error(503, $"Nothing was changed, because the journal cannot be written: {fault.Message}");
-            return;
-        }
-        var errors = await context.Service<Reload>()(context.RequestAborted);
-        if (errors.Count == 0)
-            await context.Text(StatusCodes.Status200OK, ["reloaded"]);
-        else
-            await context.Error(StatusCodes.Status422UnprocessableEntity, errors);
+        mutes.RecordAudit("configuration.reload", "configuration", request.Reason, request.Actor);
+        var errors = await reload(request.Aborted);
+        return errors.Count == 0 ? PlainText.Of(200, "reloaded") : throw new RequestException(422, errors);
     }
 }
 

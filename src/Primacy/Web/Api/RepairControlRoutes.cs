@@ -1,5 +1,3 @@
-using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Readiness;
@@ -8,26 +6,25 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Readiness for repairs, vetoes and standing orders.</summary>
-internal static class RepairControlRoutes
+internal sealed class RepairControlRoutes(
+    ClusterLookup clusters,
+    RepairReadinessMonitor readiness,
+    RepairControls controls
+)
 {
     const string Path = "/api/v1/clusters/{name}/repair";
 
-    static readonly ApiParameter s_name = new("name", "path", "string", "The cluster's name.");
-
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new(
+        new ApiOperation(
             "GET",
             $"{Path}/readiness",
-            "Check whether each member could be repaired if it lost a split.",
-            SecurityHeaders.Wrap(CheckAsync)
+            "getRepairReadiness",
+            "Check whether each member could be repaired if it lost a split."
         )
-        {
-            Id = "getRepairReadiness",
-            Parameters = [s_name],
-            Response = ApiJson.Compact.RepairReadinessReport,
-            ErrorStatuses = [404],
-        },
+            .Takes(ApiParameter.Cluster)
+            .Fails(404)
+            .Returns((RepairControlRoutes routes, ApiRequest request) => routes.CheckAsync(request)),
         .. RepairControl.All.Select(OperationOf),
     ];
 
@@ -36,51 +33,24 @@ internal static class RepairControlRoutes
         control == RepairControl.Veto ? Permission.Mute : Permission.Approve;
 
     static ApiOperation OperationOf(RepairControl control) =>
-        new(
-            "POST",
-            $"{Path}/{control.Name}",
-            control.Description,
-            Authorization.ForAction(
-                Authorization.LeaderOnly((context, actor) => ApplyAsync(context, actor, control)),
-                PermissionFor(control)
-            )
-        )
-        {
-            Id = $"{control.Name}Repair",
-            Parameters = [s_name],
-            Body = ApiJson.Strict.RepairControlOrder,
-            Response = ApiJson.Compact.RepairControlReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 404, 409, 415, 422, 503],
-        };
+        new ApiOperation("POST", $"{Path}/{control.Name}", $"{control.Name}Repair", control.Description)
+            .Requires(PermissionFor(control), isLeaderOnly: true)
+            .Takes(ApiParameter.Cluster)
+            .Fails(404, 422, 503)
+            .Returns(
+                (RepairControlRoutes routes, ApiRequest request, RepairControlBody body) =>
+                    routes.ApplyAsync(new(control, request.Cluster, body.Instance, body.Reason, request.Actor))
+            );
 
-    static async Task CheckAsync(HttpContext context)
-    {
-        var name = context.RouteText("name");
-        if (context.Service<SnapshotFeed>().Newest.GetValueOrDefault(name) is not { } snapshot)
-        {
-            await context.Error(StatusCodes.Status404NotFound, ClusterRoutes.NotFoundMessage(context, name));
-            return;
-        }
-        var readiness = await context.Service<RepairReadinessMonitor>().CheckAsync(snapshot, context.RequestAborted);
-        await context.Json(RepairReadinessReport.From(readiness), ApiJson.Compact.RepairReadinessReport);
-    }
+    async Task<RepairReadinessReport> CheckAsync(ApiRequest request) =>
+        RepairReadinessReport.From(await readiness.CheckAsync(clusters.Get(request.Cluster), request.Aborted));
 
-    static async Task ApplyAsync(HttpContext context, Actor actor, RepairControl control)
-    {
-        if (await RequestBody.ReadAsync(context, ApiJson.Strict.RepairControlOrder) is not { } order)
-            return;
-        var request = new RepairControlRequest(control, context.RouteText("name"), order.Instance, order.Reason, actor);
-        await context.ActAsync(
-            () => context.Service<RepairControls>().ApplyAsync(request),
-            effect => new RepairControlReport(effect),
-            ApiJson.Compact.RepairControlReport
-        );
-    }
+    async Task<RepairControlReport> ApplyAsync(RepairControlRequest request) =>
+        new((await controls.ApplyAsync(request)).OrThrow());
 }
 
 /// <summary>Request body of an instruction about repairs.</summary>
-internal sealed record RepairControlOrder
+internal sealed record RepairControlBody
 {
     /// <summary>The reason, for the audit log.</summary>
     public required string Reason { get; init; }

@@ -5,101 +5,70 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Silences.</summary>
-internal static class SilenceRoutes
+internal sealed class SilenceRoutes(MuteService mutes, TimeProvider time)
 {
-    static readonly ApiParameter s_id = new("id", "path", "string", "The silence's id.");
+    const string Path = "/api/v1/silences";
 
-    static readonly ApiParameter s_all = new("all", "query", "boolean", "Include silences that have ended.");
+    static readonly ApiParameter s_id = new("id", "path", "string", "The silence's id.");
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new("GET", "/api/v1/silences", "List silences, newest first.", SecurityHeaders.Wrap(List))
-        {
-            Id = "listSilences",
-            Parameters = [s_all, ApiParameter.Limit, ApiParameter.After],
-            Response = ApiJson.Compact.IReadOnlyListSilenceReport,
-            ErrorStatuses = [400],
-        },
-        new("POST", "/api/v1/silences", "Mute notifications of matching incidents.", Authorization.ForAction(AddAsync))
-        {
-            Id = "addSilence",
-            Body = ApiJson.Strict.SilenceOrder,
-            Response = ApiJson.Compact.SilenceReport,
-            IsMutation = true,
-            ErrorStatuses = [400, 415, 422, 503],
-        },
-        new("GET", "/api/v1/silences/{id}", "Get a silence.", SecurityHeaders.Wrap(One))
-        {
-            Id = "getSilence",
-            Parameters = [s_id],
-            Response = ApiJson.Compact.SilenceReport,
-            ErrorStatuses = [404],
-        },
-        new("DELETE", "/api/v1/silences/{id}", "End a silence now.", Authorization.ForAction(Expire))
-        {
-            Id = "expireSilence",
-            Parameters = [s_id, ApiParameter.Reason],
-            Response = ApiJson.Compact.SilenceReport,
-            IsMutation = true,
-            ErrorStatuses = [404, 503],
-        },
+        new ApiOperation("GET", Path, "listSilences", "List silences, newest first.")
+            .Takes(ApiParameter.All("Include silences that have ended."))
+            .Paged()
+            .Returns((SilenceRoutes routes, ApiRequest request) => routes.List(request)),
+        new ApiOperation("POST", Path, "addSilence", "Mute notifications of matching incidents.")
+            .Requires(Permission.Mute)
+            .Fails(422, 503)
+            .Returns((SilenceRoutes routes, ApiRequest request, SilenceBody body) => routes.Add(body, request.Actor)),
+        new ApiOperation("GET", $"{Path}/{{id}}", "getSilence", "Get a silence.")
+            .Takes(s_id)
+            .Fails(404)
+            .Returns((SilenceRoutes routes, ApiRequest request) => routes.Get(request.Id)),
+        new ApiOperation("DELETE", $"{Path}/{{id}}", "expireSilence", "End a silence now.")
+            .Requires(Permission.Mute)
+            .Takes(s_id, ApiParameter.Reason)
+            .Fails(404, 503)
+            .Returns((SilenceRoutes routes, ApiRequest request) => routes.Expire(request)),
     ];
 
-    static Task List(HttpContext context)
+    /// <summary>Adds a silence, or ends the request.</summary>
+    public SilenceReport Add(SilenceBody body, Actor actor)
     {
-        if (Paging.Parse(context.Request) is not { } paging)
-            return Paging.RejectAsync(context);
-        var (now, isAll) = (Now(context), context.Request.Query["all"] == "true");
-        var all = context
-            .Service<ActiveMutes>()
+        var now = time.GetUtcNow();
+        var silence = new Silence
+        {
+            Id = Guid.NewGuid().ToString(),
+            Matchers = body.Matchers.Select(one => one.ToMatcher()).ToEquatableArray(),
+            StartsAt = body.StartsAt?.ToUniversalTime() ?? now,
+            EndsAt = body.EndsAt.ToUniversalTime(),
+            CreatedBy = actor.Name,
+            Comment = body.Comment,
+            CreatedAt = now,
+        };
+        return Report(mutes.AddSilence(silence, actor).OrThrow());
+    }
+
+    IReadOnlyList<SilenceReport> List(ApiRequest request)
+    {
+        var (now, isAll) = (time.GetUtcNow(), request.Query("all") == "true");
+        var all = mutes
             .Mutes.Silences.Where(one => isAll || one.EndsAt > now)
             .OrderByDescending(one => one.CreatedAt)
             .ThenBy(one => one.Id, StringComparer.Ordinal);
-        var part = paging.PageOf(all, one => one.Id);
-        if (part.Count > 0)
-            paging.AddNextLink(context, part.Count, part[^1].Id);
-        return context.Json(
-            [.. part.Select(one => SilenceReport.From(one, now))],
-            ApiJson.Compact.IReadOnlyListSilenceReport
-        );
+        return new Paging(request).PageOf(all.Select(one => SilenceReport.From(one, now)), one => one.Id);
     }
 
-    static Task One(HttpContext context) =>
-        context.Service<ActiveMutes>().Mutes.Silences.FirstOrDefault(one => one.Id == context.RouteText("id"))
-            is { } found
-            ? context.Json(SilenceReport.From(found, Now(context)), ApiJson.Compact.SilenceReport)
-            : context.Error(404, $"There is no silence '{context.RouteText("id")}'. /api/v1/silences lists them.");
-
-    static async Task AddAsync(HttpContext context, Actor actor)
-    {
-        if (await RequestBody.ReadAsync(context, ApiJson.Strict.SilenceOrder) is { } order)
-            await context.ActAsync(
-                acts => acts.AddSilence(Silence(order, actor, Now(context)), actor),
-                done => SilenceReport.From(done, Now(context)),
-                ApiJson.Compact.SilenceReport
-            );
-    }
-
-    static Task Expire(HttpContext context, Actor actor) =>
-        context.ActAsync(
-            acts => acts.ExpireSilence(context.RouteText("id"), context.Reason(), actor),
-            done => SilenceReport.From(done, Now(context)),
-            ApiJson.Compact.SilenceReport
+    SilenceReport Get(string id) =>
+        Report(
+            mutes.Mutes.Silences.FirstOrDefault(one => one.Id == id)
+                ?? throw new RequestException(404, $"There is no silence '{id}'. /api/v1/silences lists them.")
         );
 
-    static Silence Silence(SilenceOrder order, Actor actor, DateTimeOffset now) =>
-        new()
-        {
-            Id = Guid.NewGuid().ToString(),
-            Matchers = order.Matchers.Select(one => one.ToMatcher()).ToEquatableArray(),
-            StartsAt = order.StartsAt?.ToUniversalTime() ?? now,
-            EndsAt = order.EndsAt.ToUniversalTime(),
-            CreatedBy = actor.Name,
-            Comment = order.Comment,
-            CreatedAt = now,
-        };
+    SilenceReport Expire(ApiRequest request) =>
+        Report(mutes.ExpireSilence(request.Id, request.Reason, request.Actor).OrThrow());
 
-    static DateTimeOffset Now(HttpContext context) => context.Service<TimeProvider>().GetUtcNow();
+    SilenceReport Report(Silence silence) => SilenceReport.From(silence, time.GetUtcNow());
 }
 
 /// <summary>A condition on one label, as Alertmanager's API writes it.</summary>
@@ -112,7 +81,7 @@ internal sealed record MatcherReport(string Name, string Value, bool IsRegex = f
 }
 
 /// <summary>Request body that creates a silence. The creator is the authenticated user.</summary>
-internal sealed record SilenceOrder
+internal sealed record SilenceBody
 {
     public required IReadOnlyList<MatcherReport> Matchers { get; init; }
 

@@ -1,230 +1,183 @@
 using System.Globalization;
-using Primacy.Monitoring;
 using Primacy.Muting;
-using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
+using RazorSlices;
 
 namespace Primacy.Web.Pages;
 
 /// <summary>Forms that silence, acknowledge and schedule maintenance. They work without JavaScript.</summary>
-internal static class MutePages
+internal sealed class MutePages(
+    Forms forms,
+    Authorization authorization,
+    MuteService mutes,
+    SilenceRoutes silences,
+    MaintenanceRoutes maintenance,
+    ReceiverRoutes receivers,
+    IncidentLookup incidents,
+    ClusterLookup clusters,
+    TimeProvider time
+) : IEndpoints
 {
-    public static void Map(IEndpointRouteBuilder app)
+    const string Path = "/silences";
+
+    public void Map(IEndpointRouteBuilder app)
     {
-        app.MapGet("/silences", SecurityHeaders.Wrap(context => ShowAsync(context, Silences(context))));
-        app.MapPost("/silences", Authorization.ForAction(WithForm(Silence)));
-        app.MapPost("/maintenance", Authorization.ForAction(WithForm(Plan)));
-        app.MapPost("/silences/end", Authorization.ForAction(WithForm(End)));
-        app.MapPost("/receivers/test", Authorization.ForAction(WithForm(TestReceiversAsync)));
-        app.MapGet("/acknowledge", Authorization.ForUser(AskForAcknowledgement));
-        app.MapPost("/acknowledge", Authorization.ForAction(WithForm(Acknowledge)));
-        // Only this path makes a browser ask for credentials, which it then sends with every request.
-        app.MapGet(
-            "/sign-in",
-            Authorization.ForUser((context, _) => GoTo(context, Destination(context)), Permission.Read)
-        );
+        var rule = new AccessRule(Permission.Mute);
+        app.MapRead(Path, context => Templates.Of(Silences(context)));
+        forms.MapPost(app, Path, rule, SilenceAsync);
+        forms.MapPost(app, "/maintenance", rule, ScheduleAsync);
+        forms.MapPost(app, "/silences/end", rule, EndAsync);
+        forms.MapPost(app, "/receivers/test", rule, TestReceiversAsync);
+        forms.MapPost(app, "/acknowledge", rule, AcknowledgeAsync);
+        app.MapRead("/acknowledge", context => AskForAcknowledgement(context, authorization.Require(context, rule)));
+        app.MapRead("/sign-in", SignIn);
     }
 
-    /// <summary>Accepts a form only if its antiforgery token is valid.</summary>
-    public static Func<HttpContext, Actor, Task> WithForm(Func<HttpContext, Actor, IFormCollection, Task> handler) =>
-        async (context, actor) =>
+    /// <summary>Only this path makes a browser ask for credentials, which it then sends with every request.</summary>
+    IResult SignIn(HttpContext context)
+    {
+        authorization.Require(context, new AccessRule(Permission.Read));
+        // Only paths of this service are allowed; an open redirect would abuse the users' trust.
+        return Forms.SeeOther(context, context.Query("to") == Path ? Path : "/");
+    }
+
+    Task<IResult> SilenceAsync(PostedForm form)
+    {
+        var (cluster, verdict, comment, hours) = (form["cluster"], form["verdict"], form["comment"], Hours(form));
+        return SubmitAsync(
+            form,
+            Add,
+            page => page with { Cluster = cluster, Verdict = verdict, Comment = comment, Hours = hours }
+        );
+
+        void Add()
         {
-            if (!context.Request.HasFormContentType)
+            // A misspelled name would create a silence that matches nothing.
+            if (cluster.Length > 0 && !clusters.Names.Contains(cluster))
+                throw new RequestException(422, $"There is no cluster '{cluster}'.");
+            MatcherReport[] matchers = [new(IncidentLabels.Cluster, cluster), new(IncidentLabels.Verdict, verdict)];
+            var now = time.GetUtcNow();
+            var body = new SilenceBody
             {
-                await context.Error(
-                    StatusCodes.Status415UnsupportedMediaType,
-                    "This address accepts forms only. For the API, see /openapi.json."
-                );
-                return;
-            }
-            var form = await context.Request.ReadFormAsync(context.RequestAborted);
-            if (context.Service<AntiforgeryTokens>().IsValid(actor, form[AntiforgeryTokens.Field].ToString()))
-                await handler(context, actor, form);
-            else
-                await context.Error(
-                    StatusCodes.Status403Forbidden,
-                    "This form has expired, because Primacy was restarted, or it came from another site. Reload the page."
-                );
-        };
-
-    static Task Silence(HttpContext context, Actor actor, IFormCollection form)
-    {
-        var (cluster, verdict, comment) = (Text(form, "cluster"), Text(form, "verdict"), Text(form, "comment"));
-        var now = Now(context);
-        var silence = new Silence
-        {
-            Id = Guid.NewGuid().ToString(),
-            Matchers =
-            [
-                .. cluster.Length > 0 ? [new Matcher(IncidentLabels.Cluster, cluster)] : Array.Empty<Matcher>(),
-                .. verdict.Length > 0 ? [new Matcher(IncidentLabels.Verdict, verdict)] : Array.Empty<Matcher>(),
-            ],
-            StartsAt = now,
-            EndsAt = now + Hours(form),
-            CreatedBy = actor.Name,
-            Comment = comment,
-            CreatedAt = now,
-        };
-        // A misspelled name would create a silence that matches nothing.
-        return Finish(
-            context,
-            () =>
-                cluster.Length > 0 && !IsWatched(context, cluster)
-                    ? new OperationResult<Silence>.Rejected([$"There is no cluster '{cluster}'."])
-                    : context.Service<MuteService>().AddSilence(silence, actor),
-            "/silences",
-            errors =>
-                ShowAsync(
-                    context,
-                    Silences(context) with
-                    {
-                        Errors = errors,
-                        Cluster = cluster,
-                        Verdict = verdict,
-                        Comment = comment,
-                        Hours = (int)Hours(form).TotalHours,
-                    }
-                )
-        );
+                Matchers = [.. matchers.Where(matcher => matcher.Value.Length > 0)],
+                StartsAt = now,
+                EndsAt = now.AddHours(hours),
+                Comment = comment,
+            };
+            silences.Add(body, form.Actor);
+        }
     }
 
-    /// <summary>Shows the responses at once instead of redirecting, because they are not stored.</summary>
-    static async Task TestReceiversAsync(HttpContext context, Actor actor, IFormCollection form)
-    {
-        var (results, status, error) = await ReceiverRoutes.RunAsync(context, Text(form, "receiver"), actor);
-        context.Response.StatusCode = status;
-        await ShowAsync(
-            context,
-            Silences(context) with
-            {
-                TestResults = [.. results.Select(ReceiverTestReport.From)],
-                Errors = error.Length > 0 ? [error] : [],
-            }
-        );
-    }
-
-    static Task Plan(HttpContext context, Actor actor, IFormCollection form)
+    Task<IResult> ScheduleAsync(PostedForm form)
     {
         var typed = new MaintenanceForm
         {
-            Cluster = Text(form, "cluster"),
-            From = Text(form, "from"),
-            Hours = (int)Hours(form).TotalHours,
-            Reason = Text(form, "reason"),
+            Cluster = form["cluster"],
+            From = form["from"],
+            Hours = Hours(form),
+            Reason = form["reason"],
         };
-        return Finish(
-            context,
-            () =>
-                typed.Begins(Now(context)) is { } from
-                    ? context.Service<MuteService>().ScheduleMaintenance(Window(typed, from, actor), actor)
-                    : new OperationResult<MaintenanceWindow>.Rejected([
-                        $"Invalid start time '{typed.From}'. Enter a UTC time such as {Now(context):yyyy-MM-dd'T'HH:mm}.",
-                    ]),
-            "/silences",
-            errors => ShowAsync(context, Silences(context) with { Errors = errors, Maintenance = typed })
-        );
+        return SubmitAsync(form, Add, page => page with { Maintenance = typed });
+
+        void Add()
+        {
+            var now = time.GetUtcNow();
+            if (typed.Begins(now) is not { } from)
+                throw new RequestException(
+                    422,
+                    $"Invalid start time '{typed.From}'. Enter a UTC time such as {now:yyyy-MM-dd'T'HH:mm}."
+                );
+            var body = new MaintenanceBody
+            {
+                Cluster = typed.Cluster,
+                From = from,
+                Until = from.AddHours(typed.Hours),
+                Reason = typed.Reason,
+            };
+            maintenance.Add(body, form.Actor);
+        }
     }
 
-    static MaintenanceWindow Window(MaintenanceForm typed, DateTimeOffset from, Actor actor) =>
-        new()
-        {
-            Id = Guid.NewGuid().ToString(),
-            Cluster = typed.Cluster,
-            From = from,
-            Until = from.AddHours(typed.Hours),
-            By = actor.Name,
-            Reason = typed.Reason,
-        };
-
-    static Task End(HttpContext context, Actor actor, IFormCollection form)
+    Task<IResult> EndAsync(PostedForm form)
     {
-        var (acts, id, why) = (context.Service<MuteService>(), Text(form, "id"), Text(form, "why"));
-        Task Refuse(IReadOnlyList<string> errors) => ShowAsync(context, Silences(context) with { Errors = errors });
-        return Text(form, "kind") switch
+        var (id, why, actor) = (form["id"], form["why"], form.Actor);
+        Action end = form["kind"] switch
         {
-            "silence" => Finish(context, () => acts.ExpireSilence(id, why, actor), "/silences", Refuse),
-            "acknowledgement" => Finish(context, () => acts.Unacknowledge(id, why, actor), "/silences", Refuse),
-            "maintenance" => Finish(context, () => acts.EndMaintenance(id, why, actor), "/silences", Refuse),
-            var other => context.Error(
-                StatusCodes.Status400BadRequest,
+            "silence" => () => mutes.ExpireSilence(id, why, actor).OrThrow(),
+            "acknowledgement" => () => mutes.Unacknowledge(id, why, actor).OrThrow(),
+            "maintenance" => () => mutes.EndMaintenance(id, why, actor).OrThrow(),
+            var other => throw new RequestException(
+                400,
                 $"'kind' must be silence, acknowledgement or maintenance, got '{other}'."
             ),
         };
+        return SubmitAsync(form, end, page => page);
     }
 
-    static Task AskForAcknowledgement(HttpContext context, Actor actor)
+    /// <summary>Shows the responses at once instead of redirecting, because they are not stored.</summary>
+    async Task<IResult> TestReceiversAsync(PostedForm form)
     {
-        var key = context.Request.Query["incident"].ToString();
-        return Acknowledgement(context, actor, key) is { } model
-            ? ShowAsync(context, model)
-            : context.Error(StatusCodes.Status404NotFound, $"There is no incident '{key}'.");
+        IReadOnlyList<ReceiverTestReport> results = [];
+        var errors = await Forms.TryAsync(async () =>
+            results = await receivers.TestAsync(form.Optional("receiver"), form.Actor)
+        );
+        return Templates.Of(Silences(form.Context) with { TestResults = results, Errors = errors });
     }
 
-    static Task Acknowledge(HttpContext context, Actor actor, IFormCollection form)
+    RazorSlice AskForAcknowledgement(HttpContext context, Actor actor)
     {
-        var (key, why, hours) = (Text(form, "incident"), Text(form, "why"), Hours(form));
-        return Finish(
-            context,
-            () => context.Service<MuteService>().Acknowledge(key, Now(context) + hours, why, actor),
-            "/",
-            errors =>
-                Acknowledgement(context, actor, key) is { } model
-                    ? ShowAsync(context, model with { Errors = errors, Reason = why, Hours = (int)hours.TotalHours })
-                    : context.Error(StatusCodes.Status404NotFound, errors)
+        var key = context.Query("incident") ?? "";
+        return Templates.Of(
+            Acknowledgement(actor, key) ?? throw new RequestException(404, $"There is no incident '{key}'.")
         );
     }
 
-    /// <summary>Redirects after a successful action, so that reloading the page does not repeat it.</summary>
-    static Task Finish<T>(
-        HttpContext context,
-        Func<OperationResult<T>> act,
-        string next,
-        Func<IReadOnlyList<string>, Task> refuse
-    )
+    async Task<IResult> AcknowledgeAsync(PostedForm form)
     {
-        try
-        {
-            return act() switch
-            {
-                OperationResult<T>.Rejected refused => Refuse([.. refused.Reasons]),
-                OperationResult<T>.NotFound missing => Refuse([missing.Reason]),
-                _ => GoTo(context, next),
-            };
-        }
-        catch (JournalException fault)
-        {
-            return Refuse([$"Nothing was changed, because the journal cannot be written: {fault.Message}"]);
-        }
-
-        Task Refuse(IReadOnlyList<string> errors)
-        {
-            context.Response.StatusCode = StatusCodes.Status422UnprocessableEntity;
-            return refuse(errors);
-        }
+        var (key, why, hours) = (form["incident"], form["why"], Hours(form));
+        var until = time.GetUtcNow().AddHours(hours);
+        var errors = await TryAsync(() => mutes.Acknowledge(key, until, why, form.Actor).OrThrow());
+        if (errors.Count == 0)
+            return Forms.SeeOther(form.Context, "/");
+        var model = Acknowledgement(form.Actor, key) ?? throw new RequestException(404, errors);
+        return Templates.Of(model with { Errors = errors, Reason = why, Hours = hours });
     }
 
-    static SilencesPage Silences(HttpContext context) =>
+    /// <summary>Performs an action; if it fails, shows the page with the errors and what the user has typed.</summary>
+    async Task<IResult> SubmitAsync(PostedForm form, Action act, Func<SilencesPage, SilencesPage> withInput)
+    {
+        var errors = await TryAsync(act);
+        return errors.Count == 0
+            ? Forms.SeeOther(form.Context, Path)
+            : Templates.Of(withInput(Silences(form.Context)) with { Errors = errors });
+    }
+
+    static Task<IReadOnlyList<string>> TryAsync(Action act) =>
+        Forms.TryAsync(() =>
+        {
+            act();
+            return Task.CompletedTask;
+        });
+
+    SilencesPage Silences(HttpContext context) =>
         new()
         {
-            AllLines = MuteRow.Of(context.Service<ActiveMutes>().Mutes, Now(context)),
-            AllClusters = [.. context.Service<WatchedClusters>()().Select(cluster => cluster.Name)],
-            Form = Authorization.FindActor(context) is { } actor ? FormOf(context, actor) : null,
-            MaySignIn = context.Service<Authenticator>().HasTokens,
-            Receivers = context.Service<ReceiverTester>().Names,
-            Cluster = context.Request.Query["cluster"].ToString(),
-            Maintenance = new MaintenanceForm { Cluster = context.Request.Query["cluster"].ToString() },
+            AllLines = MuteRow.Of(mutes.Mutes, time.GetUtcNow()),
+            AllClusters = [.. clusters.Names],
+            Form = authorization.FindActor(context) is { } actor ? forms.For(actor) : null,
+            MaySignIn = authorization.OffersSignIn,
+            Receivers = receivers.Names,
+            Cluster = context.Query("cluster") ?? "",
+            Maintenance = new MaintenanceForm { Cluster = context.Query("cluster") ?? "" },
         };
 
-    static bool IsWatched(HttpContext context, string cluster) =>
-        context.Service<WatchedClusters>()().Any(one => one.Name == cluster);
-
-    static AcknowledgePage? Acknowledgement(HttpContext context, Actor actor, string key) =>
-        context.Service<IncidentLookup>()(key) is { } incident
+    AcknowledgePage? Acknowledgement(Actor actor, string key) =>
+        incidents(key) is { } incident
             ? new AcknowledgePage
             {
-                Form = FormOf(context, actor),
+                Form = forms.For(actor),
                 Key = incident.Key,
                 Label = VerdictLabels.Of(incident.Code),
                 Cluster = incident.Cluster,
@@ -232,32 +185,9 @@ internal static class MutePages
             }
             : null;
 
-    static ActionForm FormOf(HttpContext context, Actor actor) =>
-        new(actor.Name, context.Service<AntiforgeryTokens>().Create(actor));
-
-    static Task ShowAsync(HttpContext context, SilencesPage model) =>
-        ((IResult)Templates.Of(model)).ExecuteAsync(context);
-
-    static Task ShowAsync(HttpContext context, AcknowledgePage model) =>
-        ((IResult)Templates.Of(model)).ExecuteAsync(context);
-
-    static Task GoTo(HttpContext context, string path)
-    {
-        context.Response.StatusCode = StatusCodes.Status303SeeOther;
-        context.Response.Headers.Location = path;
-        return Task.CompletedTask;
-    }
-
-    /// <summary>Only paths of this service are allowed; an open redirect would abuse the users' trust.</summary>
-    static string Destination(HttpContext context) => context.Request.Query["to"] == "/silences" ? "/silences" : "/";
-
-    static string Text(IFormCollection form, string name) => form[name].ToString().Trim();
-
-    static TimeSpan Hours(IFormCollection form) =>
-        int.TryParse(Text(form, "hours"), NumberStyles.None, CultureInfo.InvariantCulture, out var hours)
+    static int Hours(PostedForm form) =>
+        int.TryParse(form["hours"], NumberStyles.None, CultureInfo.InvariantCulture, out var hours)
         && ActionForm.Hours.Contains(hours)
-            ? TimeSpan.FromHours(hours)
-            : TimeSpan.FromHours(ActionForm.HoursDefault);
-
-    static DateTimeOffset Now(HttpContext context) => context.Service<TimeProvider>().GetUtcNow();
+            ? hours
+            : ActionForm.HoursDefault;
 }

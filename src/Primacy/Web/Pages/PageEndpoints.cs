@@ -7,62 +7,67 @@ using Primacy.Web.Live;
 namespace Primacy.Web.Pages;
 
 /// <summary>The overview, the cluster pages, their event streams and assets.</summary>
-internal static class PageEndpoints
+internal sealed class PageEndpoints(
+    OverviewPageFactory overviews,
+    ClusterPageFactory clusters,
+    Authorization authorization,
+    LeadershipState leadership,
+    IHostApplicationLifetime lifetime,
+    TimeProvider time
+) : IEndpoints
 {
-    static readonly StreamLimit s_streams = new(200);
+    readonly StreamLimit _streams = new(200);
 
-    public static void Map(IEndpointRouteBuilder app)
+    public void Map(IEndpointRouteBuilder app)
     {
-        app.MapGet("/", SecurityHeaders.Wrap(Page));
-        app.MapGet("/events", SecurityHeaders.Wrap(EventsAsync));
-        app.MapGet("/clusters/{name}", SecurityHeaders.Wrap(Cluster));
-        app.MapGet("/clusters/{name}/events", SecurityHeaders.Wrap(ClusterEventsAsync));
-        app.MapGet("/assets/{name}", SecurityHeaders.Wrap(Asset));
+        app.MapRead("/", Overview);
+        app.MapGet("/events", EventsAsync);
+        app.MapRead("/clusters/{name}", Cluster);
+        app.MapGet("/clusters/{name}/events", ClusterEventsAsync);
+        app.MapRead("/assets/{name}", Asset);
     }
 
-    static Task Page(HttpContext context)
+    IResult Overview(HttpContext context)
     {
         var query = OverviewQuery.Of(context.Request);
-        var page = Templates.Of(
+        return Templates.Of(
             new OverviewPage
             {
                 Query = query,
-                Leadership = context.Service<LeadershipState>()().Sentence,
-                Content = context.Service<OverviewPageFactory>().CreateRenderer(query)(isLive: false),
-                Now = context.Service<TimeProvider>().GetUtcNow(),
-                Actor = Authorization.FindActor(context)?.Name,
-                MaySignIn = context.Service<Authenticator>().HasTokens,
+                Leadership = leadership().Sentence,
+                Content = overviews.CreateRenderer(query)(isLive: false),
+                Now = time.GetUtcNow(),
+                Actor = authorization.FindActor(context)?.Name,
+                MaySignIn = authorization.OffersSignIn,
             }
         );
-        return ((IResult)page).ExecuteAsync(context);
     }
 
-    static Task Cluster(HttpContext context)
+    IResult Cluster(HttpContext context)
     {
-        var (name, hours) = (context.RouteText("name"), HoursOf(context));
-        if (context.Service<ClusterPageFactory>().CreateRenderer(name, hours) is not { } show)
-            return context.Error(
-                StatusCodes.Status404NotFound,
-                $"There is no cluster '{name}'. The overview lists all clusters."
-            );
-        var page = Templates.Of(
+        var (name, hours) = (context.Route("name"), HoursOf(context));
+        var show =
+            clusters.CreateRenderer(name, hours)
+            ?? throw new RequestException(404, $"There is no cluster '{name}'. The overview lists all clusters.");
+        return Templates.Of(
             new ClusterPage
             {
                 Name = name,
                 Hours = hours,
                 Content = show(isLive: false),
-                Now = context.Service<TimeProvider>().GetUtcNow(),
-                Actor = Authorization.FindActor(context)?.Name,
-                MaySignIn = context.Service<Authenticator>().HasTokens,
+                Now = time.GetUtcNow(),
+                Actor = authorization.FindActor(context)?.Name,
+                MaySignIn = authorization.OffersSignIn,
             }
         );
-        return ((IResult)page).ExecuteAsync(context);
     }
 
-    static Task ClusterEventsAsync(HttpContext context) =>
-        context.Service<ClusterPageFactory>().CreateRenderer(context.RouteText("name"), HoursOf(context)) is { } show
-            ? StreamAsync(context, show)
-            : context.Error(StatusCodes.Status404NotFound, $"There is no cluster '{context.RouteText("name")}'.");
+    Task ClusterEventsAsync(HttpContext context)
+    {
+        var name = context.Route("name");
+        var show = clusters.CreateRenderer(name, HoursOf(context));
+        return StreamAsync(context, show ?? throw new RequestException(404, $"There is no cluster '{name}'."));
+    }
 
     /// <summary>Only the offered periods are accepted; a longer one would read the journal for years.</summary>
     static int HoursOf(HttpContext context) =>
@@ -71,24 +76,20 @@ internal static class PageEndpoints
             ? hours
             : RoleTimeline.HoursDefault;
 
-    static Task EventsAsync(HttpContext context) =>
-        StreamAsync(context, context.Service<OverviewPageFactory>().CreateRenderer(OverviewQuery.Of(context.Request)));
+    Task EventsAsync(HttpContext context) =>
+        StreamAsync(context, overviews.CreateRenderer(OverviewQuery.Of(context.Request)));
 
-    static async Task StreamAsync(HttpContext context, PageRenderer show)
+    async Task StreamAsync(HttpContext context, PageRenderer show)
     {
-        using var permit = s_streams.TryOpen(Authorization.DescribeReader(context));
-        if (permit is null)
-        {
-            await context.Error(
-                StatusCodes.Status503ServiceUnavailable,
-                "Too many pages are open; close some and reload."
-            );
-            return;
-        }
+        using var permit =
+            _streams.TryOpen(authorization.DescribeReader(context))
+            ?? throw new RequestException(503, "Too many pages are open; close some and reload.");
+        var stream = new LiveStream(show, time);
         // Without the second token, an open page would delay the shutdown of the process.
-        var stopping = context.Service<IHostApplicationLifetime>().ApplicationStopping;
-        var stream = new LiveStream(show, context.Service<TimeProvider>());
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
+            context.RequestAborted,
+            lifetime.ApplicationStopping
+        );
         // nginx buffers responses by default, so that events would arrive a minute late.
         context.Response.Headers["X-Accel-Buffering"] = "no";
         await TypedResults.ServerSentEvents(UntilCancelled(stream.ReadAsync(ends.Token))).ExecuteAsync(context);
@@ -113,7 +114,7 @@ internal static class PageEndpoints
         }
     }
 
-    static Task Asset(HttpContext context)
+    static IResult Asset(HttpContext context)
     {
         var name = (string?)context.GetRouteValue("name") ?? "";
         var type = Path.GetExtension(name) switch
@@ -124,8 +125,8 @@ internal static class PageEndpoints
             _ => null,
         };
         if (type is null || typeof(PageEndpoints).Assembly.GetManifestResourceStream($"assets/{name}") is not { } file)
-            return context.Error(StatusCodes.Status404NotFound, $"There is no asset '{name}'.");
+            throw new RequestException(404, $"There is no asset '{name}'.");
         context.Response.Headers.CacheControl = "no-cache";
-        return TypedResults.Stream(file, $"{type}; charset=utf-8").ExecuteAsync(context);
+        return TypedResults.Stream(file, $"{type}; charset=utf-8");
     }
 }

@@ -1,4 +1,3 @@
-using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Automation;
 using Primacy.Web.Access;
@@ -8,32 +7,16 @@ using RazorSlices;
 namespace Primacy.Web.Pages;
 
 /// <summary>The forms for vetoes, re-arming and standing orders. They work without JavaScript.</summary>
-internal static class RepairControlPages
+internal sealed class RepairControlPages(Forms forms, Authorization authorization, RepairControls controls) : IEndpoints
 {
-    public static void Map(IEndpointRouteBuilder app)
+    public void Map(IEndpointRouteBuilder app)
     {
         foreach (var control in RepairControl.All)
         {
-            var (path, permission) = ($"/repair/{control.Name}", RepairControlRoutes.PermissionFor(control));
-            app.MapGet(path, Authorization.ForUser(Authorization.LeaderOnly(AskAsync), permission));
-            app.MapPost(
-                path,
-                Authorization.ForAction(Authorization.LeaderOnly(MutePages.WithForm(SubmitAsync)), permission)
-            );
-
-            Task AskAsync(HttpContext context, Actor actor) => ShowAsync(context, Read(context, actor, ""), []);
-
-            Task SubmitAsync(HttpContext context, Actor actor, IFormCollection form) =>
-                ApplyAsync(context, Read(context, actor, form["reason"].ToString()));
-
-            RepairControlRequest Read(HttpContext context, Actor actor, string reason) =>
-                new(
-                    control,
-                    context.Request.Query["cluster"].ToString(),
-                    context.Request.Query["instance"],
-                    reason,
-                    actor
-                );
+            var path = $"/repair/{control.Name}";
+            var rule = new AccessRule(RepairControlRoutes.PermissionFor(control), IsLeaderOnly: true);
+            app.MapRead(path, context => Show(Read(control, context, "", authorization.Require(context, rule)), []));
+            forms.MapPost(app, path, rule, form => ApplyAsync(control, form));
         }
     }
 
@@ -41,41 +24,23 @@ internal static class RepairControlPages
         $"/repair/{control.Name}?cluster={Uri.EscapeDataString(cluster)}"
         + (instance is null ? "" : $"&instance={Uri.EscapeDataString(instance)}");
 
-    static async Task ApplyAsync(HttpContext context, RepairControlRequest request)
+    static RepairControlRequest Read(RepairControl control, HttpContext context, string reason, Actor actor) =>
+        new(control, context.Query("cluster") ?? "", context.Request.Query["instance"], reason, actor);
+
+    async Task<IResult> ApplyAsync(RepairControl control, PostedForm form)
     {
-        EquatableArray<string> errors;
-        try
-        {
-            errors = await context.Service<RepairControls>().ApplyAsync(request) switch
-            {
-                OperationResult<string>.Rejected rejected => rejected.Reasons,
-                OperationResult<string>.NotFound missing => [missing.Reason],
-                _ => [],
-            };
-        }
-        catch (JournalException fault)
-        {
-            errors = [$"The journal cannot be written: {fault.Message}"];
-        }
-        if (errors.Count > 0)
-        {
-            context.Response.StatusCode = StatusCodes.Status422UnprocessableEntity;
-            await ShowAsync(context, request, errors);
-            return;
-        }
-        context.Response.StatusCode = StatusCodes.Status303SeeOther;
-        context.Response.Headers.Location = $"{Links.ToCluster(request.Cluster)}#repair";
+        var request = Read(control, form.Context, form.Fields["reason"].ToString(), form.Actor);
+        var errors = await Forms.TryAsync(
+            async () => (await controls.ApplyAsync(request)).OrThrow(),
+            "The journal cannot be written"
+        );
+        return errors.Count == 0
+            ? Forms.SeeOther(form.Context, $"{Links.ToCluster(request.Cluster)}#repair")
+            : Show(request, errors);
     }
 
-    static async Task ShowAsync(HttpContext context, RepairControlRequest request, IReadOnlyList<string> errors)
-    {
-        var form = new ActionForm(request.Actor.Name, context.Service<AntiforgeryTokens>().Create(request.Actor));
-        var html = await Templates
-            .Of(new RepairControlPage(form, request, errors))
-            .RenderAsync(VisibleHtmlEncoder.Encoder);
-        context.Response.ContentType = "text/html; charset=utf-8";
-        await context.Response.WriteAsync(html, context.RequestAborted);
-    }
+    RazorSlice Show(RepairControlRequest request, IReadOnlyList<string> errors) =>
+        Templates.Of(new RepairControlPage(forms.For(request.Actor), request, errors)).WithStatusOf(errors);
 }
 
 /// <summary>The page that asks for the reason of an instruction.</summary>

@@ -65,6 +65,13 @@ internal static class Templates
     public static RazorSlice Of(HistoricalClusterPage page) =>
         Safe(new Web_Pages_HistoricalClusterPage { Model = page });
 
+    /// <summary>Sets the status of a form's page: 422 if it shows errors.</summary>
+    public static RazorSlice WithStatusOf(this RazorSlice page, IReadOnlyList<string> errors)
+    {
+        page.StatusCode = errors.Count > 0 ? 422 : 200;
+        return page;
+    }
+
     /// <summary>Sets the encoder that makes invisible and bidirectional control characters visible.</summary>
     static RazorSlice Safe(RazorSlice slice)
     {

@@ -5,58 +5,6 @@ using Primacy.Topology;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Explains the current verdict on a cluster or, with <c>?at=</c>, a past one.</summary>
-internal static class ExplanationEndpoint
-{
-    public static Task Explain(HttpContext context)
-    {
-        var name = (string?)context.GetRouteValue("name") ?? "";
-        var at = context.Request.Query["at"].ToString();
-        if (at.Length > 0)
-            return ExplainThen(context, name, at);
-        return context.Service<SnapshotFeed>().Newest.TryGetValue(name, out var snapshot)
-            ? context.Json(
-                ExplanationReport.From(snapshot.View, snapshot.Assessment, askedFor: null),
-                ApiJson.Compact.ExplanationReport
-            )
-            : context.Error(StatusCodes.Status404NotFound, ClusterRoutes.NotFoundMessage(context, name));
-    }
-
-    static Task ExplainThen(HttpContext context, string name, string text)
-    {
-        var now = context.Service<TimeProvider>().GetUtcNow();
-        if (Instant.Parse(text, now) is not { } at)
-            return context.Error(
-                StatusCodes.Status400BadRequest,
-                $"Invalid time '{text}' for 'at'. Accepted: {Instant.Forms}."
-            );
-        try
-        {
-            var past = context.Service<ClusterHistory>()(name, at);
-            return past.View is { } view
-                ? context.Json(
-                    ExplanationReport.From(view, PolicyOf(context, name), at),
-                    ApiJson.Compact.ExplanationReport
-                )
-                : context.Error(StatusCodes.Status404NotFound, NotFoundMessage(context, name, at, past));
-        }
-        catch (JournalException fault)
-        {
-            return context.Error(StatusCodes.Status503ServiceUnavailable, fault.Message);
-        }
-    }
-
-    /// <summary>Returns the current policy: a past observation is judged by today's settings.</summary>
-    public static AnalysisPolicy PolicyOf(HttpContext context, string name) =>
-        context.Service<WatchedClusters>()().FirstOrDefault(cluster => cluster.Name == name)?.Policy.Analysis
-        ?? ClusterPolicy.Default.Analysis;
-
-    public static string NotFoundMessage(HttpContext context, string name, DateTimeOffset at, HistoricalView past) =>
-        past.First is { } || context.Service<WatchedClusters>()().Any(cluster => cluster.Name == name)
-            ? past.ExplainMissing(name, at)
-            : ClusterRoutes.NotFoundMessage(context, name);
-}
-
 /// <summary>
 /// The reasons for a verdict, as <c>explain --output json</c> prints them and <c>/api/v1/clusters/NAME/explanation</c>
 /// returns them.
