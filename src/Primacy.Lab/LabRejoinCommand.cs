@@ -5,8 +5,7 @@ namespace Primacy.Lab;
 /// <summary>The <c>rejoinCommand</c> of a lab: <c>primacy rejoin</c> under the account that owns the servers.</summary>
 internal static class LabRejoinCommand
 {
-    /// <param name="lab">The lab.</param>
-    /// <param name="program">The command that runs Primacy.</param>
+    /// <summary>Returns the command; <paramref name="program"/> is the one that runs Primacy.</summary>
     public static string[] Create(LabCluster lab, IReadOnlyList<string> program)
     {
         var account = ServerAccount.Choose();
@@ -38,6 +37,6 @@ internal static class LabRejoinCommand
         var account = ServerAccount.Choose();
         // As in the command, env starts it: setpriv itself still has the capabilities of root.
         var result = await account.Command("env", [.. program, "version"], lab.Directory).ExecuteAsync(cancellation);
-        return result.ExitCode == 0 ? null : $"The user {account.Name} may not run {program[0]}";
+        return result.ExitCode == 0 ? null : $"The user {account.Name} may not run {program[^1]}";
     }
 }

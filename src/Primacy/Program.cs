@@ -1,6 +1,9 @@
 using Primacy.Cli;
 using Primacy.Hosting;
 
+if (LabProgram.Handles(args))
+    return LabProgram.Run(args, Console.Error);
+
 // Before everything else: until SIGHUP is handled, it ends the process.
 using var reload = args is ["watch", ..] ? new ReloadSignal() : null;
-return await CommandLine.RunAsync(args, CliServices.Create(reload), Console.Out, Console.Error);
+return await CommandLine.RunAsync(CommandLine.Create(CliServices.Create(reload)), args, Console.Out, Console.Error);

@@ -154,8 +154,7 @@ internal sealed class CampaignLab(LabCluster servers, string[] rejoinCommand) : 
         await servers.DisposeAsync();
     }
 
-    Topology.Instance InstanceOf(int number) =>
-        Cli.LabInstanceOptions.For(servers, servers.Instances[number - 1]).Instance;
+    Topology.Instance InstanceOf(int number) => LabInstanceOptions.For(servers, servers.Instances[number - 1]).Instance;
 
     async Task FailOverAsync(int to, int follower)
     {

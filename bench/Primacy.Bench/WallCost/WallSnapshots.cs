@@ -1,4 +1,3 @@
-using Primacy.Cli;
 using Primacy.Lab;
 using Primacy.Monitoring;
 

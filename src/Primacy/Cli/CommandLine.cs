@@ -30,8 +30,7 @@ internal static class CommandLine
 
     public static RootCommand Create(CliServices services)
     {
-        var root = new RootCommand("Monitor PostgreSQL clusters and alert when one does not have exactly one primary.")
-        {
+        var root = CreateRoot(
             WatchCommand.Create(services),
             CheckCommand.Create(services),
             StatusCommand.Create(),
@@ -48,13 +47,24 @@ internal static class CommandLine
             ConfigCommand.Create(services),
             DiscoverCommand.Create(services),
             McpCommand.Create(),
-            LabCommand.Create(),
+            new Command(LabProgram.CommandName, LabProgram.Description),
             CompletionCommand.Create(),
-            VersionCommand.Create(),
-        };
-        root.HelpName = "primacy";
+            VersionCommand.Create()
+        );
         if (services.IsKubectlPlugin)
             KubectlPlugin.AddOptions(root);
+        return root;
+    }
+
+    /// <summary>Returns a command line with these commands, help and version.</summary>
+    public static RootCommand CreateRoot(params Command[] commands)
+    {
+        var root = new RootCommand("Monitor PostgreSQL clusters and alert when one does not have exactly one primary.")
+        {
+            HelpName = "primacy",
+        };
+        foreach (var command in commands)
+            root.Add(command);
         var help = new CommandHelpAction(Sections);
         foreach (var option in root.Options.OfType<HelpOption>().ToArray())
             root.Options.Remove(option);
@@ -67,16 +77,11 @@ internal static class CommandLine
         return root;
     }
 
-    public static async Task<int> RunAsync(
-        string[] arguments,
-        CliServices services,
-        TextWriter output,
-        TextWriter error
-    )
+    public static async Task<int> RunAsync(RootCommand root, string[] arguments, TextWriter output, TextWriter error)
     {
         // Without response files and bundled short options, a word that begins with "@" or "-" is taken literally.
         var parser = new ParserConfiguration { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
-        var parsed = Create(services).Parse(arguments, parser);
+        var parsed = root.Parse(arguments, parser);
         if (parsed.Action is ParseErrorAction || IsHelpForUnknownCommand(parsed))
             return ReportParseError(parsed, error);
         var invocation = new InvocationConfiguration

@@ -14,7 +14,6 @@ using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
-using Primacy.Repair.Automation;
 using Primacy.Storage;
 using Primacy.Web;
 using Primacy.Web.Access;
@@ -38,12 +37,6 @@ internal sealed class WatchHost : IAsyncDisposable
     public SnapshotFeed Feed => _app.Services.GetRequiredService<SnapshotFeed>();
 
     public RepairCoordinator Repairs => _app.Services.GetRequiredService<RepairCoordinator>();
-
-    /// <summary>Returns the state of automatic repair; null if it is not configured for the cluster.</summary>
-    public AutomationStatus? AutomationOf(string cluster) =>
-        _app.Services.GetRequiredService<RepairDirectory>().FindCluster(cluster) is { } found
-            ? _app.Services.GetRequiredService<RepairAutomation>().GetStatus(found)
-            : null;
 
     public DivergenceMonitor Divergences => _app.Services.GetRequiredService<DivergenceMonitor>();
 

@@ -1,5 +1,7 @@
+using System.CommandLine;
 using Primacy.Cli;
 using Primacy.Configuration;
+using Primacy.Lab.Cli;
 using Primacy.Monitoring;
 using Primacy.Tests.Configuration;
 
@@ -22,9 +24,13 @@ sealed record CliRun(int Exit, string Out, string Error)
             Watch = (source, _) => Task.FromResult(source.Load() is LoadedConfiguration.Valid ? 0 : 1),
             Check = (cluster, _, _) => Task.FromResult(snapshots.Single(snapshot => snapshot.Cluster == cluster.Name)),
         };
-        var exit = await CommandLine.RunAsync([.. arguments], services, output, error);
+        var exit = await CommandLine.RunAsync(RootFor([.. arguments], services), [.. arguments], output, error);
         return new CliRun(exit, output.ToString(), error.ToString());
     }
+
+    /// <summary>Returns the command line of the program that runs a command: primacy or primacy-lab.</summary>
+    internal static RootCommand RootFor(string[] arguments, CliServices services) =>
+        LabProgram.Handles(arguments) ? LabCommand.CreateRoot() : CommandLine.Create(services);
 
     internal static Task<CliRun> Of(string arguments) =>
         Of(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries));

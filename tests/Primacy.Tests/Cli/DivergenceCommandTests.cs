@@ -143,7 +143,12 @@ public sealed class DivergenceCommandTests : IDisposable
             Watch = (_, _) => throw new NotSupportedException(),
             Check = SingleCheck.RunAsync,
         };
-        var exit = await CommandLine.RunAsync(["divergence", .. arguments], services, output, error);
+        var exit = await CommandLine.RunAsync(
+            CommandLine.Create(services),
+            ["divergence", .. arguments],
+            output,
+            error
+        );
         return new CliRun(exit, output.ToString(), error.ToString());
     }
 }

@@ -1,4 +1,5 @@
 using Primacy.Cli;
+using Primacy.Lab.Cli;
 using Primacy.Tests.Configuration;
 using Xunit;
 
@@ -82,7 +83,9 @@ public sealed class HelpTests
             Check = (_, _, _) => throw new InvalidOperationException(),
         };
 
-        foreach (var command in CommandLine.Create(services).Subcommands.OfType<CliCommand>())
+        foreach (
+            var command in CommandLine.Create(services).Subcommands.Append(LabCommand.Create()).OfType<CliCommand>()
+        )
             Assert.Contains(command.Sections, section => section.Title == "Examples");
     }
 

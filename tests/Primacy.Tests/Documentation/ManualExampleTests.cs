@@ -117,7 +117,10 @@ public sealed partial class ManualExampleTests
 
         Assert.All(
             ManualText.Commands(page),
-            command => Assert.Empty(CommandLine.Create(services).Parse(command).Errors.Select(error => error.Message))
+            command =>
+                Assert.Empty(
+                    Cli.CliRun.RootFor([.. command], services).Parse(command).Errors.Select(error => error.Message)
+                )
         );
     }
 

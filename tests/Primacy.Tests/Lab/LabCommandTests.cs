@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
-using Primacy.Cli;
 using Primacy.Lab;
+using Primacy.Lab.Cli;
 using Xunit;
 
 namespace Primacy.Tests.Lab;

@@ -37,15 +37,18 @@ public sealed partial class DependencyTests
         );
 
     [Fact]
-    public void Lab_IsUsedOnlyByItsCommands() =>
-        Repository.AssertNone(
-            from file in Repository.In("src/Primacy")
-            where !LabCommand().IsMatch(file.Path)
-            where
-                file.All<QualifiedNameSyntax>()
-                    .Any(name => name.ToString().StartsWith("Primacy.Lab", StringComparison.Ordinal))
-            select $"{file} uses Primacy.Lab"
-        );
+    public void Program_ReferencesNeitherTheLabNorNpgsql()
+    {
+        var referenced = typeof(Primacy.Cli.CommandLine).Assembly.GetReferencedAssemblies().Select(one => one.Name);
+        var restored = File.ReadAllText(Path.Combine(Repository.Root, "src/Primacy/packages.lock.json"));
+
+        Assert.Contains("Primacy.Core", referenced);
+        foreach (var name in (string[])["Primacy.Lab", "primacy-lab"])
+        {
+            Assert.DoesNotContain(name, referenced);
+            Assert.DoesNotContain(name, restored, StringComparison.OrdinalIgnoreCase);
+        }
+    }
 
     /// <summary>A single typed request would link all models of the client into the program.</summary>
     [Fact]
@@ -68,9 +71,6 @@ public sealed partial class DependencyTests
 
     [GeneratedRegex(@"k8s\.Models|new k8s\.Kubernetes\(|BuildConfigFromConfigFile")]
     private static partial Regex KubernetesModels();
-
-    [GeneratedRegex("^src/Primacy/Cli/(Lab|SplitBrain)[^/]*$")]
-    private static partial Regex LabCommand();
 
     [GeneratedRegex(@"\bservices\.Add|\.AddHostedService|\.AddSingleton")]
     private static partial Regex Registration();

@@ -76,13 +76,13 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public void CommandLine_OfEarlierRelease_IsAccepted(string release)
     {
-        var root = CommandLine.Create(CliServices.Create(reload: null));
+        var services = CliServices.Create(reload: null);
         var missing = new List<string>();
         foreach (var help in Directory.GetFiles(ReleaseSample.Of(release)["help"]).Select(File.ReadAllText))
         {
             // "primacy incidents show <INCIDENT> [options]"
             var words = Usage().Match(help).Groups[1].Value.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-            Command? command = root;
+            Command? command = Cli.CliRun.RootFor(words, services);
             foreach (var word in words)
                 command = command?.Subcommands.FirstOrDefault(one => one.Name == word);
             if (command is null)

@@ -1,7 +1,8 @@
 using System.CommandLine;
+using Primacy.Cli;
 using Primacy.Lab.Kubernetes;
 
-namespace Primacy.Cli;
+namespace Primacy.Lab.Cli;
 
 internal static partial class LabCommand
 {

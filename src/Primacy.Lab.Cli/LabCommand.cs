@@ -4,14 +4,14 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 using Npgsql;
-using Primacy.Lab;
+using Primacy.Cli;
 using Primacy.Lab.Binaries;
 using Primacy.Lab.Networking;
 using Primacy.Lab.Registry;
 using Primacy.Wal;
 using Spectre.Console;
 
-namespace Primacy.Cli;
+namespace Primacy.Lab.Cli;
 
 /// <summary><c>primacy lab</c> runs real PostgreSQL servers on this machine and injects faults.</summary>
 internal static partial class LabCommand
@@ -51,8 +51,11 @@ internal static partial class LabCommand
         """
     );
 
+    /// <summary>Returns a command line that has only <c>lab</c>, so that help and errors name 'primacy lab'.</summary>
+    public static RootCommand CreateRoot() => CommandLine.CreateRoot(Create());
+
     public static Command Create() =>
-        new CliCommand("lab", "Run local PostgreSQL servers and inject faults.", Examples, Servers)
+        new CliCommand(LabProgram.CommandName, LabProgram.Description, Examples, Servers)
         {
             Name,
             SplitBrainCommand.Create(),
@@ -117,6 +120,15 @@ internal static partial class LabCommand
 
     static void Print(ParseResult arguments, string line) => arguments.InvocationConfiguration.Output.WriteLine(line);
 
+    public static Option<int?> PostgresOption() =>
+        new("--postgres")
+        {
+            Description =
+                $"Use this major version of PostgreSQL, {WalFormat.Supported}. "
+                + $"Default: the newest installed one, else {PostgresSource.DownloadedMajor}.",
+            HelpName = "MAJOR",
+        };
+
     static Command CreateUp()
     {
         var instances = new Option<int>("--instances")
@@ -126,13 +138,7 @@ internal static partial class LabCommand
             HelpName = "COUNT",
             DefaultValueFactory = _ => 3,
         };
-        var postgres = new Option<int?>("--postgres")
-        {
-            Description =
-                $"Use this major version of PostgreSQL, {WalFormat.Supported}. "
-                + $"Default: the newest installed one, else {PostgresSource.DownloadedMajor}.",
-            HelpName = "MAJOR",
-        };
+        var postgres = PostgresOption();
         var network = new Option<string>("--network")
         {
             Description =
@@ -155,7 +161,7 @@ internal static partial class LabCommand
                         arguments.GetValue(network) == NamespaceNetwork
                             ? LabNetworkKind.Namespaces
                             : LabNetworkKind.Proxy,
-                    ProxyCommand = [.. ThisProgram(), "lab", ProxyCommandName],
+                    ProxyCommand = [.. LabProgram.CommandOf(LabProgram.Name), ProxyCommandName],
                 };
                 await using var lab = await LabCluster.StartAsync(
                     options,
@@ -182,17 +188,6 @@ internal static partial class LabCommand
             }
         );
         return down;
-    }
-
-    /// <summary>
-    /// Returns the command that starts this program again: a native executable, or the .NET host with its assembly.
-    /// </summary>
-    internal static string[] ThisProgram()
-    {
-        var path = Environment.ProcessPath ?? throw new LabException("The path of the primacy executable is unknown.");
-        return Path.GetFileNameWithoutExtension(path) == "dotnet"
-            ? [path, Path.Combine(AppContext.BaseDirectory, "primacy.dll")]
-            : [path];
     }
 
     static Command CreateStatus()

@@ -1,23 +1,11 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Net;
 using Primacy.Analysis;
-using Primacy.Configuration;
-using Primacy.Hosting;
-using Primacy.Incidents;
-using Primacy.Lab;
-using Primacy.Lab.Binaries;
-using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
-using Primacy.Notifications.Webhook;
-using Primacy.Postgres;
-using Primacy.Repair;
-using Primacy.Repair.Automation;
-using Primacy.Topology;
-using Primacy.Wal;
+using Primacy.Cli;
+using Primacy.Web.Api;
 using Spectre.Console;
 
-namespace Primacy.Cli;
+namespace Primacy.Lab.Cli;
 
 /// <summary>
 /// <c>primacy lab split-brain</c> causes a split brain on real servers and shows its automatic repair.
@@ -45,13 +33,7 @@ internal static class SplitBrainCommand
 
     public static Command Create()
     {
-        var postgres = new Option<int?>("--postgres")
-        {
-            Description =
-                $"Use this major version of PostgreSQL, {WalFormat.Supported}. "
-                + $"Default: the newest installed one, else {PostgresSource.DownloadedMajor}.",
-            HelpName = "MAJOR",
-        };
+        var postgres = LabCommand.PostgresOption();
         var keep = new Option<bool>("--keep")
         {
             Description = "Keep the servers and the service running until Ctrl-C.",
@@ -89,7 +71,7 @@ internal static class SplitBrainCommand
             // Ctrl-C is a regular way to end the demonstration. Its servers are already removed.
             return isKept ? 0 : 130;
         }
-        catch (Exception fault) when (fault is LabException or JournalException or IOException or TimeoutException)
+        catch (Exception fault) when (fault is LabException or IOException or TimeoutException)
         {
             await arguments.InvocationConfiguration.Error.WriteLineAsync($"primacy: {fault.Message}");
             return ExitCodes.Failed;
@@ -98,25 +80,7 @@ internal static class SplitBrainCommand
 }
 
 /// <summary>
-/// Converts a lab server to the configuration of a monitored instance, with the monitoring role of the lab.
-/// </summary>
-internal static class LabInstanceOptions
-{
-    public static InstanceOptions For(LabCluster lab, LabInstance instance) =>
-        new(
-            new Instance(new InstanceId(instance.Name), instance.Host, instance.Port),
-            new ConnectionSettings
-            {
-                Host = instance.Host,
-                Port = instance.Port,
-                User = LabCluster.MonitorRole,
-                Password = lab.Password,
-            }
-        );
-}
-
-/// <summary>
-/// The split brain demonstration. All facts in its output are read from the snapshots of the service.
+/// The split brain demonstration. All facts in its output are read from the API of the service.
 /// </summary>
 internal sealed class SplitBrainDemo : IAsyncDisposable
 {
@@ -132,10 +96,11 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
 
     readonly DemoOutput _output;
     readonly LabCluster _lab;
-    readonly WatchHost _host;
+    readonly DemoService _service;
     readonly List<LabClients> _clients = [];
 
-    SplitBrainDemo(DemoOutput output, LabCluster lab, WatchHost host) => (_output, _lab, _host) = (output, lab, host);
+    SplitBrainDemo(DemoOutput output, LabCluster lab, DemoService service) =>
+        (_output, _lab, _service) = (output, lab, service);
 
     /// <summary>The reason why the plan cannot rejoin a server here; null if it can.</summary>
     string? RejoinObstacle { get; init; }
@@ -147,15 +112,11 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         var lab = await LabCluster.StartAsync(options, new DemoProgress(output), cancellation);
         try
         {
-            var obstacle = await LabRejoinCommand.FindObstacleAsync(lab, LabCommand.ThisProgram(), cancellation);
-            var host = await WatchHost.StartAsync(
-                Watch(lab, obstacle is null ? LabRejoinCommand.Create(lab, LabCommand.ThisProgram()) : []),
-                _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-                _ => { },
-                cancellation
-            );
-            output.WriteDetail($"PostgreSQL {lab.PostgresVersion}, monitored by Primacy. Web UI: {host.Address}");
-            return new SplitBrainDemo(output, lab, host) { RejoinObstacle = obstacle };
+            var program = DemoService.Executable;
+            var obstacle = await LabRejoinCommand.FindObstacleAsync(lab, program, cancellation);
+            var service = new DemoService(lab, obstacle is null ? LabRejoinCommand.Create(lab, program) : []);
+            output.WriteDetail($"PostgreSQL {lab.PostgresVersion}, monitored by Primacy. Web UI: {service.Address}");
+            return new SplitBrainDemo(output, lab, service) { RejoinObstacle = obstacle };
         }
         catch
         {
@@ -169,20 +130,20 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         await LabClients.PrepareAsync(_lab, Primary, cancellation);
         await _lab.AllowFenceBySettingsAsync(Primary, cancellation);
         var stale = StartClients(Primary, count: 2);
-        var healthy = await UntilAsync(s => s.Assessment.Headline.Code is VerdictCode.Healthy, "healthy", cancellation);
-        await PollAsync(() => new(stale.Rows > 0), () => "no client could commit", cancellation);
-        _output.WriteEvent("healthy", "green", healthy.Assessment.Headline.Summary);
+        var healthy = await UntilVerdictAsync(VerdictCode.Healthy, cancellation);
+        await UntilCommittedAsync(stale, cancellation);
+        _output.WriteEvent("healthy", "green", healthy.Summary);
 
         await FailOverAsync(cancellation);
         var detected = await ReturnAsync(stale, cancellation);
         await RejoinAsync(cancellation);
-        var healed = await UntilAsync(s => s.Assessment.Headline.Code is VerdictCode.Healthy, "healthy", cancellation);
+        var healed = await UntilVerdictAsync(VerdictCode.Healthy, cancellation);
         _output.WriteEvent(
             "healthy",
             "green",
-            $"{healed.Assessment.Headline.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
+            $"{healed.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
         );
-        await UntilAsync(s => s.Incidents.Count == 0, "resolved", cancellation);
+        await UntilAsync(_service.GetIncidentsAsync, open => open.Length == 0, "resolved", cancellation);
         _output.WriteEvent("resolved", "green", "The incident is resolved.");
     }
 
@@ -192,7 +153,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         _output.WriteEvent(
             "keep",
             "blue",
-            $"The servers and the web UI keep running: {_host.Address}. Try in another terminal:"
+            $"The servers and the web UI keep running: {_service.Address}. Try in another terminal:"
         );
         foreach (
             var subcommand in (string[])
@@ -207,7 +168,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     {
         foreach (var clients in _clients)
             await clients.DisposeAsync();
-        await _host.DisposeAsync();
+        await _service.DisposeAsync();
         await _lab.DisposeAsync();
         // Also printed after Ctrl-C, to confirm that nothing is left behind.
         _output.WriteEvent("end", "blue", "Removed all servers and files.");
@@ -240,13 +201,11 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         if (!isLevel)
             await _lab.RejoinAsync(Standby, Promoted, cancellation);
         var clients = StartClients(Promoted, count: 3);
-        await PollAsync(() => new(clients.Rows > 0), () => "no client could commit after the failover", cancellation);
+        await UntilCommittedAsync(clients, cancellation);
+        var promoted = await UntilAsync(_service.GetClusterAsync, IsFailedOver, "a failover", cancellation);
         await UntilAsync(
-            s =>
-                s.View.Primaries is [var only]
-                && only.Id.Name == Name(Promoted)
-                && s.View.FollowersOf(only).Any()
-                && s.View.At - only.LastKnown!.RoleSince > FailoverTime,
+            _service.GetClusterAsync,
+            report => IsFailedOver(report) && report.At - promoted.At > FailoverTime,
             "a completed failover",
             cancellation
         );
@@ -258,15 +217,16 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     }
 
     /// <summary>Starts the former primary, and prints what Primacy does by itself.</summary>
-    async Task<ClusterSnapshot> ReturnAsync(LabClients stale, CancellationToken cancellation)
+    async Task<ClusterReport> ReturnAsync(LabClients stale, CancellationToken cancellation)
     {
         var before = stale.Rows;
         _output.WriteEvent("return", "yellow", $"{Name(Primary)} is started again, as a primary.");
         var starting = _lab.StartAsync(Primary, cancellation);
-        var detected = await UntilAsync(IsFiring, "multiple-primaries", cancellation);
-        _output.WriteEvent("DETECTED", "red", detected.Assessment.Headline.Summary);
+        var detected = await UntilVerdictAsync(VerdictCode.MultiplePrimaries, cancellation);
+        _output.WriteEvent("DETECTED", "red", detected.Summary);
         var fenced = await UntilAsync(
-            s => s.View[new(Name(Primary))]?.State is { IsFenced: true },
+            _service.GetClusterAsync,
+            report => report.Instances.Any(one => one.Name == Name(Primary) && one.Fenced == true),
             "a fence",
             cancellation
         );
@@ -279,9 +239,13 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
                 $"Primacy has fenced {Name(Primary)} by itself, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
             )
         );
-        foreach (var evidence in fenced.Assessment.Headline.Evidence)
-            _output.WriteDetail(evidence.Text);
-        _output.WriteDetail(SplitDescription.Recommendation(fenced.Assessment.Split!.Recommendation!));
+        foreach (var evidence in fenced.Evidence)
+            _output.WriteDetail(evidence);
+        _output.WriteDetail(
+            fenced.Keep is null
+                ? $"No primary is recommended yet: {fenced.KeepReason}."
+                : $"Keep {fenced.Keep}: {fenced.KeepReason}."
+        );
 
         var rows = await UntilSavedAsync(cancellation);
         _output.WriteEvent(
@@ -302,7 +266,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
             await _lab.RejoinAsync(Primary, Promoted, cancellation);
             return;
         }
-        await UntilRunAsync(run => run.State is RepairRunState.Verified, "a verified repair", cancellation);
+        await UntilRunAsync(run => run.State == "verified", "a verified repair", cancellation);
         _output.WriteEvent(
             "rejoined",
             "green",
@@ -315,116 +279,76 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     {
         if (RejoinObstacle is null)
         {
-            var run = await UntilRunAsync(
-                run => RowsStep(run).State is RepairStepState.Done,
-                "saved rows",
-                cancellation
-            );
+            var run = await UntilRunAsync(run => RowsStep(run).State == "done", "saved rows", cancellation);
             return RowsStep(run).Outcome!;
         }
         // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
-        await PollAsync(
-            () => new(_host.AutomationOf(_lab.Name) is { State: AutomationState.Declined }),
-            () => "the rows were not saved",
+        await UntilAsync(
+            _service.GetPlanAsync,
+            plan => plan.Automation?.State == "declined",
+            "saved rows",
             cancellation
         );
-        return $"They are exported to {Path.Combine(StateOf(_lab), "rows")}.";
+        return $"They are exported to {Path.Combine(_service.StateDirectory, "rows")}.";
 
-        static RepairRunStep RowsStep(RepairRun run) => run.Steps.Single(step => step.Slug == "count-rows");
+        static RunStepReport RowsStep(RunReport run) => run.Steps.Single(step => step.Kind == "count-rows");
     }
 
-    async Task<RepairRun> UntilRunAsync(
-        Func<RepairRun, bool> isReached,
+    async Task<RunReport> UntilRunAsync(
+        Func<RunReport, bool> isReached,
         string expected,
         CancellationToken cancellation
     )
     {
-        RepairRun? run = null;
-        await PollAsync(
-            () =>
-            {
-                run = _host.Repairs.GetLatestRun(_lab.Name);
-                return ValueTask.FromResult(run is not null && (isReached(run) || run.Outcome is not null));
-            },
-            () => $"expected '{expected}' within {StepTimeout.TotalSeconds:0} s",
+        var run = await UntilAsync(
+            _service.GetRunAsync,
+            run => isReached(run) || run.Outcome is not null,
+            expected,
             cancellation
         );
-        return isReached(run!) ? run! : throw new TimeoutException($"the demonstration failed: {run!.Outcome}");
+        return isReached(run) ? run : throw new TimeoutException($"the demonstration failed: {run.Outcome}");
     }
 
-    static async Task PollAsync(Func<ValueTask<bool>> condition, Func<string> describe, CancellationToken cancellation)
+    Task<ClusterReport> UntilVerdictAsync(VerdictCode code, CancellationToken cancellation) =>
+        UntilAsync(_service.GetClusterAsync, report => report.Verdict == code.Slug, code.Slug, cancellation);
+
+    static async Task UntilCommittedAsync(LabClients clients, CancellationToken cancellation)
     {
-        if (!await Polling.UntilAsync(condition, StepTimeout, TimeProvider.System, cancellation))
-            throw new TimeoutException($"the demonstration failed: {describe()}");
+        if (!await Polling.UntilAsync(() => clients.Rows > 0, StepTimeout, TimeProvider.System, cancellation))
+            throw new TimeoutException("the demonstration failed: no client could commit");
     }
 
-    async Task<ClusterSnapshot> UntilAsync(
-        Func<ClusterSnapshot, bool> isReached,
+    /// <summary>Repeats a request to the service until its response meets a condition.</summary>
+    async Task<T> UntilAsync<T>(
+        Func<CancellationToken, Task<T?>> request,
+        Func<T, bool> isReached,
         string expected,
         CancellationToken cancellation
     )
+        where T : class
     {
-        using var deadline = new CancellationTokenSource(StepTimeout, TimeProvider.System);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
-        var last = "nothing";
-        try
-        {
-            await foreach (var snapshots in _host.Feed.ReadAllAsync(either.Token))
-            {
-                if (snapshots.GetValueOrDefault(_lab.Name) is not { } snapshot)
-                    continue;
-                if (isReached(snapshot))
-                    return snapshot;
-                last = snapshot.Assessment.Headline.Summary;
-            }
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            // Reported below.
-        }
+        T? response = null;
+        if (await Polling.UntilAsync(IsReachedAsync, StepTimeout, TimeProvider.System, cancellation))
+            return response!;
+        var last = (await _service.GetClusterAsync(cancellation))?.Summary ?? "nothing";
         throw new TimeoutException(
             $"the demonstration failed: expected '{expected}' within {StepTimeout.TotalSeconds:0} s, last state: {last}"
         );
+
+        async ValueTask<bool> IsReachedAsync()
+        {
+            response = await request(cancellation);
+            return response is not null && isReached(response);
+        }
     }
 
-    static bool IsFiring(ClusterSnapshot snapshot) =>
-        snapshot.Incidents.Any(i => i is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Firing })
-        && snapshot.Assessment.Headline.Code is VerdictCode.MultiplePrimaries;
+    static bool IsFailedOver(ClusterReport report) =>
+        report.Primaries.SequenceEqual([Name(Promoted)]) && report.Instances.Any(one => one.Upstream == Name(Promoted));
 
     static string Name(int number) => LabInstance.NameOf(number);
 
     /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
     static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
-
-    static string StateOf(LabCluster lab) => Path.Combine(lab.Directory, "watcher");
-
-    static WatchOptions Watch(LabCluster lab, string[] rejoinCommand) =>
-        new()
-        {
-            Clusters =
-            [
-                new ClusterOptions
-                {
-                    Name = lab.Name,
-                    Repair = RepairMode.Protect,
-                    Managers = new() { IsNone = true },
-                    RepairOptions = new()
-                    {
-                        RejoinCommand = [.. rejoinCommand],
-                        VetoTime = TimeSpan.Zero,
-                        MaxLostTransactions = 10_000,
-                    },
-                    Instances = lab
-                        .Instances.Select(instance => LabInstanceOptions.For(lab, instance))
-                        .ToEquatableArray(),
-                },
-            ],
-            Webhooks = Array.Empty<WebhookOptions>(),
-            // The default port may be in use by a production service.
-            Listen = new IPEndPoint(IPAddress.Loopback, 0),
-            // Inside the lab's directory, so that it is removed with the lab.
-            StateDirectory = StateOf(lab),
-        };
 }
 
 /// <summary>Prints the progress of the lab as part of the demonstration.</summary>

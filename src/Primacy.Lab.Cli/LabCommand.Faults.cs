@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
-using Primacy.Lab;
+using Primacy.Cli;
 using Primacy.Lab.Networking;
 
-namespace Primacy.Cli;
+namespace Primacy.Lab.Cli;
 
 internal static partial class LabCommand
 {
