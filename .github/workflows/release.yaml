@@ -1,0 +1,65 @@
+name: Release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yaml
+
+  package:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # The image and the oldest supported libc are those of Debian 12. The test of the packages boots a container.
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Install what the checkout and .NET need
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git libicu72 procps xz-utils
+      - uses: actions/checkout@v4.2.2
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - name: Check that the tag is the version
+        run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Primacy -getProperty:Version)"
+      - run: ./package
+      - run: eng/package/test
+      - uses: actions/upload-artifact@v4.6.2
+        with:
+          name: release
+          path: artifacts/release
+          if-no-files-found: error
+
+  publish:
+    needs: [test, package]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/checkout@v4.2.2
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2.0.5
+        with:
+          micromamba-version: 2.3.2-0
+          init-shell: none
+      - uses: actions/download-artifact@v4.3.0
+        with:
+          name: release
+          path: artifacts/release
+      - name: Publish the image and the chart
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          eng/package/publish "${GITHUB_REF_NAME#v}" "ghcr.io/$GH_REPO"
+      - name: Publish the packages
+        run: gh release create "$GITHUB_REF_NAME" artifacts/release/* --verify-tag --generate-notes
