@@ -45,6 +45,7 @@ fi
 %files
 %attr(750, root, primacy) %dir /etc/primacy
 /usr/bin/primacy
+/usr/bin/primacy-lab
 /usr/bin/kubectl-primacy
 /usr/lib/systemd/system/primacy.service
 /usr/share/bash-completion/completions/primacy
