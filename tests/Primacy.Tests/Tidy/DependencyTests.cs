@@ -43,7 +43,7 @@ public sealed partial class DependencyTests
         var restored = File.ReadAllText(Path.Combine(Repository.Root, "src/Primacy/packages.lock.json"));
 
         Assert.Contains("Primacy.Core", referenced);
-        foreach (var name in (string[])["Primacy.Lab", "primacy-lab"])
+        foreach (var name in (string[])["Primacy.Lab", "primacy-lab", "Npgsql"])
         {
             Assert.DoesNotContain(name, referenced);
             Assert.DoesNotContain(name, restored, StringComparison.OrdinalIgnoreCase);
