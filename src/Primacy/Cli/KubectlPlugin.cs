@@ -1,6 +1,5 @@
 using System.CommandLine;
-using System.ComponentModel;
-using CliWrap.Buffered;
+using Primacy.Programs;
 
 namespace Primacy.Cli;
 
@@ -85,16 +84,13 @@ internal sealed class KubectlPlugin(ParseResult arguments) : HttpMessageHandler
             .Select(one => $"{one.Name}={arguments.GetValue(one)}");
         try
         {
-            var result = await CliWrap
-                .Cli.Wrap("kubectl")
-                .WithArguments(["get", .. words, .. options])
-                .WithValidation(CliWrap.CommandResultValidation.None)
-                .ExecuteBufferedAsync(cancellation);
+            var call = new ProgramCall("kubectl", ["get", .. words, .. options]) { Input = [] };
+            var result = await call.RunAsync(cancellation);
             return result.IsSuccess
-                ? result.StandardOutput
-                : throw new IOException($"kubectl: {ConsoleOutput.Sanitize(result.StandardError.Trim())}");
+                ? result.Output
+                : throw new IOException($"kubectl: {ConsoleOutput.Sanitize(result.Errors.Trim())}");
         }
-        catch (Win32Exception fault)
+        catch (ProgramStartException fault)
         {
             throw new IOException("cannot start kubectl: check PATH", fault);
         }

@@ -28,9 +28,8 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
         CancellationToken cancellation
     )
     {
-        using var deadline = new CancellationTokenSource(Timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
-        var sides = await Task.WhenAll(ReadAsync(one, linked.Token), ReadAsync(other, linked.Token));
+        using var deadline = new Deadline(Timeout, time, cancellation);
+        var sides = await Task.WhenAll(ReadAsync(one, deadline.Token), ReadAsync(other, deadline.Token));
         return sides[0].Intersect(sides[1]).ToHashSet();
     }
 

@@ -33,16 +33,15 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
 
     async Task<ManagerReport> QueryAsync(Uri[] optional, CancellationToken cancellation)
     {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         var started = time.GetTimestamp();
         Task<PatroniResponse>[] requests =
         [
-            .. options.Urls.Select(url => RequestAsync(url, ReduceTimeout, linked.Token)),
+            .. options.Urls.Select(url => RequestAsync(url, ReduceTimeout, deadline.Token)),
         ];
         var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(options.Urls[index])));
         if (awaited.Any(response => response.HoldsLeaderKey))
-            await deadline.CancelAsync();
+            await deadline.ExpireAsync();
         var responses = await Task.WhenAll(requests);
         cancellation.ThrowIfCancellationRequested();
         if (optional.Length == 0)
@@ -63,7 +62,7 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
         {
             var left = timeout - time.GetElapsedTime(started);
             if (left > timeout / 4)
-                deadline.CancelAfter(timeout / 4);
+                deadline.Restart(timeout / 4);
         }
     }
 

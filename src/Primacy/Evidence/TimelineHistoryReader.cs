@@ -12,17 +12,16 @@ internal sealed class TimelineHistoryReader(TimeProvider time, TimeSpan timeout)
         CancellationToken cancellation
     )
     {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            return new(await ReadWithReplicationAsync(instance, settings, linked.Token), null);
+            return new(await ReadWithReplicationAsync(instance, settings, deadline.Token), null);
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(e))
         {
             if (ReplicationErrors.FindMissingReplicationPrivilege(e, settings) is not { } missing)
                 return new(null, ConnectionErrors.Describe(e));
-            return await ReadWithoutReplicationAsync(instance, settings, missing, linked.Token);
+            return await ReadWithoutReplicationAsync(instance, settings, missing, deadline.Token);
         }
     }
 

@@ -57,18 +57,17 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
         CancellationToken cancellation
     )
     {
-        using var deadline = new CancellationTokenSource(_deadline, _time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, _end.Token, cancellation);
+        using var deadline = new Deadline(_deadline, _time, _end.Token, cancellation);
         await using var one = new ComparedServer(pair.One, _instances[pair.One], _deadline, _time);
         await using var other = new ComparedServer(pair.Other, _instances[pair.Other], _deadline, _time);
-        await Task.WhenAll(one.IdentifyAsync(linked.Token), other.IdentifyAsync(linked.Token));
-        var why = () => deadline.IsCancellationRequested ? DescribeTimeout() : null;
+        await Task.WhenAll(one.IdentifyAsync(deadline.Token), other.IdentifyAsync(deadline.Token));
+        var why = () => deadline.HasExpired ? DescribeTimeout() : null;
         var comparison = await CompareAsync(
             new WalPairReader(one, other),
             pair.PresumedFork,
             earlier,
             why,
-            linked.Token
+            deadline.Token
         );
         cancellation.ThrowIfCancellationRequested();
         return comparison;

@@ -28,18 +28,17 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     public async Task<PostgresConnection> OpenAsync(CancellationToken cancellation)
     {
         CredentialFiles.Check(settings);
-        using var deadline = new CancellationTokenSource(session.ConnectTimeout, time);
         using var almostOver = new CancellationTokenSource(session.ConnectTimeout * SilenceShare, time);
         _almostOver = almostOver.Token;
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(session.ConnectTimeout, time, cancellation);
         try
         {
             while (true)
             {
-                using var only = await ServerLocks.EnterAsync(settings, linked.Token);
+                using var only = await ServerLocks.EnterAsync(settings, deadline.Token);
                 try
                 {
-                    return await OpenWithFallbackAsync(linked.Token);
+                    return await OpenWithFallbackAsync(deadline.Token);
                 }
                 catch (SocketException e)
                     when (e.SocketErrorCode is SocketError.TimedOut && session.NetworkTimeout is null)
@@ -48,7 +47,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
                 }
             }
         }
-        catch (Exception) when (linked.IsCancellationRequested)
+        catch (Exception) when (deadline.Token.IsCancellationRequested)
         {
             cancellation.ThrowIfCancellationRequested();
             throw new TimeoutException();

@@ -16,31 +16,30 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
     /// <exception cref="TimeoutException">The server has not answered in time.</exception>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellation)
     {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
             if (_connection is { } existing)
             {
                 try
                 {
-                    await using var abort = existing.AbortOn(linked.Token);
+                    await using var abort = existing.AbortOn(deadline.Token);
                     return await existing.QueryAsync(sql);
                 }
-                catch (Exception) when (!linked.IsCancellationRequested)
+                catch (Exception) when (!deadline.Token.IsCancellationRequested)
                 {
                     // The server may have ended the idle connection, which says nothing about its current state.
                     await DisconnectAsync();
                 }
             }
-            _connection = await PostgresConnection.OpenAsync(settings, timeout, linked.Token);
+            _connection = await PostgresConnection.OpenAsync(settings, timeout, deadline.Token);
             return await _connection.QueryAsync(sql);
         }
         catch (Exception e)
         {
             await DisconnectAsync();
             cancellation.ThrowIfCancellationRequested();
-            if (deadline.IsCancellationRequested)
+            if (deadline.HasExpired)
                 throw new TimeoutException(TimeoutMessage, e);
             throw;
         }

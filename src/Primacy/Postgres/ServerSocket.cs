@@ -31,11 +31,10 @@ internal static class ServerSocket
         foreach (var endpoint in endpoints[..^1])
         {
             // Each address gets an equal share of the time, so that an unreachable one does not hide the others.
-            using var share = new CancellationTokenSource(session.ConnectTimeout / endpoints.Length, time);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(share.Token, cancellation);
+            using var share = new Deadline(session.ConnectTimeout / endpoints.Length, time, cancellation);
             try
             {
-                return await ConnectAsync(endpoint, session, linked.Token);
+                return await ConnectAsync(endpoint, session, share.Token);
             }
             catch (Exception e) when (e is SocketException or OperationCanceledException)
             {

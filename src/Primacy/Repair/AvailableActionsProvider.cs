@@ -157,18 +157,17 @@ internal sealed class AvailableActionsProvider(
         CancellationToken cancellation
     )
     {
-        using var timeout = new CancellationTokenSource(timeouts.Availability, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
+        using var deadline = new Deadline(timeouts.Availability, time, cancellation);
         try
         {
-            return await check(linked.Token);
+            return await check(deadline.Token);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             throw;
         }
         // A timeout may surface as a connection error instead of a cancellation.
-        catch (Exception) when (timeout.IsCancellationRequested)
+        catch (Exception) when (deadline.HasExpired)
         {
             return new ActionAvailability.Impossible(
                 $"The check did not finish within {timeouts.Availability.TotalSeconds:F0} s.",

@@ -145,8 +145,7 @@ internal sealed partial class DivergenceMonitor(
 
     async Task<DataDivergenceReport> ReadAsync(ClusterSnapshot snapshot, Reading reading)
     {
-        using var deadline = new CancellationTokenSource(Deadline, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, _stop.Token);
+        using var deadline = new Deadline(Deadline, time, _stop.Token);
         var started = time.GetTimestamp();
         try
         {
@@ -156,11 +155,11 @@ internal sealed partial class DivergenceMonitor(
                 .ToArray();
             var divergence = servers.Any(server => server.Item2 is null)
                 ? Fail("a server is no longer monitored")
-                : await CompareAsync(null, linked.Token);
+                : await CompareAsync(null, deadline.Token);
             var report = DataDivergenceReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
             if (Export is { } export && reading.Incident is { } incident)
-                await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, linked.Token);
+                await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, deadline.Token);
             return report;
 
             async Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation)
@@ -169,7 +168,7 @@ internal sealed partial class DivergenceMonitor(
                 return (await reader.ReadAsync(sides, directory, cancellation)).WithGapsOf(snapshot.View);
             }
         }
-        catch (OperationCanceledException) when (deadline.IsCancellationRequested)
+        catch (OperationCanceledException) when (deadline.HasExpired)
         {
             return DataDivergenceReport.From(
                 snapshot.Cluster,

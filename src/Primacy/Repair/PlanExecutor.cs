@@ -178,25 +178,24 @@ internal sealed class PlanExecutor(
 
     async Task<StepResult> ExecuteAsync(PlanStep step, DivergenceMonitor? divergences, CancellationToken stop)
     {
-        using var limit = new CancellationTokenSource(TimeoutOf(step), time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, stop);
+        using var deadline = new Deadline(TimeoutOf(step), time, stop);
         try
         {
             return await (
                 step.Kind switch
                 {
-                    PlanStepKind.KeepBranch => RecordAsync(linked.Token),
-                    PlanStepKind.Fence => FenceAsync(step, linked.Token),
+                    PlanStepKind.KeepBranch => RecordAsync(deadline.Token),
+                    PlanStepKind.Fence => FenceAsync(step, deadline.Token),
                     PlanStepKind.MoveRouter => MoveRouterAsync(step, stop),
                     PlanStepKind.CountRows => CountRowsAsync(divergences, stop),
-                    PlanStepKind.CompleteBranch => CompleteAsync(linked.Token),
+                    PlanStepKind.CompleteBranch => CompleteAsync(deadline.Token),
                     PlanStepKind.Rejoin => RejoinAsync(step, stop),
                     PlanStepKind.Verify => VerifyAsync(stop),
                     _ => throw new System.Diagnostics.UnreachableException(),
                 }
             );
         }
-        catch (Exception) when (limit.IsCancellationRequested && !stop.IsCancellationRequested)
+        catch (Exception) when (deadline.HasExpired && !stop.IsCancellationRequested)
         {
             return StepResult.Failed(
                 $"It did not finish within {TimeoutOf(step).TotalSeconds:F0} s, and its effect is unknown."
@@ -376,11 +375,10 @@ internal sealed class PlanExecutor(
         CancellationToken stop
     )
     {
-        using var limit = new CancellationTokenSource(deadline, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, stop);
+        using var limit = new Deadline(deadline, time, stop);
         try
         {
-            await foreach (var all in feed.ReadAllAsync(linked.Token))
+            await foreach (var all in feed.ReadAllAsync(limit.Token))
             {
                 if (all.GetValueOrDefault(Run.Cluster) is { } snapshot && condition(snapshot))
                     return snapshot;

@@ -1,8 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Notifications.Command;
 using Primacy.Notifications.Messages;
-using Primacy.Repair.Rejoin;
+using Primacy.Programs;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -101,25 +100,29 @@ internal sealed partial class RepairCommand
     {
         if (Availability is ActionAvailability.Impossible impossible)
             return StepResult.Failed($"{impossible.Reason} {impossible.Remedy}");
-        var start = ProcessGroup.Command(_words[0], _words[1..]);
-        (start.RedirectStandardInput, start.WorkingDirectory) = (true, "/");
-        foreach (var name in start.Environment.Keys.Where(name => !IsInherited(name)).ToArray())
-            start.Environment.Remove(name);
-        // Ansible refuses to run with any other encoding.
-        start.Environment["LC_ALL"] = "C.UTF-8";
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        var call = new ProgramCall(_words[0], _words[1..])
+        {
+            Inherits = name => Inherited.Any(start => name.StartsWith(start, StringComparison.Ordinal)),
+            // Ansible refuses to run with any other encoding.
+            Variables = { ["LC_ALL"] = "C.UTF-8" },
+            WorkingDirectory = "/",
+            Input = [],
+            KillsChildren = true,
+            // A server that the command has started may hold the output open.
+            OutputTimeout = TimeSpan.FromSeconds(2),
+        };
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            var result = await PostgresPrograms.RunAsync(start, null, ProcessGroup.End, linked.Token);
-            var lines = result.Output.Split('\n').Concat(result.Errors).Where(line => line.Length > 0).TakeLast(3);
+            var result = await call.RunAsync(deadline.Token);
+            var lines = $"{result.Output}\n{result.Errors}".Split('\n').Where(line => line.Length > 0).TakeLast(3);
             var output = TextSanitizer.ToSingleLine(string.Join(' ', lines), OutputMax).TrimEnd('.');
             return new(
                 result.IsSuccess,
                 $"The command ended with exit code {result.ExitCode}{(output.Length > 0 ? ": " : "")}{output}."
             );
         }
-        catch (RejoinException fault)
+        catch (ProgramStartException fault)
         {
             return StepResult.Failed($"The command failed: {fault.Message}.");
         }
@@ -130,8 +133,6 @@ internal sealed partial class RepairCommand
             );
         }
     }
-
-    static bool IsInherited(string name) => Inherited.Any(start => name.StartsWith(start, StringComparison.Ordinal));
 
     static bool IsInstalled(string program) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "")

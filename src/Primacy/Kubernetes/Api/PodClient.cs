@@ -91,11 +91,10 @@ internal sealed class PodClient(KubernetesConnection connection, PodName pod)
         CancellationToken cancellation
     )
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(Timeout);
+        using var deadline = new Deadline(Timeout, TimeProvider.System, cancellation);
         try
         {
-            return await connection.SendAsync(method, path, body, timeout.Token);
+            return await connection.SendAsync(method, path, body, deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {

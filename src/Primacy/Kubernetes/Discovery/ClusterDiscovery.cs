@@ -298,11 +298,10 @@ internal sealed class ChangeSignal
     /// <summary>Waits for a signal or until the timeout has passed.</summary>
     public async Task WaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {
-        using var timer = new CancellationTokenSource(timeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            await _channel.Reader.ReadAsync(either.Token);
+            await _channel.Reader.ReadAsync(deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested) { }
     }

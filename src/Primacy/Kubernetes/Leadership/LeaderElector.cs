@@ -267,11 +267,10 @@ internal sealed partial class LeaderElector(
     {
         var free = _lease.ExpiresAt - Now;
         var pause = free > TimeSpan.Zero && free < PollInterval ? free : PollInterval;
-        using var alarm = new CancellationTokenSource(pause, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(alarm.Token, stop);
+        using var deadline = new Deadline(pause, time, stop);
         try
         {
-            await _wake.Reader.ReadAsync(either.Token);
+            await _wake.Reader.ReadAsync(deadline.Token);
         }
         catch (OperationCanceledException) { }
     }

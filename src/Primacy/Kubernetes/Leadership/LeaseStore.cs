@@ -74,12 +74,11 @@ internal sealed class LeaseStore(KubernetesConnection connection, string name, s
         CancellationToken cancellation
     )
     {
-        using var timeoutSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeoutSource.CancelAfter(timeout);
+        using var deadline = new Deadline(timeout, TimeProvider.System, cancellation);
         try
         {
             var body = lease is null ? null : JsonSerializer.SerializeToNode(lease, Resources.Default.LeaseResource);
-            var response = await connection.SendAsync(method, path, body, timeoutSource.Token);
+            var response = await connection.SendAsync(method, path, body, deadline.Token);
             return response.Deserialize(Resources.Default.LeaseResource)!;
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)

@@ -1,9 +1,6 @@
-using System.ComponentModel;
-using System.Diagnostics;
-using System.Runtime.InteropServices;
-using System.Text;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Webhook;
+using Primacy.Programs;
 
 namespace Primacy.Notifications.Command;
 
@@ -32,72 +29,43 @@ internal sealed class CommandNotifier(CommandOptions options, NotifierContext co
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {
-        using var process = new Process { StartInfo = Start(IncidentMessage.Of(group, context)) };
+        var message = IncidentMessage.Of(group, context);
+        var call = new ProgramCall(options.Program, options.Arguments)
+        {
+            Inherits = Inherited.Contains,
+            Variables =
+            {
+                ["PRIMACY_TITLE"] = message.Title,
+                ["PRIMACY_TEXT"] = TextSanitizer.Truncate(message.Text, 32 * 1024),
+            },
+            Input = WebhookMessage.Of(group, context.Receiver, context.ExternalUrl).ToJson(),
+            // Reading ends only when every process that holds the output has exited.
+            KillsChildren = true,
+            OutputBytesMax = OutputMax,
+        };
+        using var deadline = new CancellationTokenSource(options.Timeout, context.Time);
         try
         {
-            process.Start();
+            var result = await call.RunUntilAsync(deadline.Token);
+            context.Answered?.Invoke($"exit code {result.ExitCode}");
+            return deadline.IsCancellationRequested
+                ? new DeliveryOutcome.Failed(
+                    $"was still running after {options.Timeout.TotalSeconds:0.###} s and was killed"
+                )
+                : Outcome(result.ExitCode, ToReason(result.Errors) ?? ToReason(result.Output));
         }
-        catch (Win32Exception exception)
+        catch (ProgramStartException exception)
         {
-            return new DeliveryOutcome.Rejected($"cannot run {options.Program}: {exception.Message}");
+            return new DeliveryOutcome.Rejected(exception.Message);
         }
-        using var deadline = new CancellationTokenSource(options.Timeout, context.Time);
-        // Reading ends only when every process that holds the output has exited, so a timeout ends the whole group.
-        await using var ending = deadline.Token.Register(() => ProcessGroup.End(process));
-        var input = WebhookMessage.Of(group, context.Receiver, context.ExternalUrl).ToJson();
-        var output = ReadAsync(process.StandardOutput.BaseStream);
-        var error = ReadAsync(process.StandardError.BaseStream);
-        await WriteAsync(process, input);
-        string[] outputs = await Task.WhenAll(error, output);
-        await process.WaitForExitAsync(CancellationToken.None);
-        context.Answered?.Invoke($"exit code {process.ExitCode}");
-        return deadline.IsCancellationRequested
-            ? new DeliveryOutcome.Failed(
-                $"was still running after {options.Timeout.TotalSeconds:0.###} s and was killed"
-            )
-            : Outcome(process.ExitCode, Array.Find(outputs, text => text.Length > 0));
     }
 
     public void Dispose() { }
 
-    ProcessStartInfo Start(IncidentMessage message)
+    static string? ToReason(string output)
     {
-        var start = ProcessGroup.Command(options.Program, options.Arguments);
-        (start.RedirectStandardInput, start.RedirectStandardOutput, start.RedirectStandardError) = (true, true, true);
-        var inherited = Inherited
-            .Select(name => (name, Value: Environment.GetEnvironmentVariable(name)))
-            .Where(variable => variable.Value is not null)
-            .ToArray();
-        start.Environment.Clear();
-        foreach (var (name, value) in inherited)
-            start.Environment[name] = value;
-        start.Environment["PRIMACY_TITLE"] = message.Title;
-        start.Environment["PRIMACY_TEXT"] = TextSanitizer.Truncate(message.Text, 32 * 1024);
-        return start;
-    }
-
-    /// <summary>Writes the input; a program may exit without reading it.</summary>
-    static async Task WriteAsync(Process process, byte[] input)
-    {
-        try
-        {
-            await process.StandardInput.BaseStream.WriteAsync(input);
-            process.StandardInput.Close();
-        }
-        catch (IOException) { }
-    }
-
-    /// <summary>Returns the beginning of the output and discards the rest, so that the program never blocks.</summary>
-    static async Task<string> ReadAsync(Stream output)
-    {
-        var kept = new MemoryStream();
-        var buffer = new byte[OutputMax];
-        while (await output.ReadAsync(buffer) is > 0 and var count)
-            kept.Write(buffer, 0, Math.Min(count, OutputMax - (int)kept.Length));
-        return TextSanitizer.ToSingleLine(
-            Encoding.UTF8.GetString(kept.GetBuffer(), 0, (int)kept.Length),
-            TextSanitizer.ReasonLengthMax
-        );
+        var line = TextSanitizer.ToSingleLine(output, TextSanitizer.ReasonLengthMax);
+        return line.Length > 0 ? line : null;
     }
 
     static DeliveryOutcome Outcome(int code, string? output)
@@ -137,41 +105,4 @@ internal sealed record CommandOptions : ReceiverOptions
     }
 
     public override INotifier Open(NotifierContext context) => new CommandNotifier(this, context);
-}
-
-/// <summary>
-/// Starts a program as the leader of a process group, so that its child processes can be killed with it.
-/// </summary>
-internal static partial class ProcessGroup
-{
-    const int Kill = 9;
-
-    /// <summary>Part of util-linux and busybox, and so of every Linux; it replaces itself by the program.</summary>
-    static readonly string[] Starters = ["/usr/bin/setsid", "/bin/setsid"];
-
-    static readonly string? Starter = Array.Find(Starters, File.Exists);
-
-    public static ProcessStartInfo Command(string program, IEnumerable<string> arguments)
-    {
-        string[] commandLine = Starter is null ? [program, .. arguments] : [Starter, program, .. arguments];
-        return new ProcessStartInfo(commandLine[0], commandLine[1..]);
-    }
-
-    public static void End(Process process)
-    {
-        try
-        {
-            // A program that has only just started is not yet the leader of its group.
-            if (Starter is null || Signal(-process.Id, Kill) != 0)
-                process.Kill(entireProcessTree: true);
-        }
-        catch (InvalidOperationException)
-        {
-            // The program has exited in the meantime.
-        }
-    }
-
-    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Signal(int processId, int signal);
 }

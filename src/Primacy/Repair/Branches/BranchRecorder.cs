@@ -30,11 +30,10 @@ internal sealed class BranchRecorder(Func<RepairTarget, ConnectionSettings?> rea
     {
         if (reach(loser) is not { } settings)
             return new ActionAvailability.Impossible(NoSettings, "Add the instance to the configuration.");
-        using var deadline = new CancellationTokenSource(ConnectTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(ConnectTimeout, time, cancellation);
         try
         {
-            var source = new BranchSource(settings, ConnectTimeout, linked.Token);
+            var source = new BranchSource(settings, ConnectTimeout, deadline.Token);
             await using var connection = await source.OpenAsync(loser);
             if (FindDiskShortage(source, fork) is { } shortage)
                 return new ActionAvailability.Impossible(

@@ -47,9 +47,8 @@ internal sealed class ClaimantRecording(
     /// <exception cref="BranchStorageException">There is no space for more.</exception>
     public async Task RecordAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
-        using var stall = new CancellationTokenSource(Timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(stall.Token, cancellation);
-        var source = new BranchSource(settings, Timeout, linked.Token);
+        using var stall = new Deadline(Timeout, time, cancellation);
+        var source = new BranchSource(settings, Timeout, stall.Token);
         Queue<Lsn>? starts = null;
         while (true)
         {
@@ -92,13 +91,13 @@ internal sealed class ClaimantRecording(
     }
 
     /// <summary>Copies the WAL of one timeline; true if the server has shut down.</summary>
-    async Task<bool> CopyAsync(BranchSource source, WalStream stream, CancellationTokenSource stall)
+    async Task<bool> CopyAsync(BranchSource source, WalStream stream, Deadline stall)
     {
         var range = source.GetRange(_position);
         await stream.StartAsync(range);
         while (_position < range.To)
         {
-            stall.CancelAfter(Timeout);
+            stall.Restart(Timeout);
             switch (await stream.ReadNextAsync())
             {
                 case WalStreamMessage.Data:

@@ -65,13 +65,16 @@ internal sealed class LoserRowExport(string root, RepairDirectory directory, Div
     async Task<SavedRows> ExportAsync(RepairTarget loser, RepairTarget keep, Task<SavedRows>? former)
     {
         List<string?> replaced = [former is null ? null : (await former).Path];
-        using var deadline = new CancellationTokenSource(Deadline, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, _stop.Token);
-        var result = await TryExportAsync(loser, keep, linked.Token);
-        for (var attempt = 1; attempt < AttemptsMax && !result.IsComplete && !linked.IsCancellationRequested; attempt++)
+        using var deadline = new Deadline(Deadline, time, _stop.Token);
+        var result = await TryExportAsync(loser, keep, deadline.Token);
+        for (
+            var attempt = 1;
+            attempt < AttemptsMax && !result.IsComplete && !deadline.Token.IsCancellationRequested;
+            attempt++
+        )
         {
-            await Task.Delay(RetryPause, time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var next = await TryExportAsync(loser, keep, linked.Token);
+            await Task.Delay(RetryPause, time, deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var next = await TryExportAsync(loser, keep, deadline.Token);
             if (next.Path is null)
                 continue;
             if (next.IsComplete || next.Gaps == result.Gaps)

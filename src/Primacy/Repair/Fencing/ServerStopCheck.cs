@@ -18,11 +18,10 @@ internal sealed class ServerStopCheck(TimeProvider time)
     {
         if (settings is null)
             return new ServerCheck.Unavailable($"Primacy has no connection settings for {loser.Instance}.", null);
-        using var deadline = new CancellationTokenSource(Timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(Timeout, time, cancellation);
         try
         {
-            await using var session = await FencingSession.OpenAsync(settings, Timeout, linked.Token);
+            await using var session = await FencingSession.OpenAsync(settings, Timeout, deadline.Token);
             return await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
                 ? new ServerCheck.Mismatch(difference)
                 : new ServerCheck.Match();
@@ -31,9 +30,7 @@ internal sealed class ServerStopCheck(TimeProvider time)
         {
             return new ServerCheck.Unavailable(
                 $"{loser.Instance} cannot be identified: {ConnectionErrors.Describe(fault)}.",
-                deadline.IsCancellationRequested
-                    ? ProbeFailure.TimedOut
-                    : ProbeFailureClassifier.Classify(fault, "").Failure
+                deadline.HasExpired ? ProbeFailure.TimedOut : ProbeFailureClassifier.Classify(fault, "").Failure
             );
         }
     }

@@ -360,18 +360,17 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
     {
         if (reach(server) is not { } settings)
             return fail(NoSettings(server));
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            await using var session = await FencingSession.OpenAsync(settings, timeout, linked.Token);
-            return await run(session, linked.Token);
+            await using var session = await FencingSession.OpenAsync(settings, timeout, deadline.Token);
+            return await run(session, deadline.Token);
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
             return fail(
-                deadline.IsCancellationRequested
+                deadline.HasExpired
                     ? $"{server.Instance} did not finish within {timeout.TotalSeconds:0} s."
                     : $"{server.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}."
             );

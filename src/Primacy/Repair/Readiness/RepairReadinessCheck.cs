@@ -115,11 +115,14 @@ internal sealed class RepairReadinessCheck(
     {
         if (directory.FindConnection(member) is not { } settings)
             return [];
-        using var deadline = new CancellationTokenSource(timeouts.Availability, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeouts.Availability, time, cancellation);
         try
         {
-            await using var session = await PostgresConnection.OpenAsync(settings, timeouts.Availability, linked.Token);
+            await using var session = await PostgresConnection.OpenAsync(
+                settings,
+                timeouts.Availability,
+                deadline.Token
+            );
             var row = await session.QueryRowAsync(Sql);
             return
             [

@@ -38,12 +38,11 @@ internal static class RowAccessCheck
     {
         if (settings is null)
             return [];
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(timeout, time, cancellation);
         var (role, current) = (settings.QuotedUser, settings.Database);
         try
         {
-            await using var first = await PostgresConnection.OpenAsync(settings, timeout, linked.Token);
+            await using var first = await PostgresConnection.OpenAsync(settings, timeout, deadline.Token);
             var databases = (await first.QueryAsync(DatabasesSql)).Rows;
             if (databases.Where(row => row[2] != "true").Select(row => row[1]).ToArray() is [_, ..] denied)
                 return Missing($"Run on the primary: GRANT CONNECT ON DATABASE {string.Join(", ", denied)} TO {role};");
@@ -51,7 +50,7 @@ internal static class RowAccessCheck
             {
                 current = database[0]!;
                 var own = settings with { Database = current };
-                await using var session = await PostgresConnection.OpenAsync(own, timeout, linked.Token);
+                await using var session = await PostgresConnection.OpenAsync(own, timeout, deadline.Token);
                 if ((await session.QueryAsync(TableSql)).Rows is [var table])
                     return Missing($"{table[0]} in {current} cannot be read. Run on the primary{Remedy(table, role)}");
             }

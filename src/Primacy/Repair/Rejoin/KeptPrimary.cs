@@ -91,11 +91,10 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
     /// <summary>Reads WAL; null if the primary does not have it any more.</summary>
     public async Task<byte[]?> ReadWalAsync(Lsn from, int count, CancellationToken cancellation)
     {
-        using var deadline = new CancellationTokenSource(Timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(Timeout, time, cancellation);
         await using var connection = await OpenAsync(
-            () => PostgresConnection.OpenForReplicationAsync(settings, Timeout, linked.Token),
-            linked.Token
+            () => PostgresConnection.OpenForReplicationAsync(settings, Timeout, deadline.Token),
+            deadline.Token
         );
         var end = new Lsn(from.Value + (ulong)count);
         var data = new byte[count];

@@ -105,9 +105,9 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
             [.. RewindArguments(local.DataDirectory, primary), "--dry-run"],
             cancellation
         );
-        return check.IsSuccess && !check.LastError.Contains("no rewind required", StringComparison.Ordinal)
+        return check.IsSuccess && !check.LastError().Contains("no rewind required", StringComparison.Ordinal)
             ? rewind
-            : Copy($"pg_rewind is not possible: {check.LastError}.");
+            : Copy($"pg_rewind is not possible: {check.LastError()}.");
     }
 
     public static string[] RewindArguments(string directory, KeptPrimary primary) =>

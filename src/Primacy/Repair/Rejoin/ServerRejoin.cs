@@ -325,7 +325,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         );
         if (!result.IsSuccess)
             throw new RejoinException(
-                $"pg_rewind failed: {result.LastError}. Add --new-copy to copy the primary instead"
+                $"pg_rewind failed: {result.LastError()}. Add --new-copy to copy the primary instead"
             );
     }
 
@@ -386,7 +386,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         );
         if (!result.IsSuccess && !_local.IsRunning)
             throw new RejoinException(
-                $"the server does not start: {LocalServer.FindFatalError(log) ?? result.LastError}. See {log}, or the "
+                $"the server does not start: {LocalServer.FindFatalError(log) ?? result.LastError()}. See {log}, or the "
                     + "server's own log. If its data is damaged, add --new-copy"
             );
     }

@@ -86,8 +86,7 @@ internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider ti
     async Task<Uri?> FindAddressAsync(PatroniOptions options, RepairTarget server, CancellationToken cancellation)
     {
         using var api = new PatroniHttpClient(options);
-        using var deadline = new CancellationTokenSource(StatusTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(StatusTimeout, time, cancellation);
         var known = _addresses.GetValueOrDefault((server.Cluster, server.Instance));
         var found = await Task.WhenAll(options.Urls.Select(MatchAsync));
         cancellation.ThrowIfCancellationRequested();
@@ -104,7 +103,7 @@ internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider ti
                     url,
                     "patroni",
                     PatroniServerJson.Default.PatroniServer,
-                    linked.Token
+                    deadline.Token
                 );
                 return own.Is(server, wasFound: known == (server.StartedAt, url)) ? url : null;
             }

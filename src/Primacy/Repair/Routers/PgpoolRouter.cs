@@ -157,26 +157,33 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
     {
         var pcp = cluster.Managers.Pcp!;
         var remedy = "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
-        using var deadline = new CancellationTokenSource(use is null ? cluster.Timeout : SessionTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellation);
+        using var deadline = new Deadline(use is null ? cluster.Timeout : SessionTimeout, time, cancellation);
         try
         {
             var password = CredentialFiles.ReadPassword(pcp.PasswordFile);
             var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
-            var socket = await ServerSocket.ConnectAsync(pgpool with { Port = pcp.Port }, session, time, linked.Token);
+            var socket = await ServerSocket.ConnectAsync(
+                pgpool with
+                {
+                    Port = pcp.Port,
+                },
+                session,
+                time,
+                deadline.Token
+            );
             using var connection = new PcpConnection(socket);
-            await connection.LogInAsync(pcp.User, password, linked.Token);
+            await connection.LogInAsync(pcp.User, password, deadline.Token);
             remedy = "See its log";
             if (use is not null)
-                await use(connection, linked.Token);
-            await connection.CloseAsync(linked.Token);
+                await use(connection, deadline.Token);
+            await connection.CloseAsync(deadline.Token);
             return null;
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
             if (e is ManagerClientException && e.Message.Contains("authenticat", StringComparison.Ordinal))
                 remedy = $"Put {pcp.User} into pcp.conf, with the MD5 hash of the password in {pcp.PasswordFile}";
-            var cause = deadline.IsCancellationRequested ? "no answer in time" : e.Message.TrimEnd('.');
+            var cause = deadline.HasExpired ? "no answer in time" : e.Message.TrimEnd('.');
             return $"The session with {NameOf(cluster, pgpool)} failed: {cause}. {remedy}.";
         }
     }
