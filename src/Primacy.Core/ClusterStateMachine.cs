@@ -109,7 +109,7 @@ internal static class ClusterStateMachine
             Findings =
             [
                 .. step.Assessment.Findings.Where(finding =>
-                    finding.Code is VerdictCode.MultiplePrimaries or VerdictCode.ForeignPrimary
+                    finding.Code.Descriptor.IsConflict
                     || step.State.Incidents.Any(incident => incident.Code == finding.Code)
                 ),
             ],

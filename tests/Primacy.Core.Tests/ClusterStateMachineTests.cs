@@ -21,9 +21,10 @@ public sealed class ClusterStateMachineTests
     public void While_starting_only_conflicting_primaries_open_an_incident(string members, bool isOpened)
     {
         var view = ShortScenario.At("a,b,c", members).View;
-        var observations = ClusterObservations.FromProbes([
-            .. view.Members.Select(m => m.Newest).OfType<Observation>(),
-        ]);
+        var observations = new ClusterObservations(
+            [.. view.Members.Select(m => m.Newest).OfType<Observation>()],
+            SupplementaryEvidence.None
+        );
 
         var starting = Decide(ClusterState.Initial, isStarting: true);
         var started = Decide(ClusterState.Initial, isStarting: false);

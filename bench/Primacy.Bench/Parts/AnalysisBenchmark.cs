@@ -48,11 +48,14 @@ public class AnalysisBenchmark
     static DateTimeOffset At(int poll) => Start.AddSeconds(poll);
 
     ClusterObservations Poll(int poll) =>
-        ClusterObservations.FromProbes([
-            .. _declared.Select(
-                (instance, i) => new Observation(instance.Id, At(poll), TimeSpan.Zero, Answer(i, Position(poll)))
-            ),
-        ]);
+        new ClusterObservations(
+            [
+                .. _declared.Select(
+                    (instance, i) => new Observation(instance.Id, At(poll), TimeSpan.Zero, Answer(i, Position(poll)))
+                ),
+            ],
+            SupplementaryEvidence.None
+        );
 
     ProbeOutcome.Answered Answer(int number, Lsn position) =>
         new(

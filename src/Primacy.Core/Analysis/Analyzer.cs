@@ -6,36 +6,20 @@ namespace Primacy.Analysis;
 /// <summary>Runs every detector on a view.</summary>
 internal static class Analyzer
 {
-    /// <summary>All detectors, most severe first. The first one that reports a verdict provides the headline.</summary>
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
-    public static IReadOnlyList<IDetector> Detectors { get; } =
-    [
-        new MultiplePrimaries(),
-        new ForeignPrimary(),
-        new UnexpectedPrimary(),
-        new SwitchoverInProgress(),
-        new IsolatedPrimarySuspected(),
-        new NoPrimary(),
-        new WritesBlocked(),
-        new StandbyOnLosingBranch(),
-        new PrimaryUnreachable(),
-        new Blind(),
-        new ReplicationBroken(),
-        new ManagerDisagrees(),
-        new ConfigurationFault(),
-        new Healthy(),
-    ];
-
     public static Assessment Analyze(ClusterView view, AnalysisPolicy policy)
     {
-        var findings = new Finding[Detectors.Count];
+        var findings = new Finding[VerdictCodes.ByImportance.Count];
         Verdict? headline = null;
+        var hasFault = false;
         for (var i = 0; i < findings.Length; i++)
         {
-            var detector = Detectors[i];
-            var detection = detector.Detect(view, policy);
-            findings[i] = new Finding(detector.Code, detection);
+            var code = VerdictCodes.ByImportance[i];
+            // Healthy comes last, so that every fault excludes it.
+            var detection =
+                code is VerdictCode.Healthy && hasFault ? Detection.None : code.Descriptor.Detect!(view, policy);
+            findings[i] = new Finding(code, detection);
             headline ??= (detection as Detection.Present)?.Verdict;
+            hasFault |= detection is Detection.Present && code.Severity >= Severity.Warning;
         }
         return headline is not null ? new Assessment(headline, [.. findings]) : Unproven(view, [.. findings]);
     }
@@ -73,14 +57,4 @@ internal sealed record AnalysisPolicy
 
     /// <summary>True if the cluster replicates from another one and has no primary of its own.</summary>
     public bool IsStandbyCluster { get; init; }
-}
-
-/// <summary>
-/// Detects one condition in a view. Implementations are pure and listed by severity in <see cref="Analyzer"/>.
-/// </summary>
-internal interface IDetector
-{
-    VerdictCode Code { get; }
-
-    Detection Detect(ClusterView view, AnalysisPolicy policy);
 }

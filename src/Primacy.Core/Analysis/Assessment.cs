@@ -1,4 +1,5 @@
 using Primacy.Analysis.Detectors;
+using Primacy.Topology;
 
 namespace Primacy.Analysis;
 
@@ -23,7 +24,7 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
     /// <summary>Returns the assessment with another recommendation for its split, if there is one.</summary>
     public Assessment With(PrimaryRecommendation recommendation)
     {
-        if (Of(VerdictCode.MultiplePrimaries) is not Detection.Present { Verdict: var split })
+        if (Split is not { } split)
             return this;
         var verdict = MultiplePrimaries.With(split, recommendation);
         return new(
@@ -41,7 +42,7 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
     /// stays undecided.
     /// </summary>
     public Assessment Conclude() =>
-        Of(VerdictCode.MultiplePrimaries) is Detection.Present { Verdict.Recommendation.IsPending: true }
+        Split is { Recommendation.IsPending: true }
             ? With(
                 new PrimaryRecommendation.Undecidable("their WAL could not be compared in time; try a longer timeout")
                 {
@@ -60,6 +61,10 @@ internal abstract record Detection
     Detection() { }
 
     public static Detection None { get; } = new Absent();
+
+    /// <summary>Returns absent, or undetermined if there are members whose answers would be needed.</summary>
+    public static Detection NoneUnlessSilent(IReadOnlyList<Member> silent) =>
+        silent.Count == 0 ? None : new Undetermined($"no answer from {HumanReadable.List(silent.Select(m => m.Id))}");
 
     /// <summary>The condition holds.</summary>
     public sealed record Present(Verdict Verdict) : Detection;

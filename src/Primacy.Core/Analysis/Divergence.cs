@@ -45,12 +45,6 @@ internal sealed record Divergence(
     public bool NothingLostWithNewer => IsExact && HasNoClientTransactions(NewerBytes, NewerWrote);
 
     /// <summary>
-    /// The part of the older branch whose transactions have not been counted yet; null if none were counted.
-    /// </summary>
-    public ulong? OlderUncountedBytes =>
-        OlderWrote is { } counts ? OlderBytes - Math.Min(OlderBytes, counts.Bytes) : null;
-
-    /// <summary>
     /// Checks that a branch is empty, or was counted completely and contains no client transactions. The count may be
     /// more recent than the position of the last probe.
     /// </summary>

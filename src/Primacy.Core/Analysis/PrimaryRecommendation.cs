@@ -18,7 +18,11 @@ internal abstract record PrimaryRecommendation
     public bool LosesNothing => Basis is RecommendationBasis.NothingLost;
 
     /// <summary>One primary is the right one according to a rule.</summary>
-    public sealed record Keep(InstanceId Instance, string Reason) : PrimaryRecommendation;
+    public sealed record Keep(InstanceId Instance, string Reason) : PrimaryRecommendation
+    {
+        /// <summary>True if the evidence is no longer visible. The reason then says so.</summary>
+        public bool IsHeld { get; init; }
+    }
 
     /// <summary>The evidence does not decide; an operator has to.</summary>
     /// <param name="TentativeChoice">

@@ -1,50 +1,23 @@
+using Primacy.Analysis.Detectors;
+
 namespace Primacy.Analysis;
 
-/// <summary>Verdict codes. Each state has a detector, a scenario, a metric value and a documentation page.</summary>
+/// <summary>Verdict codes, each explained by the detector of its name. The name is also that of its alert.</summary>
 internal enum VerdictCode
 {
-    /// <summary>One writable primary, followed by all expected standbys.</summary>
     Healthy,
-
-    /// <summary>The primary has just changed, and the former one is shutting down or rejoining.</summary>
     SwitchoverInProgress,
-
-    /// <summary>Two or more instances of one database system accept writes.</summary>
     MultiplePrimaries,
-
-    /// <summary>There is a new primary, and the former one is unreachable: it may still accept writes.</summary>
     IsolatedPrimarySuspected,
-
-    /// <summary>A member answers as the primary of another database system.</summary>
     ForeignPrimary,
-
-    /// <summary>No member accepts writes.</summary>
     NoPrimary,
-
-    /// <summary>Primacy cannot reach the primary, but standbys still stream from it.</summary>
     PrimaryUnreachable,
-
-    /// <summary>
-    /// A standby follows the primary that should be stopped, or contains data that its primary lacks.
-    /// </summary>
     StandbyOnLosingBranch,
-
-    /// <summary>A standby neither streams nor replays from an archive.</summary>
     ReplicationBroken,
-
-    /// <summary>An HA manager contradicts PostgreSQL.</summary>
     ManagerDisagrees,
-
-    /// <summary>Too few members are reachable to determine the state of the cluster.</summary>
     Blind,
-
-    /// <summary>There is a primary, but clients cannot write to it.</summary>
     WritesBlocked,
-
-    /// <summary>The declared members are not the servers of the cluster.</summary>
     ConfigurationFault,
-
-    /// <summary>A member of a standby cluster is a primary.</summary>
     UnexpectedPrimary,
 
     /// <summary>The record of a completed change of the primary. No cluster is ever in this state.</summary>
@@ -60,53 +33,56 @@ internal enum Severity
     Critical,
 }
 
-/// <summary>Names and severities of verdict codes.</summary>
+/// <summary>Finds the descriptors of verdict codes.</summary>
 internal static class VerdictCodes
 {
+    // Stryker disable all: a static would keep the mutant alive for later tests (eng/mutate).
+    static readonly VerdictDescriptor Failover = VerdictDescriptor.OfState("failover", Severity.Info, null) with
+    {
+        Title = (verdict, name) => $"{name(verdict.Primaries[0])} took over from {name(verdict.Subjects[0])}",
+    };
+
     /// <summary>The states of a cluster.</summary>
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
     public static IReadOnlyList<VerdictCode> All { get; } =
-    [.. Enum.GetValues<VerdictCode>().Where(code => code is not VerdictCode.Failover)];
+    [.. Enum.GetValues<VerdictCode>().Where(code => code.Descriptor.Detect is not null)];
+
+    /// <summary>The states of a cluster, most important first. The first one that is present is the headline.</summary>
+    public static IReadOnlyList<VerdictCode> ByImportance { get; } = [.. All.OrderBy(code => Define(code).Rank)];
+
+    // There is no default case, so that a code without a line does not compile.
+#pragma warning disable CS8524
+    static (int Rank, VerdictDescriptor Descriptor) Define(VerdictCode code) =>
+        code switch
+        {
+            VerdictCode.MultiplePrimaries => (10, MultiplePrimaries.Descriptor),
+            VerdictCode.ForeignPrimary => (20, ForeignPrimary.Descriptor),
+            VerdictCode.UnexpectedPrimary => (30, UnexpectedPrimary.Descriptor),
+            VerdictCode.SwitchoverInProgress => (40, SwitchoverInProgress.Descriptor),
+            VerdictCode.IsolatedPrimarySuspected => (50, IsolatedPrimarySuspected.Descriptor),
+            VerdictCode.NoPrimary => (60, NoPrimary.Descriptor),
+            VerdictCode.WritesBlocked => (70, WritesBlocked.Descriptor),
+            VerdictCode.StandbyOnLosingBranch => (80, StandbyOnLosingBranch.Descriptor),
+            VerdictCode.PrimaryUnreachable => (90, PrimaryUnreachable.Descriptor),
+            VerdictCode.Blind => (100, Blind.Descriptor),
+            VerdictCode.ReplicationBroken => (110, ReplicationBroken.Descriptor),
+            VerdictCode.ManagerDisagrees => (120, ManagerDisagrees.Descriptor),
+            VerdictCode.ConfigurationFault => (130, ConfigurationFault.Descriptor),
+            VerdictCode.Healthy => (140, Healthy.Descriptor),
+            VerdictCode.Failover => (150, Failover),
+        };
+#pragma warning restore CS8524
+    // Stryker restore all
 
     extension(VerdictCode code)
     {
-        /// <summary>The name in documentation, metrics and JSON: "multiple-primaries".</summary>
-        public string Slug =>
-            code switch
-            {
-                VerdictCode.Healthy => "healthy",
-                VerdictCode.SwitchoverInProgress => "switchover-in-progress",
-                VerdictCode.MultiplePrimaries => "multiple-primaries",
-                VerdictCode.IsolatedPrimarySuspected => "isolated-primary-suspected",
-                VerdictCode.ForeignPrimary => "foreign-primary",
-                VerdictCode.NoPrimary => "no-primary",
-                VerdictCode.PrimaryUnreachable => "primary-unreachable",
-                VerdictCode.ReplicationBroken => "replication-broken",
-                VerdictCode.StandbyOnLosingBranch => "standby-on-losing-branch",
-                VerdictCode.ManagerDisagrees => "manager-disagrees",
-                VerdictCode.Blind => "blind",
-                VerdictCode.WritesBlocked => "writes-blocked",
-                VerdictCode.ConfigurationFault => "configuration-fault",
-                VerdictCode.UnexpectedPrimary => "unexpected-primary",
-                VerdictCode.Failover => "failover",
-                _ => throw new ArgumentOutOfRangeException(nameof(code), code, null),
-            };
+        public VerdictDescriptor Descriptor => Define(code).Descriptor;
+
+        public string Slug => code.Descriptor.Slug;
 
         /// <summary>The name of the Prometheus alert: "MultiplePrimaries".</summary>
         public string AlertName => code.ToString();
 
-        public Severity Severity =>
-            code switch
-            {
-                VerdictCode.Healthy => Severity.None,
-                VerdictCode.SwitchoverInProgress or VerdictCode.Failover => Severity.Info,
-                VerdictCode.PrimaryUnreachable
-                or VerdictCode.ReplicationBroken
-                or VerdictCode.ManagerDisagrees
-                or VerdictCode.ConfigurationFault
-                or VerdictCode.Blind => Severity.Warning,
-                _ => Severity.Critical,
-            };
+        public Severity Severity => code.Descriptor.Severity;
     }
 
     /// <summary>Returns the code with this slug, or null.</summary>

@@ -24,20 +24,17 @@ internal static class Confirmation
     {
         if (assessment.Headline.Severity < Severity.Critical)
             return [];
-        List<InstanceId>? instances = null;
-        foreach (var finding in assessment.Findings)
+        List<InstanceId> instances = [];
+        foreach (var (code, detection) in assessment.Findings)
         {
             if (
-                finding
-                    is {
-                        Code: VerdictCode.MultiplePrimaries or VerdictCode.ForeignPrimary,
-                        Detection: Detection.Present { Verdict: var verdict },
-                    }
-                && !IsOngoing(open, lastKnown, verdict)
+                code.Descriptor.IsConflict
+                && detection is Detection.Present found
+                && !IsOngoing(open, lastKnown, found.Verdict)
             )
-                (instances ??= []).AddRange(verdict.Subjects);
+                instances.AddRange(found.Verdict.Subjects);
         }
-        return instances is null ? [] : instances.Distinct().ToEquatableArray();
+        return instances.Distinct().ToEquatableArray();
     }
 
     static bool IsOngoing(EquatableArray<Incident> open, LastKnownCluster lastKnown, Verdict verdict)

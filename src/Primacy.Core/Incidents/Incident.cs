@@ -24,6 +24,8 @@ internal sealed record Incident
 
     public required IncidentPhase Phase { get; init; }
 
+    public bool IsFiringSplit => Code is VerdictCode.MultiplePrimaries && Phase is IncidentPhase.Firing;
+
     /// <summary>Time at which the condition was first observed.</summary>
     public required DateTimeOffset Since { get; init; }
 

@@ -31,35 +31,11 @@ internal sealed record IncidentPolicy
         : now - earlier < MaxGap ? now - earlier
         : MaxGap;
 
-    /// <summary>Returns the time for which a condition must hold before its incident fires.</summary>
-    public TimeSpan For(VerdictCode code) => Find(ForOverrides, code) ?? DefaultFor(code);
+    /// <summary>Returns the time for which a condition must hold before its incident fires; null if it has none.</summary>
+    public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? code.Descriptor.FiresAfter;
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringForCode(VerdictCode code) => Find(KeepFiringForOverrides, code) ?? KeepFiringFor;
-
-    /// <summary>
-    /// Returns the default durations. Multiple primaries are confirmed by a second read and fire immediately.
-    /// Conditions that also occur during a restart or failover wait until these should have finished.
-    /// </summary>
-    public static TimeSpan DefaultFor(VerdictCode code) =>
-        code switch
-        {
-            VerdictCode.MultiplePrimaries or VerdictCode.ForeignPrimary => TimeSpan.Zero,
-            VerdictCode.IsolatedPrimarySuspected => TimeSpan.FromSeconds(5),
-            VerdictCode.NoPrimary or VerdictCode.PrimaryUnreachable or VerdictCode.Blind => TimeSpan.FromSeconds(10),
-            // A rebuilt server is cleared after its timeline history was read, which takes a moment.
-            VerdictCode.StandbyOnLosingBranch => TimeSpan.FromSeconds(10),
-            // HA managers notice a failover later than Primacy does.
-            VerdictCode.ManagerDisagrees => TimeSpan.FromSeconds(10),
-            // Connections are counted every few seconds.
-            VerdictCode.WritesBlocked => TimeSpan.FromSeconds(15),
-            VerdictCode.ReplicationBroken => TimeSpan.FromSeconds(30),
-            // A standby that was just added is declared a little later.
-            VerdictCode.ConfigurationFault => TimeSpan.FromMinutes(1),
-            // HA managers change their configuration first when two sites swap their roles.
-            VerdictCode.UnexpectedPrimary => TimeSpan.FromSeconds(30),
-            _ => TimeSpan.MaxValue,
-        };
 
     static TimeSpan? Find(EquatableArray<VerdictDuration> times, VerdictCode code)
     {

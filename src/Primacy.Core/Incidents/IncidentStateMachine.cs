@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using Primacy.Analysis;
 
 namespace Primacy.Incidents;
@@ -12,40 +11,40 @@ internal static class IncidentStateMachine
     /// <summary>Returns the incident after a poll, and its event.</summary>
     /// <param name="current">The incident before the poll; null if there was none.</param>
     /// <param name="observed">The part of the time since the previous poll that counts as observed.</param>
+    /// <param name="isInhibited">
+    /// True to keep a pending incident from firing. Its duration starts when it is no longer held back.
+    /// </param>
     public static (Incident? Next, IncidentEventKind? Event) Step(
         Incident? current,
         string cluster,
         Detection detection,
         TimeSpan observed,
         DateTimeOffset now,
-        IncidentPolicy policy
-    ) =>
-        current?.ClampTo(now) switch
-        {
-            null => detection is Detection.Present { Verdict: var verdict }
-                ? Open(cluster, verdict, now, policy)
-                : (null, null),
-            { Phase: IncidentPhase.Pending } pending => StepPending(pending, detection, observed, now, policy),
-            { } firing => StepFiring(firing, detection, observed, now, policy),
-        };
-
-    static (Incident?, IncidentEventKind?) StepPending(
-        Incident pending,
-        Detection detection,
-        TimeSpan observed,
-        DateTimeOffset now,
-        IncidentPolicy policy
+        IncidentPolicy policy,
+        bool isInhibited = false
     )
     {
-        if (detection is Detection.Absent)
-            return (Resolve(pending, now), IncidentEventKind.Withdrawn);
-        var updated = pending with { LastSeen = now, ObservedFor = pending.ObservedFor + observed };
-        if (detection is not Detection.Present { Verdict: var verdict })
-            return (updated, null);
-        updated = updated with { Verdict = verdict };
-        return updated.ObservedFor >= policy.For(verdict.Code)
-            ? (Fire(updated, now), IncidentEventKind.Fired)
-            : (updated, null);
+        current = current?.ClampTo(now);
+        if (current is { Phase: not IncidentPhase.Pending })
+            return StepFiring(current, detection, observed, now, policy);
+        var verdict = (detection as Detection.Present)?.Verdict;
+        Incident pending;
+        if (current is null)
+        {
+            if (verdict is null)
+                return (null, null);
+            pending = Open(cluster, verdict, now);
+        }
+        else
+        {
+            if (detection is Detection.Absent)
+                return (Resolve(current, now), IncidentEventKind.Withdrawn);
+            var observedFor = isInhibited ? TimeSpan.Zero : current.ObservedFor + observed;
+            pending = current with { Verdict = verdict ?? current.Verdict, LastSeen = now, ObservedFor = observedFor };
+        }
+        if (verdict is not null && !isInhibited && pending.ObservedFor >= policy.For(verdict.Code))
+            return (Fire(pending, now), IncidentEventKind.Fired);
+        return (pending, current is null ? IncidentEventKind.Opened : null);
     }
 
     static (Incident?, IncidentEventKind?) StepFiring(
@@ -54,35 +53,29 @@ internal static class IncidentStateMachine
         TimeSpan observed,
         DateTimeOffset now,
         IncidentPolicy policy
-    ) =>
-        detection switch
-        {
-            Detection.Present { Verdict: var verdict } => (
-                firing with
-                {
-                    Verdict = verdict,
-                    LastSeen = now,
-                    ObservedFor = TimeSpan.Zero,
-                },
-                IsRelevantChange(firing.Verdict, verdict) ? IncidentEventKind.Changed : null
-            ),
-            Detection.Undetermined => (firing with { LastSeen = now, ObservedFor = TimeSpan.Zero }, null),
-            Detection.Absent when firing.ObservedFor + observed >= policy.KeepFiringForCode(firing.Code) => (
-                Resolve(firing, now),
-                IncidentEventKind.Resolved
-            ),
-            Detection.Absent => (firing with { ObservedFor = firing.ObservedFor + observed }, null),
-            _ => throw new SwitchExpressionException(detection),
-        };
-
-    static (Incident?, IncidentEventKind?) Open(
-        string cluster,
-        Verdict verdict,
-        DateTimeOffset now,
-        IncidentPolicy policy
     )
     {
-        var pending = new Incident
+        if (detection is Detection.Absent)
+        {
+            var absentFor = firing.ObservedFor + observed;
+            return absentFor >= policy.KeepFiringForCode(firing.Code)
+                ? (Resolve(firing, now), IncidentEventKind.Resolved)
+                : (firing with { ObservedFor = absentFor }, null);
+        }
+        var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
+        if (detection is not Detection.Present { Verdict: var verdict })
+            return (seen, null);
+        return (
+            seen with
+            {
+                Verdict = verdict,
+            },
+            IsRelevantChange(firing.Verdict, verdict) ? IncidentEventKind.Changed : null
+        );
+    }
+
+    static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>
+        new()
         {
             Key =
                 $"{cluster}/{verdict.Code.Slug}/"
@@ -93,10 +86,6 @@ internal static class IncidentStateMachine
             Since = now,
             LastSeen = now,
         };
-        return policy.For(verdict.Code) <= TimeSpan.Zero
-            ? (Fire(pending, now), IncidentEventKind.Fired)
-            : (pending, IncidentEventKind.Opened);
-    }
 
     static Incident Fire(Incident incident, DateTimeOffset now) =>
         incident with

@@ -23,28 +23,21 @@ internal static class IncidentTracker
         foreach (var finding in assessment.Findings)
         {
             // A healthy cluster and a switchover in progress are states, not incidents.
-            if (finding.Code.Severity < Severity.Warning)
+            if (finding.Code.Descriptor.FiresAfter is null)
                 continue;
             var current = Find(open, finding.Code);
             if (current is null && finding.Detection is not Detection.Present)
                 continue;
-            // Multiple-primaries is the most severe code, so it has already been processed.
-            var verdict = (finding.Detection as Detection.Present)?.Verdict ?? current?.Verdict;
-            var isInhibited =
-                verdict is not null
-                && Inhibition.Inhibitor(next) is { } split
-                && Inhibition.IsInhibited(verdict, split);
-            var effectivePolicy = isInhibited ? Inhibition.WithoutFiring(finding.Code, policy) : policy;
+            var verdict = (finding.Detection as Detection.Present)?.Verdict ?? current!.Verdict;
             var (incident, kind) = IncidentStateMachine.Step(
                 current,
                 cluster,
                 finding.Detection,
                 observed,
                 now,
-                effectivePolicy
+                policy,
+                IsInhibited(verdict, next)
             );
-            if (isInhibited)
-                incident = Inhibition.RestartDuration(incident);
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);
             if (kind is { } eventKind)
@@ -52,6 +45,14 @@ internal static class IncidentTracker
         }
         return (next.ToEquatableArray(), events.ToEquatableArray());
     }
+
+    /// <summary>
+    /// Checks whether a verdict is a consequence of a split that is firing. Multiple-primaries is the most important
+    /// code, so it has already been processed.
+    /// </summary>
+    static bool IsInhibited(Verdict verdict, List<Incident> processed) =>
+        processed.Find(one => one.IsFiringSplit) is { } split
+        && verdict.Code.Descriptor.IsCausedBySplit(verdict, split.Verdict);
 
     static Incident? Find(EquatableArray<Incident> open, VerdictCode code)
     {

@@ -18,9 +18,9 @@ internal static class RepairCaseFinder
         string? keep = null
     )
     {
-        if (assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Present { Verdict: var split })
+        if (assessment.Split is not { } split)
             return Refused(NoSplit(view, assessment));
-        if (!incidents.Any(i => i is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Firing }))
+        if (!incidents.Any(i => i.IsFiringSplit))
         {
             return Refused(
                 new Refusal(

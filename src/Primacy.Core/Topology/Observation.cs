@@ -29,8 +29,4 @@ internal sealed record ClusterObservations(IReadOnlyCollection<Observation> Newe
 {
     /// <summary>True after the start of monitoring, until every member has had the time to answer.</summary>
     public bool IsStarting { get; init; }
-
-    /// <summary>Creates observations without further evidence.</summary>
-    public static ClusterObservations FromProbes(IReadOnlyCollection<Observation> newest) =>
-        new(newest, SupplementaryEvidence.None);
 }

@@ -104,10 +104,5 @@ internal sealed record ClusterSnapshot
     public PrimarySuccession Succession { get; init; } = PrimarySuccession.None;
 
     /// <summary>Returns the firing incident of multiple primaries; null if there is none.</summary>
-    public Incident? FindSplit() =>
-        Incidents.Count == 0
-            ? null
-            : Incidents.FirstOrDefault(one =>
-                one is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Firing }
-            );
+    public Incident? FindSplit() => Incidents.Count == 0 ? null : Incidents.FirstOrDefault(one => one.IsFiringSplit);
 }

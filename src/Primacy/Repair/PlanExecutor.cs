@@ -365,7 +365,7 @@ internal sealed class PlanExecutor(
             }
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested) { }
-        return StepResult.Failed($"{RepairRun.Replaced} {string.Join(" ", verification.Missing)}");
+        return StepResult.Failed($"A newer plan was approved. {string.Join(" ", verification.Missing)}");
     }
 
     /// <summary>Waits for the first observation that meets a condition; null if there is none in time.</summary>

@@ -5,9 +5,6 @@ namespace Primacy.Repair;
 /// <summary>An approved plan and its progress.</summary>
 internal sealed record RepairRun
 {
-    /// <summary>The beginning of the outcome of a wait that the next run has taken over.</summary>
-    public const string Replaced = "A newer plan was approved.";
-
     /// <summary>
     /// The actor of everything that Primacy does by itself. No user can have its authentication method.
     /// </summary>
@@ -49,6 +46,9 @@ internal sealed record RepairRun
     /// </summary>
     public EquatableArray<string> RemainingWork { get; init; }
 
+    /// <summary>True if the next run began while this one waited for its result, and has ended that wait.</summary>
+    public bool WasReplaced { get; init; }
+
     public bool IsAutomatic => Actor.AuthenticatedBy == Automation.AuthenticatedBy;
 
     /// <summary>True if it has ended with a step that failed or with an action whose result is unknown.</summary>
@@ -56,7 +56,7 @@ internal sealed record RepairRun
         State is not RepairRunState.Running
         && Steps.Any(step =>
             step is { State: RepairStepState.Begun, Slug: not "verify" }
-            || (step.State is RepairStepState.Failed && !step.Outcome!.StartsWith(Replaced, StringComparison.Ordinal))
+            || (step.State is RepairStepState.Failed && !(WasReplaced && step.Slug is "verify"))
         );
 
     /// <summary>Whether all servers are stopped and only the result is awaited.</summary>

@@ -7,8 +7,12 @@ namespace Primacy.Storage;
 /// <summary>Stores repair runs and their steps, in one transaction with the audit log entry.</summary>
 internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
 {
-    const string Columns =
-        "id, cluster, incident, hash, keep, loser, actor, how, came_from, reason, started_at, ended_at, state, outcome";
+    /// <summary>Runs of a cluster only overlap if the later one replaces the earlier one.</summary>
+    const string Columns = """
+        id, cluster, incident, hash, keep, loser, actor, how, came_from, reason, started_at, ended_at, state, outcome,
+        EXISTS (SELECT 1 FROM repair AS later WHERE later.cluster = repair.cluster
+                AND later.started_at > repair.started_at AND later.started_at <= repair.ended_at)
+        """;
 
     const string InstructionColumns =
         "cluster, vetoed_incident, vetoed_by, rearmed_after, order_loser, order_keep, order_timeline, order_by";
@@ -162,6 +166,7 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             EndedAt = StoredTime.ReadOrNull(row.Text(11)),
             State = Enum.Parse<RepairRunState>(row.GetString(12)),
             Outcome = row.Text(13),
+            WasReplaced = row.GetBoolean(14),
             Steps = [],
         };
 

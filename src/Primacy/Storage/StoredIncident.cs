@@ -209,14 +209,20 @@ internal sealed record StoredPrimaryRecommendation(
     string Reason,
     string? Leaning = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-        RecommendationBasis Basis = RecommendationBasis.Unknown
+        RecommendationBasis Basis = RecommendationBasis.Unknown,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool Held = false
 )
 {
     public static StoredPrimaryRecommendation? Of(PrimaryRecommendation? recommendation) =>
         recommendation switch
         {
             null => null,
-            PrimaryRecommendation.Keep keep => new(keep.Instance.Name, keep.Reason, Basis: keep.Basis),
+            PrimaryRecommendation.Keep keep => new(
+                keep.Instance.Name,
+                keep.Reason,
+                Basis: keep.Basis,
+                Held: keep.IsHeld
+            ),
             PrimaryRecommendation.Undecidable undecidable => new(
                 null,
                 undecidable.Reason,
@@ -226,9 +232,12 @@ internal sealed record StoredPrimaryRecommendation(
             _ => throw new UnreachableException(),
         };
 
+    /// <summary>Version 0.1 stored no flag. These words are part of its format, whatever later versions write.</summary>
+    bool WasHeld => Reason.EndsWith(", as last observed", StringComparison.Ordinal);
+
     public PrimaryRecommendation ToRecommendation() =>
         Keep is not null
-            ? new PrimaryRecommendation.Keep(new InstanceId(Keep), Reason) { Basis = Basis }
+            ? new PrimaryRecommendation.Keep(new InstanceId(Keep), Reason) { Basis = Basis, IsHeld = Held || WasHeld }
             : new PrimaryRecommendation.Undecidable(Reason, Leaning is null ? null : new InstanceId(Leaning))
             {
                 Basis = Basis,

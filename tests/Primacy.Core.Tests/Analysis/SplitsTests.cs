@@ -94,19 +94,6 @@ public sealed class SplitsTests
         Assert.Equal(isCounted ? (tally, tally) : (null, null), (pair.OlderWrote, pair.NewerWrote));
     }
 
-    [Fact]
-    public void Uncounted_bytes_are_those_after_the_count()
-    {
-        var pair = new Divergence(new("a"), new("b"), new Lsn(0x5000), true, 0x1000, 0, DivergenceState.Diverged);
-        Assert.Null(pair.OlderUncountedBytes);
-        Assert.Equal(0x400UL, Counted(0xc00));
-        Assert.Equal(0UL, Counted(0x1000));
-        Assert.Equal(0UL, Counted(0x2000));
-
-        ulong? Counted(ulong bytes) =>
-            (pair with { OlderWrote = new(new(0x5000), new(0x5000 + bytes), 0, 0, null, null) }).OlderUncountedBytes;
-    }
-
     [Theory]
     [InlineData(null, false, false, "an unknown amount of WAL of its own, 2 clients")]
     [InlineData(0UL, true, true, "no WAL past the fork, 2 clients; nothing would be lost with it")]

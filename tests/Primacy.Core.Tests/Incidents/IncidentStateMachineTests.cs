@@ -124,8 +124,8 @@ public sealed class IncidentStateMachineTests
     {
         Assert.Equal(TimeSpan.FromSeconds(10), Policy.For(VerdictCode.NoPrimary));
         Assert.Equal(TimeSpan.FromSeconds(30), Policy.For(VerdictCode.ReplicationBroken));
-        Assert.Equal(TimeSpan.MaxValue, Policy.For(VerdictCode.Healthy));
-        Assert.Equal(TimeSpan.MaxValue, Policy.For(VerdictCode.SwitchoverInProgress));
+        Assert.Null(Policy.For(VerdictCode.Healthy));
+        Assert.Null(Policy.For(VerdictCode.SwitchoverInProgress));
     }
 
     static Incident? Current(string phase) =>

@@ -95,11 +95,11 @@ public sealed class InhibitionTests
         params Verdict[] present
     )
     {
-        var findings = Analyzer
-            .Detectors.Select(detector =>
-                present.FirstOrDefault(v => v.Code == detector.Code) is { } verdict
-                    ? new Finding(detector.Code, new Detection.Present(verdict))
-                    : new Finding(detector.Code, Detection.None)
+        var findings = VerdictCodes
+            .ByImportance.Select(code =>
+                present.FirstOrDefault(v => v.Code == code) is { } verdict
+                    ? new Finding(code, new Detection.Present(verdict))
+                    : new Finding(code, Detection.None)
             )
             .ToEquatableArray();
         var assessment = new Assessment(present[0], findings);

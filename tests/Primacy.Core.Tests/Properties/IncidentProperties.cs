@@ -78,7 +78,7 @@ public sealed class IncidentProperties
                         "orders",
                         history.Declared,
                         state,
-                        ClusterObservations.FromProbes(poll),
+                        new ClusterObservations(poll, SupplementaryEvidence.None),
                         Generators.Noon,
                         ClusterPolicy.Default
                     );

@@ -52,7 +52,7 @@ static class ShortScenario
             foreach (var line in poll.Split(';'))
                 cluster.Apply(MemberLine.Parse(line));
             var now = Noon + number * settings.Interval;
-            var seen = ClusterObservations.FromProbes(cluster.Observe(now));
+            var seen = new ClusterObservations(cluster.Observe(now), SupplementaryEvidence.None);
             last = ClusterStateMachine.Step("orders", cluster.Declared, state, seen, now, settings.Policy);
             state = last.State;
         }

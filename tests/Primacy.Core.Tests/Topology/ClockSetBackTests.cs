@@ -119,7 +119,7 @@ public sealed class ClockSetBackTests
                     "orders",
                     [new Instance(known.Instance, "a", 5432)],
                     new(new(known.System, [known]), default),
-                    ClusterObservations.FromProbes([]),
+                    new ClusterObservations([], SupplementaryEvidence.None),
                     Noon,
                     ClusterPolicy.Default
                 )

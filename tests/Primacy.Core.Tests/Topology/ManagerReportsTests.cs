@@ -57,7 +57,7 @@ public sealed class ManagerReportsTests
             "orders",
             Noon,
             declared,
-            ClusterObservations.FromProbes([Answer("b", "10.0.0.2")])
+            new ClusterObservations([Answer("b", "10.0.0.2")], SupplementaryEvidence.None)
         );
         Assert.Equal(expected, view.FindMember(new ReportedMember(name, host, port, null, ""))?.Id.Name);
     }

@@ -47,7 +47,7 @@ static class CheckedClusters
             name,
             declared,
             ClusterState.Initial,
-            ClusterObservations.FromProbes(observations),
+            new ClusterObservations(observations, SupplementaryEvidence.None),
             At,
             ClusterPolicy.Default
         );

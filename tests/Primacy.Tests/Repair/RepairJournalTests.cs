@@ -93,6 +93,41 @@ public sealed class RepairJournalTests : IDisposable
         Assert.Equal((RepairRunState.Interrupted, JournaledSplitBrain.Start), (found.State, found.EndedAt));
     }
 
+    /// <summary>The columns are those of every release, and the words of the outcome decide nothing.</summary>
+    [Theory]
+    [InlineData("verify", "A newer plan was approved. a does not stream.", "orders", 59, false)]
+    [InlineData("verify", "Any other wording.", "orders", 60, false)]
+    [InlineData("verify", "Not confirmed within 5 min after the incident.", "orders", 61, true)]
+    [InlineData("verify", "Not confirmed within 5 min after the incident.", "billing", 59, true)]
+    [InlineData("fence", "Refused, nothing was changed.", "orders", 59, true)]
+    public void HasFailedStep_StoredRun_ExcusesOnlyAWaitThatTheNextRunEnded(
+        string step,
+        string outcome,
+        string nextCluster,
+        int nextSecond,
+        bool hasFailed
+    )
+    {
+        var automatic = Run("x") with
+        {
+            Actor = RepairRun.Automation,
+            State = RepairRunState.NotVerified,
+            EndedAt = JournaledSplitBrain.Start.AddSeconds(60),
+            Steps = [new RepairRunStep(step, null, "Acts.") { State = RepairStepState.Failed, Outcome = outcome }],
+        };
+        var next = Run("x") with
+        {
+            Id = "b",
+            Cluster = nextCluster,
+            StartedAt = JournaledSplitBrain.Start.AddSeconds(nextSecond),
+        };
+        using var journal = Open();
+        journal.Repairs.Save(automatic, Entry("repair.end", "x", ""));
+        journal.Repairs.Save(next, Entry("repair.approve", "x", ""));
+
+        Assert.Equal(hasFailed, journal.Repairs.GetLatestAutomatic("orders")!.HasFailedStep);
+    }
+
     SqliteJournal Open() => SqliteJournal.Open(_directory.Path, _time);
 
     AuditEntry Entry(string act, string target, string why) => new(_time.GetUtcNow(), Anna, act, target, why);

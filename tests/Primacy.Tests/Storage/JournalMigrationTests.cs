@@ -90,6 +90,17 @@ public sealed class JournalMigrationTests : IDisposable
         Assert.True(journal.Deliveries.WasNotified("hook", incident.Key));
     }
 
+    [Theory]
+    [InlineData("it has a quorum", false, false)]
+    [InlineData("it has a quorum, as last observed", false, true)]
+    [InlineData("it had a quorum", true, true)]
+    public void Held_recommendation_is_read_with_and_without_its_flag(string reason, bool flag, bool isHeld)
+    {
+        var read = new StoredPrimaryRecommendation("db2", reason, Held: flag).ToRecommendation();
+
+        Assert.Equal(new PrimaryRecommendation.Keep(new("db2"), reason) { IsHeld = isHeld }, read);
+    }
+
     /// <summary>Columns and JSON properties contain the names of these values.</summary>
     [Fact]
     public void Stored_enumeration_values_keep_their_names()

@@ -3,14 +3,16 @@ using Xunit;
 
 namespace Primacy.Tests.Tidy;
 
-/// <summary>The folders of src/Primacy depend on one another in one direction, as the compiled program shows.</summary>
+/// <summary>The folders of the program, and those of the core, depend on one another in one direction.</summary>
 public sealed class FolderDependencyTests
 {
-    [Fact]
-    public void Folders_HaveNoCyclicDependencies()
+    [Theory]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Hosting", "Monitoring")]
+    [InlineData(typeof(ClusterStateMachine), "Incidents", "Analysis")]
+    public void Folders_HaveNoCyclicDependencies(Type ofProject, string knownUser, string knownUsed)
     {
-        var references = TypeReferences.In(typeof(Primacy.Cli.CommandLine).Assembly, "Primacy").ToList();
-        Assert.Contains(references, reference => reference is { FromFolder: "Hosting", ToFolder: "Monitoring" });
+        var references = TypeReferences.In(ofProject.Assembly, "Primacy").ToList();
+        Assert.Contains(references, reference => (reference.FromFolder, reference.ToFolder) == (knownUser, knownUsed));
 
         var cycle = FolderGraph.FindCycle(references.Select(reference => (reference.FromFolder, reference.ToFolder)));
 

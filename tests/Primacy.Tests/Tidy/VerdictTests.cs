@@ -14,9 +14,26 @@ public sealed class VerdictTests
     {
         var code = VerdictCodes.FromSlug(slug)!.Value;
 
-        Assert.Single(Analyzer.Detectors, detector => detector.Code == code);
+        Assert.Equal(code.ToString(), code.Descriptor.Detect!.Method.DeclaringType!.Name);
         Assert.True(File.Exists(Path.Combine(Repository.Root, $"src/Primacy.Core/Analysis/Detectors/{code}.cs")));
     }
+
+    [Theory]
+    [MemberData(nameof(Slugs))]
+    public void Verdict_FiresExactlyIfItIsAFault(string slug)
+    {
+        var descriptor = VerdictCodes.FromSlug(slug)!.Value.Descriptor;
+
+        Assert.Equal(descriptor.Severity >= Severity.Warning, descriptor.FiresAfter is not null);
+    }
+
+    /// <summary>A split inhibits the verdicts after it, and every fault excludes health.</summary>
+    [Fact]
+    public void ByImportance_BeginsWithSplitAndEndsWithHealthy() =>
+        Assert.Equal(
+            (VerdictCode.MultiplePrimaries, VerdictCode.Healthy),
+            (VerdictCodes.ByImportance[0], VerdictCodes.ByImportance[^1])
+        );
 
     [Theory]
     [MemberData(nameof(Slugs))]

@@ -3,11 +3,18 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>Too few members are reachable to determine the state of the cluster.</summary>
-internal sealed class Blind : IDetector
+internal static class Blind
 {
-    public VerdictCode Code => VerdictCode.Blind;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("blind", Severity.Warning, Detect)
+        {
+            FiresAfter = TimeSpan.FromSeconds(10),
+            Title = VerdictTitles.Fixed("too few servers answer"),
+            NextStep = _ => "Find out why the servers do not answer; until they do, a split brain cannot be detected.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Unreachable.Count == 0)
             return Detection.None;

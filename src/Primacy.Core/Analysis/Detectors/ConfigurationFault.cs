@@ -4,19 +4,27 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>The declared members are not the servers of the cluster, so that a split could go undetected.</summary>
-internal sealed class ConfigurationFault : IDetector
+internal static class ConfigurationFault
 {
-    public VerdictCode Code => VerdictCode.ConfigurationFault;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("configuration-fault", Severity.Warning, Detect)
+        {
+            // A standby that was just added is declared a little later.
+            FiresAfter = TimeSpan.FromMinutes(1),
+            Title = VerdictTitles.Fixed("configuration-fault"),
+            NextStep = _ => "Correct the configuration as described; until then, a split may go undetected.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         var faults = ConfigurationFaults.Find(view, policy);
         if (faults.Count == 0)
-            return FindGap(view, policy) is { } gap ? new Detection.Undetermined(gap) : Detection.None;
+            return DetectGap(view, policy);
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.ConfigurationFault,
                 Summary = faults[0].Text,
                 Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
                 Subjects = faults.Select(f => f.Instance).OfType<InstanceId>().Distinct().ToEquatableArray(),
@@ -31,15 +39,17 @@ internal sealed class ConfigurationFault : IDetector
     }
 
     /// <summary>
-    /// Returns the reason why a fault could go unnoticed. Only a primary lists all standbys. In a standby cluster,
+    /// Is undetermined if a fault could go unnoticed. Only a primary lists all standbys. In a standby cluster,
     /// every member may have some.
     /// </summary>
-    static string? FindGap(ClusterView view, AnalysisPolicy policy) =>
-        view.Primaries.Count > 0 ? null
-        : !StandbyClusters.IsDeclared(view, policy) ? "no primary answers"
-        : view.Members.Where(m => m.State is null).Select(m => m.Id).ToArray() is { Length: > 0 } silent
-            ? $"no answer from {HumanReadable.List(silent)}"
-        : null;
+    static Detection DetectGap(ClusterView view, AnalysisPolicy policy)
+    {
+        if (view.Primaries.Count > 0)
+            return Detection.None;
+        if (!StandbyClusters.IsDeclared(view, policy))
+            return new Detection.Undetermined("no primary answers");
+        return Detection.NoneUnlessSilent([.. view.Members.Where(m => m.State is null)]);
+    }
 }
 
 /// <summary>Compares the declared members with what the servers report.</summary>
@@ -47,35 +57,34 @@ internal static class ConfigurationFaults
 {
     public static IReadOnlyList<EvidenceItem> Find(ClusterView view, AnalysisPolicy policy)
     {
-        List<EvidenceItem>? faults = null;
+        List<EvidenceItem> faults = [];
         foreach (var alias in view.Aliases)
-            Add(
-                ref faults,
-                alias.Name,
-                $"{alias.Server} and {alias.Name} are the same server: remove {alias.Name} from the configuration."
+            faults.Add(
+                new(
+                    alias.Name,
+                    $"{alias.Server} and {alias.Name} are the same server: remove {alias.Name} from the configuration."
+                )
             );
         foreach (var member in view.Members)
         {
             if (member.State is not { } state)
                 continue;
             if (state.NameAddresses.Count > 1)
-                Add(
-                    ref faults,
-                    member.Id,
-                    $"{member.Instance.Host} resolves to {state.NameAddresses.Count} addresses, of which only one is "
-                        + "monitored: a split among them would go undetected. Declare every server: "
-                        + $"{HostLine([.. state.NameAddresses.Select(address => (address, (int?)member.Instance.Port))])}."
+                faults.Add(
+                    new(
+                        member.Id,
+                        $"{member.Instance.Host} resolves to {state.NameAddresses.Count} addresses, of which only one is "
+                            + "monitored: a split among them would go undetected. Declare every server: "
+                            + $"{HostLine([.. state.NameAddresses.Select(address => (address, (int?)member.Instance.Port))])}."
+                    )
                 );
             if (state.Standbys.Count > 0 && DescribeUnknownStandbys(view, member, policy) is { } text)
-                Add(ref faults, member.Id, text);
+                faults.Add(new(member.Id, text));
         }
         if (!StandbyClusters.IsDeclared(view, policy) && DescribeOutsidePrimary(view) is { } outside)
-            Add(ref faults, outside.Instance, outside.Text);
-        return faults ?? [];
+            faults.Add(outside);
+        return faults;
     }
-
-    static void Add(ref List<EvidenceItem>? faults, InstanceId? about, string text) =>
-        (faults ??= []).Add(new(about, text));
 
     /// <summary>
     /// Describes standbys that a member sends WAL to and that are not declared. Names and addresses are ambiguous, so
@@ -106,17 +115,15 @@ internal static class ConfigurationFaults
             + $"{line}, or list standbys of other clusters under 'otherStandbys'.";
     }
 
-    static bool MayBeListedBy(ClusterView view, Member member, Member upstream) =>
-        member.Id != upstream.Id
-        && !view.Replication.IsListed(member)
-        && (
-            member.State is null
-            || (
-                member.State is { Upstream.IsStreaming: true }
-                && view.Replication.UpstreamOf(member) is var source
-                && (source is null || source.Id == upstream.Id)
-            )
-        );
+    static bool MayBeListedBy(ClusterView view, Member member, Member upstream)
+    {
+        if (member.Id == upstream.Id || view.Replication.IsListed(member))
+            return false;
+        if (member.State is null)
+            return true;
+        var source = view.Replication.UpstreamOf(member);
+        return member.State.Upstream is { IsStreaming: true } && (source is null || source.Id == upstream.Id);
+    }
 
     /// <summary>
     /// Returns the standbys that stream from a server that is not declared, if no member is known to have been anything

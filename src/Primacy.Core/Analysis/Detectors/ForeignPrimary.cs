@@ -3,14 +3,22 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>A member answers as the primary of another database system.</summary>
-internal sealed class ForeignPrimary : IDetector
+internal static class ForeignPrimary
 {
     /// <summary>After initdb, the WAL position is below the fourth 16 MiB segment.</summary>
     const ulong FreshLsnMax = 3 * 16 * 1024 * 1024;
 
-    public VerdictCode Code => VerdictCode.ForeignPrimary;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("foreign-primary", Severity.Critical, Detect)
+        {
+            FiresAfter = TimeSpan.Zero,
+            Title = VerdictTitles.OfSubjects("belongs to another cluster", "belong to other clusters"),
+            NextStep = _ => "Keep clients away from the server that belongs to another cluster.",
+            IsConflict = true,
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         var foreignPrimaries = FindForeignPrimaries(view);
         if (foreignPrimaries.Length > 0)
@@ -18,9 +26,7 @@ internal sealed class ForeignPrimary : IDetector
         var unreachable = view
             .Unreachable.Where(m => view.System is { } own && m.LastKnown is { } r && r.System != own)
             .ToArray();
-        return unreachable.Length > 0
-            ? new Detection.Undetermined($"no answer from {HumanReadable.List(unreachable.Select(m => m.Id))}")
-            : Detection.None;
+        return Detection.NoneUnlessSilent(unreachable);
     }
 
     /// <summary>
@@ -35,13 +41,13 @@ internal sealed class ForeignPrimary : IDetector
         return systems > 1 ? [.. view.Primaries] : [];
     }
 
-    Verdict Describe(ClusterView view, Member[] foreignPrimaries)
+    static Verdict Describe(ClusterView view, Member[] foreignPrimaries)
     {
         var names = foreignPrimaries.Select(m => m.Id).ToEquatableArray();
         var primaries = view.Members.Where(m => m.State is { Role: ServerRole.Primary }).Select(m => m.Id);
         return new Verdict
         {
-            Code = Code,
+            Code = VerdictCode.ForeignPrimary,
             SubKind = foreignPrimaries.Any(IsNewlyInitialised) ? SubKind.Empty : null,
             Summary = view.System is { } own
                 ? $"{HumanReadable.List(names)} {(names.Count == 1 ? "answers as the primary" : "answer as primaries")} of another "

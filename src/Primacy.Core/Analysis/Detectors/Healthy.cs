@@ -2,22 +2,19 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>Exactly one writable primary, followed by all expected standbys.</summary>
-internal sealed class Healthy : IDetector
+/// <summary>
+/// Exactly one writable primary, followed by all expected standbys. It only runs if no other detector has found a fault.
+/// </summary>
+internal static class Healthy
 {
-    public VerdictCode Code => VerdictCode.Healthy;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } = VerdictDescriptor.OfState("healthy", Severity.None, Detect);
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
-        if (ConfigurationFaults.Find(view, policy).Count > 0)
-            return Detection.None;
         if (StandbyClusters.IsDeclared(view, policy))
             return DetectStandbyCluster(view);
-        if (WritesBlocked.FindObstacle(view) is not null)
-            return Detection.None;
         if (view.Primaries is not [{ State.IsReadOnly: false } primary] || view.ForeignMembers.Count > 0)
-            return Detection.None;
-        if (StandbyOnLosingBranch.FindDiverged(view).Length > 0 || ManagerDisagreements.Find(view).Length > 0)
             return Detection.None;
         var others = ReplicationStatus.OfAll(view);
         if (!Array.TrueForAll(others, m => m.Status.IsFollowing))
@@ -34,7 +31,7 @@ internal sealed class Healthy : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.Healthy,
                 Summary = $"{primary.Id} is the only primary, and {following}.",
                 Primaries = [primary.Id],
                 Subjects = [primary.Id],
@@ -50,11 +47,9 @@ internal sealed class Healthy : IDetector
     }
 
     /// <summary>A standby cluster is healthy if all members receive WAL, from its source or from each other.</summary>
-    Detection DetectStandbyCluster(ClusterView view)
+    static Detection DetectStandbyCluster(ClusterView view)
     {
         if (view.Primaries.Count > 0 || view.ForeignMembers.Count > 0)
-            return Detection.None;
-        if (StandbyOnLosingBranch.FindDiverged(view).Length > 0 || ManagerDisagreements.Find(view).Length > 0)
             return Detection.None;
         var members = StandbyClusters.StatusOf(view);
         if (!Array.TrueForAll(members, m => m.Status.IsFollowing))
@@ -62,7 +57,7 @@ internal sealed class Healthy : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.Healthy,
                 Summary =
                     $"This is a standby cluster, and {HumanReadable.List(members.Select(m => m.Member.Id))} "
                     + $"{(members.Length == 1 ? "follows" : "follow")} its source.",

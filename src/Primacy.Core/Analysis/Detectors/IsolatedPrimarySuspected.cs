@@ -4,11 +4,18 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>There is a new primary, and the former one is unreachable: it may still accept writes.</summary>
-internal sealed class IsolatedPrimarySuspected : IDetector
+internal static class IsolatedPrimarySuspected
 {
-    public VerdictCode Code => VerdictCode.IsolatedPrimarySuspected;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("isolated-primary-suspected", Severity.Critical, Detect)
+        {
+            FiresAfter = TimeSpan.FromSeconds(5),
+            Title = VerdictTitles.OfSubjects("may still accept writes", "may still accept writes"),
+            NextStep = _ => "Find out whether the unreachable primary still accepts writes.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Primaries is not [var primary])
             return view.UnreachablePrimaries.Count > 1
@@ -23,7 +30,7 @@ internal sealed class IsolatedPrimarySuspected : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.IsolatedPrimarySuspected,
                 Summary =
                     $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, a primary when last reachable, "
                     + (

@@ -3,40 +3,40 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>An HA manager contradicts PostgreSQL.</summary>
-internal sealed class ManagerDisagrees : IDetector
+internal static class ManagerDisagrees
 {
-    public VerdictCode Code => VerdictCode.ManagerDisagrees;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("manager-disagrees", Severity.Warning, Detect)
+        {
+            // HA managers notice a failover later than Primacy does.
+            FiresAfter = TimeSpan.FromSeconds(10),
+            Title = VerdictTitles.Fixed("HA manager and servers disagree"),
+            NextStep = _ => "Find out why the HA manager and the servers disagree.",
+            IsCausedBySplit = (_, _) => true,
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Evidence.ManagerReports.Count == 0)
             return Detection.None;
         var disagreements = ManagerDisagreements.Find(view);
         if (disagreements.Length > 0)
             return new Detection.Present(Describe(view, disagreements));
-        return AreAllFresh(view)
+        var stale = view.Evidence.ManagerReports.Where(report => !report.IsFresh(view.At)).ToArray();
+        return stale.Length == 0
             ? Detection.None
             : new Detection.Undetermined(
-                $"no recent report from {string.Join(", ", view.Evidence.ManagerReports.Where(c => !c.IsFresh(view.At)).Select(c => c.DisplayName))}"
+                $"no recent report from {string.Join(", ", stale.Select(c => c.DisplayName))}"
             );
     }
 
-    static bool AreAllFresh(ClusterView view)
-    {
-        foreach (var report in view.Evidence.ManagerReports)
-        {
-            if (!report.IsFresh(view.At))
-                return false;
-        }
-        return true;
-    }
-
-    Verdict Describe(ClusterView view, EvidenceItem[] disagreements)
+    static Verdict Describe(ClusterView view, EvidenceItem[] disagreements)
     {
         var primaries = view.Primaries.Select(m => m.Id).ToEquatableArray();
         return new()
         {
-            Code = Code,
+            Code = VerdictCode.ManagerDisagrees,
             Summary = $"PostgreSQL shows {Primaries(primaries)}, but an HA manager disagrees: {disagreements[0].Text}",
             Primaries = primaries,
             Subjects = disagreements.Select(e => e.Instance).OfType<InstanceId>().Distinct().ToEquatableArray(),
@@ -81,12 +81,9 @@ internal sealed class ManagerDisagrees : IDetector
 /// </summary>
 internal static class ManagerDisagreements
 {
-    public static EvidenceItem[] Find(ClusterView view) =>
-        view.Evidence.ManagerReports.Count == 0 ? [] : view.GetOrCompute(FindAll);
-
-    static EvidenceItem[] FindAll(ClusterView view)
+    public static EvidenceItem[] Find(ClusterView view)
     {
-        List<EvidenceItem>? disagreements = null;
+        List<EvidenceItem> disagreements = [];
         List<NamedPrimaries> managers = new(view.Evidence.ManagerReports.Count);
         foreach (var report in view.Evidence.ManagerReports)
         {
@@ -94,25 +91,26 @@ internal static class ManagerDisagreements
                 managers.Add(new(view, report));
         }
         foreach (var manager in managers)
-            CompareWithView(view, manager, ref disagreements);
+            CompareWithView(view, manager, disagreements);
         for (var i = 0; i < managers.Count; i++)
         {
             for (var j = i + 1; j < managers.Count; j++)
-                CompareManagers(managers[i], managers[j], ref disagreements);
+                CompareManagers(managers[i], managers[j], disagreements);
         }
-        return disagreements is null ? [] : [.. disagreements];
+        return [.. disagreements];
     }
 
-    static void CompareWithView(ClusterView view, NamedPrimaries manager, ref List<EvidenceItem>? disagreements)
+    static void CompareWithView(ClusterView view, NamedPrimaries manager, List<EvidenceItem> disagreements)
     {
         var report = manager.Report;
         if (manager.Primaries.Count > 1)
-            Add(ref disagreements, null, $"{report.DisplayName} names several primaries: {Names(manager.Primaries)}.");
+            disagreements.Add(new(null, $"{report.DisplayName} names several primaries: {Names(manager.Primaries)}."));
         if (manager.Primaries.Count == 0 && !report.IsPartial && view.Primaries.Count > 0)
-            Add(
-                ref disagreements,
-                null,
-                $"{report.DisplayName} names no primary, while PostgreSQL shows {HumanReadable.List(view.Primaries.Select(m => m.Id))}."
+            disagreements.Add(
+                new(
+                    null,
+                    $"{report.DisplayName} names no primary, while PostgreSQL shows {HumanReadable.List(view.Primaries.Select(m => m.Id))}."
+                )
             );
         foreach (var reported in manager.Primaries)
         {
@@ -120,33 +118,32 @@ internal static class ManagerDisagreements
                 view.FindMember(reported) is { } member
                 && (member.State is { Role: ServerRole.Standby } || view.IsDown(member))
             )
-                Add(
-                    ref disagreements,
-                    member.Id,
-                    $"{report.DisplayName} reports {member.Id} as a primary ({reported.State}), but it "
-                        + $"{(member.State is null ? member.NoAnswerReason : "is a standby")}."
+                disagreements.Add(
+                    new(
+                        member.Id,
+                        $"{report.DisplayName} reports {member.Id} as a primary ({reported.State}), but it "
+                            + $"{(member.State is null ? member.NoAnswerReason : "is a standby")}."
+                    )
                 );
         }
         foreach (var primary in view.Primaries)
         {
             if (DescribeDenial(view, report, primary) is { } denial)
-                Add(ref disagreements, primary.Id, $"{report.DisplayName} {denial}.");
+                disagreements.Add(new(primary.Id, $"{report.DisplayName} {denial}."));
         }
     }
 
     /// <summary>Reports two managers that name different primaries.</summary>
-    static void CompareManagers(NamedPrimaries one, NamedPrimaries other, ref List<EvidenceItem>? disagreements)
+    static void CompareManagers(NamedPrimaries one, NamedPrimaries other, List<EvidenceItem> disagreements)
     {
         if (!one.Report.IsPartial && !other.Report.IsPartial && !one.NamesTheSame(other))
-            Add(
-                ref disagreements,
-                null,
-                $"{one.Report.DisplayName} names {one.SortedNames}, {other.Report.DisplayName} names {other.SortedNames}."
+            disagreements.Add(
+                new(
+                    null,
+                    $"{one.Report.DisplayName} names {one.SortedNames}, {other.Report.DisplayName} names {other.SortedNames}."
+                )
             );
     }
-
-    static void Add(ref List<EvidenceItem>? disagreements, InstanceId? about, string text) =>
-        (disagreements ??= []).Add(new(about, text));
 
     /// <summary>
     /// Describes how a manager denies a primary: it reports it as a standby, or it knows all servers except this one.

@@ -4,11 +4,19 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>Two or more members of the same database system accept writes.</summary>
-internal sealed class MultiplePrimaries : IDetector
+internal static class MultiplePrimaries
 {
-    public VerdictCode Code => VerdictCode.MultiplePrimaries;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("multiple-primaries", Severity.Critical, Detect)
+        {
+            FiresAfter = TimeSpan.Zero,
+            Title = (verdict, _) => $"{verdict.Subjects.Count} primaries",
+            NextStep = NextStep,
+            IsConflict = true,
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (Of(view) is { } split)
             return new Detection.Present(split);
@@ -30,6 +38,16 @@ internal sealed class MultiplePrimaries : IDetector
             ? Detection.None
             : new Detection.Undetermined($"{HumanReadable.List(repromoted)} may accept writes again");
     }
+
+    static string NextStep(Verdict split) =>
+        split.Recommendation switch
+        {
+            PrimaryRecommendation.Keep keep =>
+                $"Stop client writes to every primary except {keep.Instance.Name}, then follow the runbook.",
+            { IsPending: true } =>
+                "Wait for the next notification, which says which primary to keep; that takes seconds.",
+            _ => "Stop client writes to all but one primary; the evidence on the cluster's page helps to choose it.",
+        };
 
     /// <summary>
     /// Checks whether a former primary that was demoted may have been promoted again while it was unreachable.

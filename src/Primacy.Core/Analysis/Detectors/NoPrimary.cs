@@ -3,11 +3,18 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>No member accepts writes.</summary>
-internal sealed class NoPrimary : IDetector
+internal static class NoPrimary
 {
-    public VerdictCode Code => VerdictCode.NoPrimary;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("no-primary", Severity.Critical, Detect)
+        {
+            FiresAfter = TimeSpan.FromSeconds(10),
+            Title = VerdictTitles.Fixed("no primary, writes fail"),
+            NextStep = _ => "Find out why no standby was promoted; the cluster accepts no writes.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
@@ -21,9 +28,7 @@ internal sealed class NoPrimary : IDetector
         if (view.Members.All(view.IsUnreachable))
             return new Detection.Undetermined("no member is reachable");
         if (view.Unreachable.Count > 0 && !IsLostToStandbys(view))
-            return new Detection.Undetermined(
-                $"no answer from {HumanReadable.List(view.Unreachable.Select(m => m.Id))}"
-            );
+            return Detection.NoneUnlessSilent(view.Unreachable);
         var unreachable =
             view.Unreachable.Count > 0
                 ? $"; no answer from {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
@@ -31,7 +36,7 @@ internal sealed class NoPrimary : IDetector
         return Present(view, $"No reachable member accepts writes{unreachable}.{MostAdvanced.Describe(view)}", []);
     }
 
-    Detection.Present ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
+    static Detection.Present ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
         Present(
             view,
             $"{HumanReadable.List(primaries.Select(m => m.Id))} "
@@ -40,11 +45,11 @@ internal sealed class NoPrimary : IDetector
             [.. primaries.Select(m => m.Id)]
         );
 
-    Detection.Present Present(ClusterView view, string summary, EquatableArray<InstanceId> primaries) =>
+    static Detection.Present Present(ClusterView view, string summary, EquatableArray<InstanceId> primaries) =>
         new(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.NoPrimary,
                 Summary = summary,
                 Primaries = primaries,
                 Subjects = primaries,

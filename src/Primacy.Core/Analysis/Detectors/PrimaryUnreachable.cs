@@ -6,11 +6,18 @@ namespace Primacy.Analysis.Detectors;
 /// Primacy cannot reach the primary, but standbys still stream from it. This points to a network problem between
 /// Primacy and the primary.
 /// </summary>
-internal sealed class PrimaryUnreachable : IDetector
+internal static class PrimaryUnreachable
 {
-    public VerdictCode Code => VerdictCode.PrimaryUnreachable;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("primary-unreachable", Severity.Warning, Detect)
+        {
+            FiresAfter = TimeSpan.FromSeconds(10),
+            Title = VerdictTitles.OfSubjects("is unreachable", "are unreachable"),
+            NextStep = _ => "Check whether the primary or the network to it is down.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Primaries.Count > 0 || view.Unreachable.Count == 0 || StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
@@ -25,7 +32,7 @@ internal sealed class PrimaryUnreachable : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.PrimaryUnreachable,
                 Summary =
                     $"{names} cannot be reached by Primacy, but {HumanReadable.List(streaming.Select(m => m.Id))} still "
                     + $"{(streaming.Length == 1 ? "streams" : "stream")} from it.",

@@ -4,11 +4,19 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>A standby neither streams from the primary nor replays from an archive, or is down.</summary>
-internal sealed class ReplicationBroken : IDetector
+internal static class ReplicationBroken
 {
-    public VerdictCode Code => VerdictCode.ReplicationBroken;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("replication-broken", Severity.Warning, Detect)
+        {
+            FiresAfter = TimeSpan.FromSeconds(30),
+            Title = VerdictTitles.OfSubjects("does not replicate", "do not replicate"),
+            NextStep = _ => "Find out why the standby no longer replicates.",
+            IsCausedBySplit = (verdict, split) => verdict.Subjects.All(split.Primaries.Contains),
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Primaries.Count == 0 && StandbyClusters.IsDeclared(view, policy))
             return DetectInStandbyCluster(view);
@@ -31,7 +39,7 @@ internal sealed class ReplicationBroken : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.ReplicationBroken,
                 Summary = broken is [var one]
                     ? $"{one.Member.Id} does not follow {primary.Id}: it {one.Status.Reason}."
                     : $"{HumanReadable.List(names)} do not follow {primary.Id}.",
@@ -48,7 +56,7 @@ internal sealed class ReplicationBroken : IDetector
         );
     }
 
-    Detection DetectInStandbyCluster(ClusterView view)
+    static Detection DetectInStandbyCluster(ClusterView view)
     {
         var others = Array.FindAll(StandbyClusters.StatusOf(view), m => !m.Status.IsFollowing);
         if (others.Length == 0)
@@ -60,7 +68,7 @@ internal sealed class ReplicationBroken : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.ReplicationBroken,
                 Summary = broken is [var one]
                     ? $"{one.Member.Id} does not follow the source of this standby cluster: it {one.Status.Reason}."
                     : $"{HumanReadable.List(names)} do not follow the source of this standby cluster.",

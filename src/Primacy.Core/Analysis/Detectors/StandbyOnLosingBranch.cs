@@ -6,11 +6,20 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>
 /// A standby follows the primary that should be stopped, or contains data of a branch that its primary does not have.
 /// </summary>
-internal sealed class StandbyOnLosingBranch : IDetector
+internal static class StandbyOnLosingBranch
 {
-    public VerdictCode Code => VerdictCode.StandbyOnLosingBranch;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("standby-on-losing-branch", Severity.Critical, Detect)
+        {
+            // A rebuilt server is cleared after its timeline history was read, which takes a moment.
+            FiresAfter = TimeSpan.FromSeconds(10),
+            Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
+            NextStep = _ => "Rebuild the standby; its data has diverged permanently.",
+            IsCausedBySplit = (_, _) => true,
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view is { Primaries.Count: < 2, DivergedMembers.Count: 0, Evidence.WalComparisons.Count: 0 })
             return Detection.None;
@@ -21,10 +30,10 @@ internal sealed class StandbyOnLosingBranch : IDetector
             view,
             static (_, m, _) => m is { State: null, LastKnown.Role: ServerRole.Standby }
         );
-        if (unreachable is not null)
-            return new Detection.Undetermined($"no answer from {HumanReadable.List(unreachable)}");
-        var unresolved = FindMembers(view, DivergedStandbyCheck.IsUnresolved);
-        return unresolved is not null
+        if (unreachable.Count > 0)
+            return Detection.NoneUnlessSilent(unreachable);
+        var unresolved = FindMembers(view, DivergedStandbyCheck.IsUnresolved).ConvertAll(m => m.Id);
+        return unresolved.Count > 0
             ? new Detection.Undetermined(
                 $"no primary is reachable for a comparison with {HumanReadable.List(unresolved)}"
             )
@@ -36,49 +45,27 @@ internal sealed class StandbyOnLosingBranch : IDetector
     {
         List<LosingBranchStandby> found = [];
         AddFollowersOfOtherPrimaries(view, found);
-        foreach (var standbyOnBranch in FindDiverged(view))
-        {
-            if (!found.Exists(f => f.Member.Id == standbyOnBranch.Member.Id))
-                found.Add(standbyOnBranch);
-        }
-        return found;
-    }
-
-    /// <summary>Returns the diverged members that match the condition, or null if there are none.</summary>
-    static List<InstanceId>? FindMembers(ClusterView view, Func<ClusterView, Member, DivergedMember, bool> matches)
-    {
-        List<InstanceId>? found = null;
-        foreach (var diverged in view.DivergedMembers)
-        {
-            if (view[diverged.Instance] is not { } member || !matches(view, member, diverged))
-                continue;
-            found ??= [];
-            if (!found.Contains(member.Id))
-                found.Add(member.Id);
-        }
-        return found;
-    }
-
-    /// <summary>
-    /// Returns standbys that contain, or may contain, data that their primary does not have. Such a cluster is never
-    /// healthy.
-    /// </summary>
-    internal static LosingBranchStandby[] FindDiverged(ClusterView view) =>
-        view.DivergedMembers.Count == 0 && view.Evidence.WalComparisons.Count == 0
-            ? []
-            : view.GetOrCompute(FindAllDiverged);
-
-    static LosingBranchStandby[] FindAllDiverged(ClusterView view)
-    {
-        List<LosingBranchStandby>? found = null;
         foreach (var standby in view.Standbys)
         {
-            if (FindDiverged(view, standby) is { } standbyOnBranch)
-                (found ??= []).Add(standbyOnBranch);
+            if (!found.Exists(f => f.Member.Id == standby.Id) && FindDiverged(view, standby) is { } diverged)
+                found.Add(diverged);
         }
-        return found is null ? [] : [.. found];
+        return found;
     }
 
+    /// <summary>Returns the diverged members that match the condition, each once.</summary>
+    static List<Member> FindMembers(ClusterView view, Func<ClusterView, Member, DivergedMember, bool> matches)
+    {
+        List<Member> found = [];
+        foreach (var diverged in view.DivergedMembers)
+        {
+            if (view[diverged.Instance] is { } member && matches(view, member, diverged) && !found.Contains(member))
+                found.Add(member);
+        }
+        return found;
+    }
+
+    /// <summary>Checks whether a standby contains, or may contain, data that its primary does not have.</summary>
     static LosingBranchStandby? FindDiverged(ClusterView view, Member member)
     {
         if (
@@ -112,10 +99,8 @@ internal sealed class StandbyOnLosingBranch : IDetector
     /// <summary>During a split, adds the standbys that follow a primary other than the recommended one.</summary>
     static void AddFollowersOfOtherPrimaries(ClusterView view, List<LosingBranchStandby> found)
     {
-        if (
-            MultiplePrimaries.Of(view)
-            is not { Recommendation: PrimaryRecommendation.Keep { Instance: var kept } } split
-        )
+        var split = MultiplePrimaries.Of(view);
+        if (split?.Recommendation is not PrimaryRecommendation.Keep { Instance: var kept })
             return;
         foreach (var candidate in split.Primaries)
         {
@@ -128,13 +113,13 @@ internal sealed class StandbyOnLosingBranch : IDetector
         }
     }
 
-    Verdict Describe(ClusterView view, LosingBranchStandby[] found)
+    static Verdict Describe(ClusterView view, LosingBranchStandby[] found)
     {
         var names = found.Select(f => f.Member.Id).ToEquatableArray();
         var isProven = found.Any(f => f.IsProven);
         return new()
         {
-            Code = Code,
+            Code = VerdictCode.StandbyOnLosingBranch,
             Summary =
                 $"{HumanReadable.List(names)} {(isProven ? "" : "perhaps ")}"
                 + $"{(names.Count == 1 ? "is" : "are")} on the losing branch: reads return data that the primary "

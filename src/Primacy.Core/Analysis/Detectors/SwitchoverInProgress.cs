@@ -4,11 +4,13 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>A new primary was just promoted, and the former one is shutting down or rejoining as a standby.</summary>
-internal sealed class SwitchoverInProgress : IDetector
+internal static class SwitchoverInProgress
 {
-    public VerdictCode Code => VerdictCode.SwitchoverInProgress;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        VerdictDescriptor.OfState("switchover-in-progress", Severity.Info, Detect);
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Primaries is not [{ LastKnown: { RoleChanged: true } since } primary])
             return Detection.None;
@@ -23,7 +25,7 @@ internal sealed class SwitchoverInProgress : IDetector
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.SwitchoverInProgress,
                 Summary =
                     $"{primary.Id} has just become the primary, and {HumanReadable.List(names)} "
                     + $"{(names.Length == 1 ? "is" : "are")} stepping down.",
@@ -46,14 +48,12 @@ internal sealed class SwitchoverInProgress : IDetector
         );
     }
 
-    static bool IsSteppingDown(ClusterView view, Member member, DateTimeOffset promotion, AnalysisPolicy policy) =>
-        member switch
-        {
-            { State: null } => view.IsDown(member) && view.WasPrimary(member),
-            { State.Role: ServerRole.Standby, LastKnown: { RoleChanged: true } lastKnown } => (
-                lastKnown.RoleSince - promotion
-            ).Duration() < policy.SwitchoverTolerance
-                && member.State.Upstream is not { IsStreaming: true },
-            _ => false,
-        };
+    static bool IsSteppingDown(ClusterView view, Member member, DateTimeOffset promotion, AnalysisPolicy policy)
+    {
+        if (member.State is null)
+            return view.IsDown(member) && view.WasPrimary(member);
+        return member.State is { Role: ServerRole.Standby, Upstream: not { IsStreaming: true } }
+            && member.LastKnown is { RoleChanged: true } lastKnown
+            && (lastKnown.RoleSince - promotion).Duration() < policy.SwitchoverTolerance;
+    }
 }

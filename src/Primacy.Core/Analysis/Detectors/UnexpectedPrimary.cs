@@ -3,25 +3,32 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>A member of a standby cluster is a primary, while the source of the cluster may still have one.</summary>
-internal sealed class UnexpectedPrimary : IDetector
+internal static class UnexpectedPrimary
 {
-    public VerdictCode Code => VerdictCode.UnexpectedPrimary;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("unexpected-primary", Severity.Critical, Detect)
+        {
+            // HA managers change their configuration first when two sites swap their roles.
+            FiresAfter = TimeSpan.FromSeconds(30),
+            Title = VerdictTitles.Fixed("unexpected-primary"),
+            NextStep = _ =>
+                "Make sure that the primary of the other site is stopped; after a planned change of sites, end the "
+                + "standby cluster in the configuration.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (!StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
-        if (view.Primaries is not { Count: > 0 } primaries)
-            return view.UnreachablePrimaries.Count > 0
-                ? new Detection.Undetermined(
-                    $"no answer from {HumanReadable.List(view.UnreachablePrimaries.Select(m => m.Id))}"
-                )
-                : Detection.None;
+        var primaries = view.Primaries;
+        if (primaries.Count == 0)
+            return Detection.NoneUnlessSilent(view.UnreachablePrimaries);
         var names = primaries.Select(m => m.Id).ToEquatableArray();
         return new Detection.Present(
             new Verdict
             {
-                Code = Code,
+                Code = VerdictCode.UnexpectedPrimary,
                 Summary =
                     $"{HumanReadable.List(names)} {(names.Count == 1 ? "is a primary" : "are primaries")}, "
                     + $"but this is a standby cluster: {DescribeSource(view)}.",

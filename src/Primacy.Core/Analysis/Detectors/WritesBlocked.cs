@@ -5,21 +5,25 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>There is a primary, but clients cannot write to it.</summary>
-internal sealed class WritesBlocked : IDetector
+internal static class WritesBlocked
 {
-    public VerdictCode Code => VerdictCode.WritesBlocked;
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    public static VerdictDescriptor Descriptor { get; } =
+        new("writes-blocked", Severity.Critical, Detect)
+        {
+            // Connections are counted every few seconds.
+            FiresAfter = TimeSpan.FromSeconds(15),
+            Title = VerdictTitles.Fixed("writes-blocked"),
+            NextStep = _ => "Follow the advice in the summary; clients cannot write until then.",
+        };
 
-    public Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
         if (FindObstacle(view) is { } obstacle)
             return new Detection.Present(Describe(view, obstacle));
-        return view.Primaries.Count == 0 && view.UnreachablePrimaries.Count > 0
-            ? new Detection.Undetermined(
-                $"no answer from {HumanReadable.List(view.UnreachablePrimaries.Select(m => m.Id))}"
-            )
-            : Detection.None;
+        return view.Primaries.Count == 0 ? Detection.NoneUnlessSilent(view.UnreachablePrimaries) : Detection.None;
     }
 
     /// <summary>Returns the reason why clients cannot write to the only primary; null if there is none.</summary>
@@ -46,10 +50,10 @@ internal sealed class WritesBlocked : IDetector
         : view.Unreachable is [{ LastKnown: null } only] && view.Standbys.Count == view.Members.Count - 1 ? [only]
         : [];
 
-    Verdict Describe(ClusterView view, EvidenceItem obstacle) =>
+    static Verdict Describe(ClusterView view, EvidenceItem obstacle) =>
         new()
         {
-            Code = Code,
+            Code = VerdictCode.WritesBlocked,
             Summary = obstacle.Text,
             Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
             Subjects = [obstacle.Instance!.Value],
@@ -135,12 +139,14 @@ internal static partial class WaitingCommits
     /// <summary>
     /// Returns the number of standbys that a commit waits for: "FIRST 2 (a, b)", "ANY 1 (a, b)", "a, b".
     /// </summary>
-    internal static int CountRequired(string names) =>
-        names.Length == 0 ? 0
-        : Number().Match(names) is { Success: true } match
-        && int.TryParse(match.Groups[1].Value, CultureInfo.InvariantCulture, out var number)
-            ? number
-        : 1;
+    internal static int CountRequired(string names)
+    {
+        if (names.Length == 0)
+            return 0;
+        return int.TryParse(Number().Match(names).Groups[1].Value, CultureInfo.InvariantCulture, out var count)
+            ? count
+            : 1;
+    }
 
     [GeneratedRegex(@"^\s*(?:FIRST\s+|ANY\s+)?(\d+)\s*\(", RegexOptions.IgnoreCase)]
     private static partial Regex Number();

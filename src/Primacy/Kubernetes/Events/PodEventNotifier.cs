@@ -126,7 +126,7 @@ internal sealed record PodEventText(string Reason, string Type, string Message)
     {
         var notice = IncidentMessage.Of(delivery, context);
         var (reason, title) = Describe(notice.Incident.Code);
-        var recommendation = notice.IsResolved ? null : notice.Facts.FirstOrDefault(fact => fact.Name == "Keep");
+        var recommendation = notice.IsResolved ? null : notice.Facts.FirstOrDefault(fact => fact.Kind is FactKind.Keep);
         string[] parts =
         [
             $"{title}: {notice.Summary}",

@@ -35,7 +35,7 @@ internal static class GroupMessage
             Subject = string.Create(CultureInfo.InvariantCulture, $"{count} incidents at {at}{Group(group)}"),
             Summary = summary,
             Problem = summary,
-            Facts = [.. Facts(group), .. worst.Facts.Where(fact => fact.Name == "Runbook")],
+            Facts = [.. Facts(group), .. worst.Facts.Where(fact => fact.Kind is FactKind.Runbook)],
             Link = clusters.Length == 1 ? worst.Link : context.ExternalUrl,
             CustomTitle = worst.CustomTitle is { } title
                 ? string.Create(CultureInfo.InvariantCulture, $"{title} (and {count - 1} more)")

@@ -171,16 +171,24 @@ internal sealed record IncidentMessage
         if (incident.ResolvedAt is null)
         {
             if (KeepOf(incident.Verdict) is { } keep)
-                yield return new("Keep", keep);
+                yield return new("Keep", keep, FactKind.Keep);
             if (LossOf(incident.Verdict) is { } loss)
                 yield return new("Would be lost", loss);
             if (incident.Cluster != TestIncident.Cluster && RunbookOf(incident.Code, page) is { } runbook)
-                yield return new("Runbook", runbook.AbsoluteUri);
+                yield return new("Runbook", runbook.AbsoluteUri, FactKind.Runbook);
         }
         foreach (var side in (incident.Verdict.Split?.Sides ?? []).Take(SidesMax))
-            yield return Detail($"Written on {TextSanitizer.ToSingleLine(side.Instance.Name, 100)}", side.Harm);
+            yield return Detail(
+                $"Written on {TextSanitizer.ToSingleLine(side.Instance.Name, 100)}",
+                side.Harm,
+                FactKind.Written
+            );
         if (incident.Verdict is { SubKind: { } kind, Split: { } split })
-            yield return Detail("How", $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}. {split.Reason}");
+            yield return Detail(
+                "How",
+                $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}. {split.Reason}",
+                FactKind.Cause
+            );
         yield return Detail("Meanwhile", NextSteps.OutlookOf(incident));
         yield return Detail("Cluster", incident.Cluster);
         yield return Detail(
@@ -197,7 +205,8 @@ internal sealed record IncidentMessage
             Detail("Incident", record.Key),
         ];
 
-    static MessageFact Detail(string name, string text) => new(name, text) { IsDetail = true };
+    static MessageFact Detail(string name, string text, FactKind kind = default) =>
+        new(name, text, kind) { IsDetail = true };
 
     static string? KeepOf(Verdict verdict) =>
         verdict.Recommendation switch
@@ -255,30 +264,10 @@ internal static class Headline
 
     public static string Of(Incident incident)
     {
-        var verdict = incident.Verdict;
-        return verdict.Code switch
-        {
-            _ when incident.Cluster == TestIncident.Cluster => "nothing is broken, this tests notifications",
-            VerdictCode.MultiplePrimaries => Invariant($"{verdict.Subjects.Count} primaries{Advice(incident)}"),
-            VerdictCode.IsolatedPrimarySuspected => Subjects("may still accept writes", "may still accept writes"),
-            VerdictCode.ForeignPrimary => Subjects("belongs to another cluster", "belong to other clusters"),
-            VerdictCode.NoPrimary => "no primary, writes fail",
-            VerdictCode.PrimaryUnreachable => Subjects("is unreachable", "are unreachable"),
-            VerdictCode.StandbyOnLosingBranch => Subjects("has diverged", "have diverged"),
-            VerdictCode.ReplicationBroken => Subjects("does not replicate", "do not replicate"),
-            VerdictCode.ManagerDisagrees => "HA manager and servers disagree",
-            VerdictCode.Blind => "too few servers answer",
-            VerdictCode.Failover => $"{Name(verdict.Primaries[0])} took over from {Name(verdict.Subjects[0])}",
-            _ => verdict.Code.Slug,
-        };
-
-        string Subjects(string one, string several) =>
-            verdict.Subjects switch
-            {
-                [] => $"a server {one}",
-                [var subject] => $"{Name(subject)} {one}",
-                var all => Invariant($"{all.Count} servers {several}"),
-            };
+        if (incident.Cluster == TestIncident.Cluster)
+            return "nothing is broken, this tests notifications";
+        var title = incident.Code.Descriptor.Title(incident.Verdict, Name);
+        return incident.Code is VerdictCode.MultiplePrimaries ? title + Advice(incident) : title;
     }
 
     static string Advice(Incident incident) =>
@@ -291,8 +280,6 @@ internal static class Headline
         };
 
     static string Name(InstanceId instance) => TextSanitizer.ToSingleLine(instance.Name, NameMax);
-
-    static string Invariant(FormattableString text) => FormattableString.Invariant(text);
 }
 
 /// <summary>Recommends the next step to the on-call engineer and explains what Primacy does meanwhile.</summary>
@@ -306,7 +293,7 @@ internal static class NextSteps
         incident.Cluster == TestIncident.Cluster ? "No action is needed, this is a test."
         : incident.Repair is { } repair ? repair.Next
         : incident.Phase is IncidentPhase.Resolved ? AfterResolution(incident.Code)
-        : Recommendation(incident.Verdict);
+        : incident.Code.Descriptor.NextStep(incident.Verdict);
 
     /// <summary>Returns what Primacy does by itself.</summary>
     public static string OutlookOf(Incident incident) =>
@@ -322,35 +309,6 @@ internal static class NextSteps
             ? "Review the writes on the side that was stopped before you remove or rebuild its data directory."
             : "No action is needed.";
 
-    static string Recommendation(Verdict verdict) =>
-        verdict switch
-        {
-            { Code: VerdictCode.MultiplePrimaries, Recommendation: PrimaryRecommendation.Keep keep } =>
-                $"Stop client writes to every primary except {keep.Instance.Name}, then follow the runbook.",
-            { Code: VerdictCode.MultiplePrimaries, Recommendation.IsPending: true } =>
-                "Wait for the next notification, which says which primary to keep; that takes seconds.",
-            { Code: VerdictCode.MultiplePrimaries } =>
-                "Stop client writes to all but one primary; the evidence on the cluster's page helps to choose it.",
-            { Code: VerdictCode.ForeignPrimary } =>
-                "Keep clients away from the server that belongs to another cluster.",
-            { Code: VerdictCode.UnexpectedPrimary } =>
-                "Make sure that the primary of the other site is stopped; after a planned change of sites, end the standby "
-                    + "cluster in the configuration.",
-            { Code: VerdictCode.IsolatedPrimarySuspected } =>
-                "Find out whether the unreachable primary still accepts writes.",
-            { Code: VerdictCode.NoPrimary } => "Find out why no standby was promoted; the cluster accepts no writes.",
-            { Code: VerdictCode.WritesBlocked } => "Follow the advice in the summary; clients cannot write until then.",
-            { Code: VerdictCode.ConfigurationFault } =>
-                "Correct the configuration as described; until then, a split may go undetected.",
-            { Code: VerdictCode.StandbyOnLosingBranch } => "Rebuild the standby; its data has diverged permanently.",
-            { Code: VerdictCode.PrimaryUnreachable } => "Check whether the primary or the network to it is down.",
-            { Code: VerdictCode.ReplicationBroken } => "Find out why the standby no longer replicates.",
-            { Code: VerdictCode.ManagerDisagrees } => "Find out why the HA manager and the servers disagree.",
-            { Code: VerdictCode.Blind } =>
-                "Find out why the servers do not answer; until they do, a split brain cannot be detected.",
-            _ => "See the cluster's page.",
-        };
-
     /// <summary>Only a split can be repaired by Primacy, after an approval or an announcement.</summary>
     static string Intervention(VerdictCode code) =>
         code is VerdictCode.MultiplePrimaries
@@ -360,7 +318,7 @@ internal static class NextSteps
     static string NextNotice(VerdictCode code) =>
         code switch
         {
-            VerdictCode.MultiplePrimaries or VerdictCode.ForeignPrimary =>
+            { Descriptor.IsConflict: true } =>
                 "it notifies again when the findings change and when only one primary is left.",
             VerdictCode.Blind => "it notifies again when enough servers answer.",
             _ => "it notifies again when the incident is resolved.",
@@ -368,11 +326,21 @@ internal static class NextSteps
 }
 
 /// <summary>A named fact, shown on a line of its own.</summary>
-internal sealed record MessageFact(string Name, string Text)
+internal sealed record MessageFact(string Name, string Text, FactKind Kind = FactKind.Other)
 {
     /// <summary>True for facts that are not needed for the next step; they follow the link.</summary>
     public bool IsDetail { get; init; }
 
     /// <summary>True if the text is a URL.</summary>
     public bool IsLink => Uri.IsWellFormedUriString(Text, UriKind.Absolute);
+}
+
+/// <summary>The facts that templates and receivers select.</summary>
+internal enum FactKind
+{
+    Other,
+    Keep,
+    Runbook,
+    Written,
+    Cause,
 }

@@ -145,7 +145,7 @@ internal static class TemplatePlaceholders
         new("lasted", Lasted),
         new("keep", Keep),
         new("reason", Reason),
-        new("how", message => Fact(message, "How")),
+        new("how", message => message.Facts.FirstOrDefault(fact => fact.Kind is FactKind.Cause)?.Text ?? ""),
         new("written", message => string.Join('\n', Written(message).Select(fact => $"{fact.Name}: {fact.Text}"))),
         new("next", message => TextSanitizer.ToSingleLine(NextSteps.Of(message.Incident), LineMax)),
         new(
@@ -183,10 +183,7 @@ internal static class TemplatePlaceholders
         };
 
     static IEnumerable<MessageFact> Written(IncidentMessage message) =>
-        message.Facts.Where(fact => fact.Name.StartsWith("Written on ", StringComparison.Ordinal));
-
-    static string Fact(IncidentMessage message, string name) =>
-        message.Facts.FirstOrDefault(fact => fact.Name == name)?.Text ?? "";
+        message.Facts.Where(fact => fact.Kind is FactKind.Written);
 
     static string Time(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);

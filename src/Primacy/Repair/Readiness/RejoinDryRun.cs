@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Repair.Rejoin;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;
@@ -64,7 +65,7 @@ internal sealed class RejoinDryRun(RepairDirectory directory, TimeProvider time)
             result.IsDone ? "It has passed."
             : Has("database is still running in state")
                 ? $"It has read its configuration and the data directory. repmgr checks no more while {member} runs."
-            : isPrimary && (Has(" is not a primary") || Has("the server in this data directory itself"))
+            : isPrimary && (Has(KeptPrimary.NotAPrimary) || Has(KeptPrimary.IsLocalServer))
                 ? $"It has read the data directory and logged in. It checks no more while {member} is the primary."
             : null;
         return new(Name, finding is not null, finding ?? $"'rejoinCommand' with --dry-run failed. {result.Outcome}");

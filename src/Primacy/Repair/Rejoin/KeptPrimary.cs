@@ -9,6 +9,11 @@ namespace Primacy.Repair.Rejoin;
 /// <summary>The primary that the rejoined server follows.</summary>
 internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time)
 {
+    // A dry run recognises these errors in the output of 'primacy rejoin', which may be another release on another
+    // host. They are an interface, and must not be reworded.
+    public const string NotAPrimary = " is not a primary";
+    public const string IsLocalServer = "the server in this data directory itself";
+
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>
@@ -36,9 +41,9 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
         );
         var row = await connection.QueryRowAsync("SELECT pg_is_in_recovery()::text, pg_backend_pid()::text");
         if (row[0] != "false")
-            throw new RejoinException($"{settings.Host}:{settings.Port} is not a primary");
+            throw new RejoinException($"{settings.Host}:{settings.Port}{NotAPrimary}");
         if (local.IsOwnProcess(row[1]!))
-            throw new RejoinException("--primary is the server in this data directory itself");
+            throw new RejoinException($"--primary is {IsLocalServer}");
         Info = await WalServerInfo.IdentifyAsync(connection);
         Switches = await WalServerInfo.ReadSwitchesAsync(connection, Info.Timeline!.Value);
         // Lines of pg_hba.conf for databases do not admit standbys.

@@ -26,12 +26,15 @@ internal static class Advice
     public static IEnumerable<AdviceLine> Choice(Verdict headline) => [.. Keeping(headline), .. Losses(headline)];
 
     /// <summary>Returns the reason why no notification has been sent yet; null if that is not pending.</summary>
-    public static string? PendingReason(Incident incident, IncidentPolicy policy) =>
-        incident.Phase is not IncidentPhase.Pending ? null
-        : policy.For(incident.Code) - incident.ObservedFor is var left && left > TimeSpan.Zero
+    public static string? PendingReason(Incident incident, IncidentPolicy policy)
+    {
+        if (incident.Phase is not IncidentPhase.Pending)
+            return null;
+        return policy.For(incident.Code) is { } wait && incident.ObservedFor < wait
             ? $"observed for {HumanReadable.Elapsed(incident.ObservedFor)}; notifications start after "
-                + $"{HumanReadable.Elapsed(policy.For(incident.Code))}"
-        : "held back, because a more severe incident covers it";
+                + HumanReadable.Elapsed(wait)
+            : "held back, because a more severe incident covers it";
+    }
 
     static IEnumerable<AdviceLine> Keeping(Verdict headline) =>
         headline.Recommendation switch

@@ -1,7 +1,7 @@
-using Primacy.Incidents;
+using Primacy.Analysis;
 using Primacy.Topology;
 
-namespace Primacy.Analysis.Splits;
+namespace Primacy.Incidents;
 
 /// <summary>
 /// Keeps the recommendation of an open incident until there is new evidence. A member that becomes unreachable, or WAL
@@ -9,14 +9,9 @@ namespace Primacy.Analysis.Splits;
 /// </summary>
 internal static class StandingRecommendation
 {
-    const string Suffix = ", as last observed";
-
     public static Assessment Apply(Assessment assessment, EquatableArray<Incident> open, ClusterView view)
     {
-        if (
-            assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Present { Verdict: var split }
-            || Find(open, split, view) is not { } standing
-        )
+        if (assessment.Split is not { } split || Find(open, split, view) is not { } standing)
             return assessment;
         var recommendation = Select(standing, split.Recommendation!, split, view);
         return recommendation == split.Recommendation ? assessment : assessment.With(recommendation);
@@ -56,10 +51,14 @@ internal static class StandingRecommendation
             return now;
         if (isSame && now.Basis is RecommendationBasis.Returned && standing.LosesNothing)
             return standing;
-        return
-            kept is null || now is PrimaryRecommendation.Undecidable { TentativeChoice: { } leaning } && leaning == kept
-            ? standing
-            : Dated(standing);
+        var isLeaningToKept = (now as PrimaryRecommendation.Undecidable)?.TentativeChoice == kept;
+        return standing is PrimaryRecommendation.Keep { IsHeld: false } keep && !isLeaningToKept
+            ? keep with
+            {
+                Reason = $"{keep.Reason}, as last observed",
+                IsHeld = true,
+            }
+            : standing;
     }
 
     /// <summary>Checks for client transactions on another side, which the pending evidence cannot undo.</summary>
@@ -85,12 +84,4 @@ internal static class StandingRecommendation
             ),
             _ => false,
         };
-
-    static PrimaryRecommendation Dated(PrimaryRecommendation standing) =>
-        standing is PrimaryRecommendation.Keep keep && !keep.Reason.EndsWith(Suffix, StringComparison.Ordinal)
-            ? keep with
-            {
-                Reason = keep.Reason + Suffix,
-            }
-            : standing;
 }
