@@ -27,7 +27,8 @@ internal static class ClusterStateMachine
     )
     {
         var step = Observe(cluster, declared, state, observations, now, policy);
-        return Confirmation.FindInstances(step.Assessment, state.Incidents, state.LastKnown) is { Count: > 0 } toConfirm
+        var toConfirm = Confirmation.FindInstances(step.Assessment, state.Incidents, state.LastKnown);
+        return toConfirm.Count > 0
             ? step with
             {
                 InstancesToConfirm = toConfirm,
@@ -68,9 +69,8 @@ internal static class ClusterStateMachine
         var divergedMembers = DivergedMemberTracker.Update(view, newlyDiverged);
         if (divergedMembers != view.DivergedMembers)
             view = view.With(divergedMembers);
-        EquatableArray<DivergedMember> allDiverged = formerPrimaries is null
-            ? divergedMembers
-            : [.. divergedMembers, .. formerPrimaries];
+        EquatableArray<DivergedMember> allDiverged =
+            formerPrimaries.Count == 0 ? divergedMembers : [.. divergedMembers, .. formerPrimaries];
         if (allDiverged != lastKnown.DivergedMembers)
             lastKnown = lastKnown with { DivergedMembers = allDiverged };
         var next = state with { LastKnown = lastKnown, FastPollingUntil = FastPolling.Until(state, view, now, policy) };

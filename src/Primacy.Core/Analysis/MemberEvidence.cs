@@ -38,13 +38,14 @@ internal static class MemberEvidence
 
     /// <summary>Lists the privileges that the monitoring role lacks, once each.</summary>
     public static IEnumerable<EvidenceItem> MissingPrivileges(ClusterView view) =>
-        view
-            .Members.SelectMany(m => m.State?.MissingPrivileges ?? [])
-            .Distinct()
-            .Select(right => new EvidenceItem(
-                null,
-                $"The monitoring role may not see {right.Description}. To allow it: {right.Grant}"
-            ));
+        Describe(view.Members.SelectMany(m => m.State?.MissingPrivileges ?? []));
+
+    static IEnumerable<EvidenceItem> Describe(IEnumerable<MissingPrivilege> missing) =>
+        from right in missing.Distinct()
+        select new EvidenceItem(
+            null,
+            $"The monitoring role may not see {right.Description}. To allow it: {right.Grant}"
+        );
 
     /// <summary>Lists the privileges needed to read the timeline histories and WAL of these members.</summary>
     public static IEnumerable<EvidenceItem> UnreadableWal(ClusterView view, IEnumerable<Member> members)
@@ -56,13 +57,7 @@ internal static class MemberEvidence
         var comparisons = view
             .Evidence.WalComparisons.Where(c => names.Contains(c.One) || names.Contains(c.Other))
             .SelectMany(c => c.MissingPrivileges);
-        return histories
-            .Concat(comparisons)
-            .Distinct()
-            .Select(right => new EvidenceItem(
-                null,
-                $"The monitoring role may not see {right.Description}. To allow it: {right.Grant}"
-            ));
+        return Describe(histories.Concat(comparisons));
     }
 
     /// <summary>Lists HA managers that did not answer.</summary>

@@ -31,14 +31,10 @@ internal static class StandbyClusters
     public static (Member Member, ReplicationStatus Status)[] StatusOf(ClusterView view) =>
         view.GetOrCompute(static view => view.Members.Select(m => (m, StatusOf(view, m))).ToArray());
 
-    /// <summary>
-    /// Returns a member that still streams from outside of the cluster, which proves that the source runs.
-    /// </summary>
-    public static Member? FindOutsideFollower(ClusterView view) =>
-        view.Standbys.FirstOrDefault(m =>
-            m.State is { Upstream: { Host: not null, SecondsSinceMessage: not > MessageAgeMax } }
-            && IsFollowingOutside(view, m)
-        );
+    /// <summary>Checks that a standby still streams from outside of the cluster, which proves that its source runs.</summary>
+    public static bool HasLiveOutsideSource(ClusterView view, Member standby) =>
+        standby.State is { Upstream: { Host: not null, SecondsSinceMessage: not > MessageAgeMax } }
+        && IsFollowingOutside(view, standby);
 
     static ReplicationStatus StatusOf(ClusterView view, Member member) =>
         member.State switch

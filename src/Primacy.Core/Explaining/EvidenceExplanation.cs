@@ -40,21 +40,15 @@ internal static class EvidenceExplanation
             WalRelation.Apart => (ExplanationMark.Grave, $"they diverged at or before {Position(pair.Fork)}"),
             _ => (ExplanationMark.Doubtful, "there was no result"),
         };
-        return new(
-            $"The WAL of {pair.One} and {pair.Other} was compared at {ExplanationTimes.Of(pair.At, view.At)}: {found}.",
-            mark,
-            null,
-            [
-                .. pair is { From: { } from, To: { } to }
-                    ? (EquatableArray<ExplanationNode>)[new($"Compared from {from} to {to}.")]
-                    : [],
-                .. ExplainTransactions(view, pair.One, pair.OneWrote),
-                .. ExplainTransactions(view, pair.Other, pair.OtherWrote),
-                .. pair.UnknownReason is { } reason
-                    ? (EquatableArray<ExplanationNode>)[new($"{reason}.", ExplanationMark.Doubtful)]
-                    : [],
-            ]
-        );
+        List<ExplanationNode> details = [];
+        if (pair is { From: { } from, To: { } to })
+            details.Add(new($"Compared from {from} to {to}."));
+        details.AddRange(ExplainTransactions(view, pair.One, pair.OneWrote));
+        details.AddRange(ExplainTransactions(view, pair.Other, pair.OtherWrote));
+        if (pair.UnknownReason is { } reason)
+            details.Add(new($"{reason}.", ExplanationMark.Doubtful));
+        var at = ExplanationTimes.Of(pair.At, view.At);
+        return new($"The WAL of {pair.One} and {pair.Other} was compared at {at}: {found}.", mark, null, [.. details]);
     }
 
     static IEnumerable<ExplanationNode> ExplainTransactions(
@@ -129,25 +123,16 @@ internal static class MissingEvidence
     /// <summary>Lists each missing privilege once, with the affected members.</summary>
     static IEnumerable<ExplanationNode> ExplainPrivileges(ClusterView view)
     {
-        var missing = view
-            .Members.SelectMany(m => (m.State?.MissingPrivileges ?? []).Select(privilege => (privilege, m.Id)))
-            .Concat(
-                view.Evidence.TimelineHistories.SelectMany(l =>
-                    l.MissingPrivileges.Select(privilege => (privilege, l.Instance))
-                )
-            )
-            .Concat(
-                view.Evidence.WalComparisons.SelectMany(c =>
-                    c.MissingPrivileges.Select(privilege => (privilege, c.One))
-                )
-            )
-            .Concat(
-                view.Evidence.WalComparisons.SelectMany(c =>
-                    c.MissingPrivileges.Select(privilege => (privilege, c.Other))
-                )
-            );
-        return missing
-            .GroupBy(pair => pair.Item1, pair => pair.Item2)
+        (InstanceId Instance, EquatableArray<MissingPrivilege> Missing)[] sources =
+        [
+            .. view.Members.Select(member => (member.Id, member.State?.MissingPrivileges ?? [])),
+            .. view.Evidence.TimelineHistories.Select(history => (history.Instance, history.MissingPrivileges)),
+            .. view.Evidence.WalComparisons.Select(pair => (pair.One, pair.MissingPrivileges)),
+            .. view.Evidence.WalComparisons.Select(pair => (pair.Other, pair.MissingPrivileges)),
+        ];
+        return sources
+            .SelectMany(source => source.Missing, (source, privilege) => (source.Instance, Privilege: privilege))
+            .GroupBy(pair => pair.Privilege, pair => pair.Instance)
             .Select(privilege => new ExplanationNode(
                 $"Not visible to the monitoring role on {HumanReadable.List(privilege.Distinct())}: {privilege.Key.Description}.",
                 ExplanationMark.Doubtful,

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Topology;
@@ -51,20 +50,13 @@ internal static class FindingsExplanation
             { SubKind: { } kind } => $", {kind.Slug}",
         };
 
-    static IEnumerable<ExplanationNode> ExplainRecommendation(PrimaryRecommendation? recommendation) =>
-        recommendation switch
-        {
-            null => [],
-            PrimaryRecommendation.Keep keep =>
-            [
-                new($"Keep {keep.Instance}: {keep.Reason}.", ExplanationMark.Good, keep.Instance),
-            ],
-            PrimaryRecommendation.Undecidable none =>
-            [
-                new(SplitDescription.Recommendation(none), ExplanationMark.Doubtful),
-            ],
-            _ => throw new UnreachableException(),
-        };
+    static IEnumerable<ExplanationNode> ExplainRecommendation(PrimaryRecommendation? recommendation)
+    {
+        if (recommendation is PrimaryRecommendation.Keep keep)
+            yield return new(SplitDescription.Recommendation(keep), ExplanationMark.Good, keep.Instance);
+        else if (recommendation is not null)
+            yield return new(SplitDescription.Recommendation(recommendation), ExplanationMark.Doubtful);
+    }
 
     static ExplanationMark MarkOf(Severity severity) =>
         severity switch

@@ -35,19 +35,13 @@ internal static class MemberExplanation
     static ExplanationNode Unanswered(ClusterView view, Member member)
     {
         var proof = view.IsDown(member) ? ", so it accepts no sessions" : "; its current role is unknown";
-        return new(
-            $"{member.Id} {member.NoAnswerReason}{proof}.",
-            ExplanationMark.Doubtful,
-            member.Id,
-            [
-                .. member.Newest is { } newest ? (EquatableArray<ExplanationNode>)[ExplainProbe(view, newest)] : [],
-                .. view.Replication.SenderTo(member) is { } voucher
-                    ? (EquatableArray<ExplanationNode>)[new($"{voucher.Id} reports it as streaming.")]
-                    : [],
-                .. DescribeLastKnown(view, member),
-                .. TimelineHistoryExplanation.Of(view, member),
-            ]
-        );
+        List<ExplanationNode> details = [];
+        if (member.Newest is { } newest)
+            details.Add(ExplainProbe(view, newest));
+        if (view.Replication.SenderTo(member) is { } sender)
+            details.Add(new($"{sender.Id} reports it as streaming."));
+        details.AddRange([.. DescribeLastKnown(view, member), .. TimelineHistoryExplanation.Of(view, member)]);
+        return new($"{member.Id} {member.NoAnswerReason}{proof}.", ExplanationMark.Doubtful, member.Id, [.. details]);
     }
 
     static ExplanationNode ExplainProbe(ClusterView view, Observation newest) =>

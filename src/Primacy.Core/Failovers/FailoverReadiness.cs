@@ -95,8 +95,11 @@ internal sealed record FailoverCandidate(
                 .Select(standby => new FailoverCandidate(
                     standby,
                     links["sync"].Contains(standby)
-                        || (quorum.Contains(standby) && quorum.All(other => Received(other!) <= Received(standby))),
-                    state.Lsn.BytesSince(Received(standby)),
+                        || (
+                            quorum.Contains(standby)
+                            && quorum.All(other => other!.State!.WalEnd <= standby.State!.WalEnd)
+                        ),
+                    state.Lsn.BytesSince(standby.State!.WalEnd),
                     [
                         .. state
                             .Setup!.LogicalSlots.Where(slot => !slot.IsInvalid)
@@ -130,10 +133,6 @@ internal sealed record FailoverCandidate(
                 + $"the last {HumanReadable.Elapsed(TimeSpan.FromSeconds(seconds))}",
             _ => $"{HumanReadable.Bytes(MissingBytes)} of WAL would be lost",
         };
-
-    /// <summary>WAL from an archive is replayed without being received.</summary>
-    static Lsn Received(Member standby) =>
-        standby.State!.ReceivedLsn is { } received && received > standby.State.Lsn ? received : standby.State.Lsn;
 }
 
 /// <summary>A logical slot of the primary, and the slot of the same name on a standby, if there is one.</summary>

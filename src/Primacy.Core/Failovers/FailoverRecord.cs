@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Topology;
@@ -22,9 +21,7 @@ internal static class FailoverRecord
                 + DescribeLoss(former, view, successor);
         return new Incident
         {
-            Key =
-                $"{view.Cluster}/{VerdictCode.Failover.Slug}/"
-                + since.UtcDateTime.ToString(Incident.KeyTimeFormat, CultureInfo.InvariantCulture),
+            Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
             Cluster = view.Cluster,
             Phase = IncidentPhase.Resolved,
             Since = since,
@@ -46,7 +43,7 @@ internal static class FailoverRecord
     static string DescribeLoss(LastKnownState former, ClusterView view, Member successor)
     {
         var fork = former.Timeline is { } timeline ? view.HistoryOf(successor)?.SwitchPointOf(timeline) : null;
-        fork ??= successor.State!.WasStreaming ? successor.State.RecoveryEnd : null;
+        fork ??= successor.State!.PromotionLsn;
         return fork is not { } end ? "the loss is not known"
             : former.Lsn > end ? $"at least {HumanReadable.Bytes(former.Lsn.BytesSince(end))} of WAL were lost"
             : "no loss was observed";

@@ -37,32 +37,12 @@ internal static class Confirmation
         return instances.Distinct().ToEquatableArray();
     }
 
-    static bool IsOngoing(EquatableArray<Incident> open, LastKnownCluster lastKnown, Verdict verdict)
-    {
-        foreach (var incident in open)
-        {
-            if (IsOngoing(incident, verdict))
-                return AreKnownPrimaries(lastKnown, verdict.Subjects);
-        }
-        return false;
-    }
-
-    static bool IsOngoing(Incident incident, Verdict verdict) =>
-        incident.Code == verdict.Code
-        && incident.Verdict.Subjects == verdict.Subjects
-        && incident.ObservedFor == TimeSpan.Zero;
-
     /// <summary>
     /// An undetermined incident stays open. It only counts as ongoing if none of its primaries has answered as a
     /// standby since.
     /// </summary>
-    static bool AreKnownPrimaries(LastKnownCluster lastKnown, EquatableArray<InstanceId> candidates)
-    {
-        foreach (var instance in lastKnown.Instances)
-        {
-            if (instance.Role is not ServerRole.Primary && candidates.Contains(instance.Instance))
-                return false;
-        }
-        return true;
-    }
+    static bool IsOngoing(EquatableArray<Incident> open, LastKnownCluster lastKnown, Verdict verdict) =>
+        open.Any(one =>
+            one.Code == verdict.Code && one.Verdict.Subjects == verdict.Subjects && one.ObservedFor == TimeSpan.Zero
+        ) && lastKnown.Instances.All(one => one.Role is ServerRole.Primary || !verdict.Subjects.Contains(one.Instance));
 }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Analysis;
 
 namespace Primacy.Incidents;
@@ -45,6 +46,9 @@ internal sealed record Incident
 
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
+
+    public static string KeyOf(string cluster, VerdictCode code, DateTimeOffset since) =>
+        $"{cluster}/{code.Slug}/{since.UtcDateTime.ToString(KeyTimeFormat, CultureInfo.InvariantCulture)}";
 
     /// <summary>Corrects times that are in the future because the clock was set back.</summary>
     internal Incident ClampTo(DateTimeOffset now) =>

@@ -37,15 +37,8 @@ internal sealed record IncidentPolicy
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringForCode(VerdictCode code) => Find(KeepFiringForOverrides, code) ?? KeepFiringFor;
 
-    static TimeSpan? Find(EquatableArray<VerdictDuration> times, VerdictCode code)
-    {
-        foreach (var time in times)
-        {
-            if (time.Code == code)
-                return time.For;
-        }
-        return null;
-    }
+    static TimeSpan? Find(EquatableArray<VerdictDuration> times, VerdictCode code) =>
+        times.FirstOrDefault(time => time.Code == code)?.For;
 }
 
 /// <summary>A duration for one verdict code.</summary>

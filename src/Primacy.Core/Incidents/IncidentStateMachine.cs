@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 
 namespace Primacy.Incidents;
@@ -77,9 +76,7 @@ internal static class IncidentStateMachine
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>
         new()
         {
-            Key =
-                $"{cluster}/{verdict.Code.Slug}/"
-                + now.UtcDateTime.ToString(Incident.KeyTimeFormat, CultureInfo.InvariantCulture),
+            Key = Incident.KeyOf(cluster, verdict.Code, now),
             Cluster = cluster,
             Verdict = verdict,
             Phase = IncidentPhase.Pending,

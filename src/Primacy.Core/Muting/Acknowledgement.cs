@@ -1,6 +1,5 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Topology;
 
 namespace Primacy.Muting;
 
@@ -57,23 +56,10 @@ internal static class VerdictEscalation
 {
     public static bool IsWorse(Verdict known, Verdict now) =>
         now.Code != known.Code
-        || HasAdded(known.Primaries, now.Primaries)
-        || HasAdded(known.Subjects, now.Subjects)
+        || now.Primaries.Except(known.Primaries).Any()
+        || now.Subjects.Except(known.Subjects).Any()
         || HasMoreToLose(known, now)
         || HasOtherRecommendation(known.Recommendation, now.Recommendation);
-
-    static bool HasAdded(
-        EquatableArray<Primacy.Topology.InstanceId> known,
-        EquatableArray<Primacy.Topology.InstanceId> now
-    )
-    {
-        foreach (var instance in now)
-        {
-            if (!known.Contains(instance))
-                return true;
-        }
-        return false;
-    }
 
     static bool HasMoreToLose(Verdict known, Verdict now) =>
         now.Recommendation is not { LosesNothing: true }

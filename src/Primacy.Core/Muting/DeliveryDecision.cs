@@ -27,8 +27,6 @@ internal abstract record DeliveryDecision
 /// </summary>
 internal static class DeliveryDecisions
 {
-    static readonly DeliveryDecision s_send = new DeliveryDecision.Send();
-
     /// <summary>Decides about the oldest undelivered event.</summary>
     /// <param name="undelivered">Undelivered events of one incident for one receiver, oldest first.</param>
     /// <param name="wasNotified">True if the receiver was notified that the incident is firing.</param>
@@ -37,30 +35,22 @@ internal static class DeliveryDecisions
     {
         var isResolved = undelivered[^1].Event.Kind is IncidentEventKind.Resolved;
         var older = undelivered.Count - 1;
-        return mute switch
+        if (isResolved)
         {
-            _ when isResolved && !wasNotified && (mute is not null || undelivered.Any(one => one.IsHeld)) =>
-                new DeliveryDecision.Discard(undelivered.Count, "it was resolved before it could be sent"),
-            _ when isResolved && older > 0 => new DeliveryDecision.Discard(
-                older,
+            var wasMuted = mute is not null || undelivered.Any(one => one.IsHeld);
+            return DiscardOrSend(
+                wasMuted && !wasNotified ? undelivered.Count : older,
                 "it was resolved before it could be sent"
-            ),
-            null => CountHeld(undelivered) is > 0 and var held && older > 0
-                ? new DeliveryDecision.Discard(Math.Min(held, older), "it was replaced by a newer event")
-                : s_send,
-            _ when older > 0 => new DeliveryDecision.Discard(older, "it was replaced by a newer event"),
-            _ when isResolved => s_send,
-            { } => new DeliveryDecision.Hold(mute.Until, Describe(mute)),
-        };
+            );
+        }
+        if (mute is not null && older == 0)
+            return new DeliveryDecision.Hold(mute.Until, Describe(mute));
+        var replaced = mute is null ? undelivered.Take(older).TakeWhile(one => one.IsHeld).Count() : older;
+        return DiscardOrSend(replaced, "it was replaced by a newer event");
     }
 
-    static int CountHeld(EquatableArray<UndeliveredEvent> undelivered)
-    {
-        var count = 0;
-        while (count < undelivered.Count && undelivered[count].IsHeld)
-            count++;
-        return count;
-    }
+    static DeliveryDecision DiscardOrSend(int count, string reason) =>
+        count > 0 ? new DeliveryDecision.Discard(count, reason) : new DeliveryDecision.Send();
 
     /// <summary>Describes why an event is held.</summary>
     public static string Describe(Mute mute) =>

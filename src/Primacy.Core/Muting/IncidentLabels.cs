@@ -30,15 +30,8 @@ internal static class IncidentLabels
         ];
 
     /// <summary>Returns the value of a label; empty if it does not exist, as in Prometheus.</summary>
-    public static string ValueOf(this EquatableArray<Label> labels, string name)
-    {
-        foreach (var label in labels)
-        {
-            if (label.Name == name)
-                return label.Value;
-        }
-        return "";
-    }
+    public static string ValueOf(this EquatableArray<Label> labels, string name) =>
+        labels.FirstOrDefault(label => label.Name == name)?.Value ?? "";
 }
 
 /// <summary>A label of an incident: cluster="orders".</summary>

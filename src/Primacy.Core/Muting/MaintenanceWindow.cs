@@ -24,25 +24,16 @@ internal sealed record MaintenanceWindow
 
     public MutePhase PhaseAt(DateTimeOffset now) => MutePhases.At(now, From, Until);
 
-    public bool Covers(Incident incident) => CoversIncident(Cluster, incident);
+    public bool Covers(Incident incident) =>
+        incident.Cluster == Cluster && incident.Code is not VerdictCode.MultiplePrimaries;
 
     /// <summary>Returns the window ended now, or never started if it has not begun.</summary>
     public MaintenanceWindow Ended(DateTimeOffset now) =>
         PhaseAt(now) is MutePhase.Expired ? this : this with { From = From < now ? From : now, Until = now };
 
     /// <summary>Returns all problems of a new window, one sentence each.</summary>
-    public EquatableArray<string> Validate(DateTimeOffset now)
-    {
-        List<string> errors =
-        [
-            .. MuteValidation.FindErrors("reason", Reason),
-            .. MuteValidation.FindErrors(From, Until, now),
-        ];
-        return errors.ToEquatableArray();
-    }
-
-    internal static bool CoversIncident(string cluster, Incident incident) =>
-        incident.Cluster == cluster && incident.Code is not VerdictCode.MultiplePrimaries;
+    public EquatableArray<string> Validate(DateTimeOffset now) =>
+        [.. MuteValidation.FindErrors("reason", Reason), .. MuteValidation.FindErrors(From, Until, now)];
 }
 
 /// <summary>A day of the week with value equality, as required by <see cref="EquatableArray{T}"/>.</summary>

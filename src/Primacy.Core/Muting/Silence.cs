@@ -25,15 +25,7 @@ internal sealed record Silence
 
     public MutePhase PhaseAt(DateTimeOffset now) => MutePhases.At(now, StartsAt, EndsAt);
 
-    public bool Covers(EquatableArray<Label> labels)
-    {
-        foreach (var matcher in Matchers)
-        {
-            if (!matcher.Matches(labels))
-                return false;
-        }
-        return Matchers.Count > 0;
-    }
+    public bool Covers(EquatableArray<Label> labels) => Matchers.Count > 0 && Matchers.All(one => one.Matches(labels));
 
     /// <summary>Returns the silence expired now, or never started if it has not begun.</summary>
     public Silence Expired(DateTimeOffset now) =>

@@ -9,39 +9,24 @@ internal sealed record KeepDecision(InstanceId Keep, string Reason, bool IsOpera
     /// <summary>
     /// Determines the primary to keep: the operator's choice, which may be any of the primaries, or the recommendation.
     /// </summary>
-    public static (KeepDecision? Decision, Refusal? Refusal) Make(ClusterView view, Verdict split, string? keep) =>
-        (keep, split.Recommendation) switch
-        {
-            (null, PrimaryRecommendation.Keep byRule) => (
-                new(byRule.Instance, ByRule(byRule), IsOperatorDecision: false),
-                null
-            ),
-            (null, PrimaryRecommendation.Undecidable undecidable) => (null, Undecidable(view, undecidable)),
-            ({ } name, _) when !split.Primaries.Any(primary => primary.Name == name) => (null, Unknown(split, name)),
-            ({ } name, PrimaryRecommendation.Keep byRule) when byRule.Instance.Name != name => (
-                new(
-                    new(name),
-                    $"The operator keeps {name} against the recommendation. {ByRule(byRule)}",
-                    IsOperatorDecision: true
-                ),
-                null
-            ),
-            ({ } name, PrimaryRecommendation.Keep byRule) => (
-                new(new(name), $"{ByRule(byRule)} The operator agrees.", IsOperatorDecision: true),
-                null
-            ),
-            ({ } name, PrimaryRecommendation.Undecidable undecidable) => (
-                new(
-                    new(name),
-                    $"The operator keeps {name}; the evidence does not decide: {undecidable.Reason}.",
-                    IsOperatorDecision: true
-                ),
-                null
-            ),
-            _ => throw new System.Diagnostics.UnreachableException(),
-        };
+    public static (KeepDecision? Decision, Refusal? Refusal) Make(ClusterView view, Verdict split, string? keep)
+    {
+        if (keep is not null && !split.Primaries.Any(primary => primary.Name == keep))
+            return (null, Unknown(split, keep));
+        if (split.Recommendation is PrimaryRecommendation.Undecidable undecidable)
+            return keep is null
+                ? (null, Undecidable(view, undecidable))
+                : ByOperator($"The operator keeps {keep}; the evidence does not decide: {undecidable.Reason}.");
+        var recommended = (PrimaryRecommendation.Keep)split.Recommendation!;
+        var rule = SplitDescription.Recommendation(recommended);
+        if (keep is null)
+            return (new(recommended.Instance, rule, IsOperatorDecision: false), null);
+        return keep == recommended.Instance.Name
+            ? ByOperator($"{rule} The operator agrees.")
+            : ByOperator($"The operator keeps {keep} against the recommendation. {rule}");
 
-    static string ByRule(PrimaryRecommendation.Keep keep) => $"Keep {keep.Instance}: {keep.Reason}.";
+        (KeepDecision, Refusal?) ByOperator(string reason) => (new(new(keep), reason, IsOperatorDecision: true), null);
+    }
 
     static Refusal Undecidable(ClusterView view, PrimaryRecommendation.Undecidable undecidable)
     {

@@ -11,7 +11,7 @@ internal static class Planner
     {
         var (fences, rejoin) = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         List<Refusal> refusals = [];
-        if (actions.BranchRecording is not ActionAvailability.Possible branch)
+        if (actions.BranchRecording is not ActionAvailability.Possible)
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
             refusals.Add(NoFence(repairCase, actions));

@@ -30,12 +30,8 @@ internal static class RepairCaseFinder
                 )
             );
         }
-        return KeepDecision.Make(view, split, keep) switch
-        {
-            (null, { } refusal) => Refused(refusal),
-            ({ } decision, _) => Find(view, split, incidents, decision),
-            _ => throw new System.Diagnostics.UnreachableException(),
-        };
+        var (decision, refusal) = KeepDecision.Make(view, split, keep);
+        return decision is null ? Refused(refusal!) : Find(view, split, incidents, decision);
     }
 
     static RepairCaseResult Find(

@@ -65,8 +65,8 @@ internal sealed class ClusterView(
             var candidate = comparison.One == one.Id ? comparison : comparison.Swapped();
             if (
                 (candidate.One, candidate.Other) == (one.Id, other.Id)
-                && candidate.OneStartedAt == StartOf(one)
-                && candidate.OtherStartedAt == StartOf(other)
+                && candidate.OneStartedAt == one.KnownStart
+                && candidate.OtherStartedAt == other.KnownStart
                 && candidate.At >= (newest?.At ?? candidate.At)
             )
                 newest = candidate;
@@ -74,10 +74,8 @@ internal sealed class ClusterView(
         return newest;
     }
 
-    static DateTimeOffset? StartOf(Member member) => member.State?.StartedAt ?? member.LastKnown?.StartedAt;
-
     static bool IsCurrent(TimelineHistory history, Member member) =>
-        history.StartedAt == StartOf(member)
+        history.StartedAt == member.KnownStart
         && (TimelineOf(member) is not { } current || history.Timeline is not { } read || current == read);
 
     /// <summary>For an unreachable member, the last known timeline applies.</summary>
@@ -187,13 +185,13 @@ internal sealed class ClusterView(
 
     List<Member> Filter(Func<Member, bool> matches)
     {
-        List<Member>? found = null;
+        List<Member> found = [];
         foreach (var member in Members)
         {
             if (matches(member))
-                (found ??= []).Add(member);
+                found.Add(member);
         }
-        return found ?? [];
+        return found;
     }
 
     bool IsOwn(Member member) => member.State is { } state && (System is null || state.System == System);
@@ -230,16 +228,5 @@ internal sealed class MemberPairCache
         return result;
     }
 
-    sealed class CachedPair(Member one, Member other, Delegate factory, object value, CachedPair? next)
-    {
-        public Member One => one;
-
-        public Member Other => other;
-
-        public Delegate Factory => factory;
-
-        public object Value => value;
-
-        public CachedPair? Next => next;
-    }
+    sealed record CachedPair(Member One, Member Other, Delegate Factory, object Value, CachedPair? Next);
 }

@@ -19,6 +19,13 @@ internal sealed record Member(Instance Instance, Observation? Newest, LastKnownS
     /// <summary>The state reported by the newest probe; null if it failed.</summary>
     public ServerState? State => Newest?.State;
 
+    /// <summary>The timeline that it reports, or else the last known one.</summary>
+    public TimelineId? KnownTimeline => State?.Timeline ?? LastKnown?.Timeline;
+
+    public DateTimeOffset? KnownStart => State?.StartedAt ?? LastKnown?.StartedAt;
+
+    public string? KnownAddress => State?.Address ?? LastKnown?.Address;
+
     /// <summary>
     /// True if the server is shutting down: it accepts no new sessions, but open ones may still commit.
     /// </summary>

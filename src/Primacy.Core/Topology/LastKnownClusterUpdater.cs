@@ -93,10 +93,8 @@ internal static class LastKnownClusterUpdater
         LastKnownState[]? changed = null;
         for (var i = 0; i < lastKnown.Instances.Count; i++)
         {
-            var (standby, followed) = (
-                lastKnown.Instances[i],
-                FindFollowedPrimary(lastKnown.Instances[i], view, previousCluster)
-            );
+            var standby = lastKnown.Instances[i];
+            var followed = FindFollowedPrimary(standby, view, previousCluster);
             var source = view[standby.Instance] is { State.Upstream.IsStreaming: true } member
                 ? view.Replication.UpstreamOf(member)?.Id
                 : null;
@@ -141,15 +139,12 @@ internal static class LastKnownClusterUpdater
             )
                 return null;
         }
-        return
-            standby.FollowedPrimary is { } followed
-            && view[followed] is { } primary
-            && IsUnchanged(primary, previousCluster.ByInstance().Find(followed))
-            && previousCluster.ByInstance().Find(standby.Instance) is var previous
-            && IsUnchanged(standby, previous)
-            && !HasAdvancedWithoutUpstream(view[standby.Instance]?.State, previous)
-            ? followed
-            : null;
+        if (standby.FollowedPrimary is not { } followed || view[followed] is not { } primary)
+            return null;
+        var before = previousCluster.ByInstance();
+        var previous = before.Find(standby.Instance);
+        var isUnchanged = IsUnchanged(primary, before.Find(followed)) && IsUnchanged(standby, previous);
+        return isUnchanged && !HasAdvancedWithoutUpstream(view[standby.Instance]?.State, previous) ? followed : null;
     }
 
     /// <summary>
@@ -250,12 +245,13 @@ internal static class LastKnownClusterUpdater
         // The most frequent case needs no count.
         if (known is { } && IsReportedByAll(known.Value, newest))
             return known;
-        if (MostFrequent(newest) is not { } most)
-            return known;
-        var votes = newest.Count(o => o.State?.System == most);
-        var isUnanimous = votes == declared && declared > 1;
-        var isMajority = votes * 2 > declared;
-        return known is null ? (isMajority ? most : null) : (isUnanimous ? most : known);
+        var counts = newest.Select(o => o.State?.System).OfType<SystemIdentifier>().CountBy(system => system);
+        foreach (var (system, votes) in counts)
+        {
+            if (known is null ? votes * 2 > declared : votes == declared && declared > 1)
+                return system;
+        }
+        return known;
     }
 
     static bool IsReportedByAll(SystemIdentifier system, IReadOnlyCollection<Observation> newest)
@@ -266,25 +262,6 @@ internal static class LastKnownClusterUpdater
                 return false;
         }
         return true;
-    }
-
-    /// <summary>Returns the most frequently reported identifier; null without answers or if there is a tie.</summary>
-    static SystemIdentifier? MostFrequent(IReadOnlyCollection<Observation> newest)
-    {
-        var ranked = newest
-            .Select(o => o.State?.System)
-            .OfType<SystemIdentifier>()
-            .CountBy(system => system)
-            .OrderByDescending(count => count.Value)
-            .Take(2)
-            .ToArray();
-        return ranked switch
-        {
-            [] => null,
-            [var only] => only.Key,
-            [var first, var second] => first.Value > second.Value ? first.Key : null,
-            _ => null,
-        };
     }
 
     static string? NullIfEmpty(string text) => text.Length == 0 ? null : text;

@@ -12,22 +12,18 @@ internal readonly record struct Lsn(ulong Value) : IComparable<Lsn>
     {
         lsn = default;
         var slash = text.IndexOf('/');
-        if (slash is < 1 or > 8 || text.Length - slash - 1 is < 1 or > 8)
-            return false;
-        if (!uint.TryParse(text[..slash], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var high))
-            return false;
-        if (
-            !uint.TryParse(
-                text[(slash + 1)..],
-                NumberStyles.AllowHexSpecifier,
-                CultureInfo.InvariantCulture,
-                out var low
-            )
-        )
+        if (slash < 0 || !TryParseHalf(text[..slash], out var high) || !TryParseHalf(text[(slash + 1)..], out var low))
             return false;
         lsn = new Lsn(((ulong)high << 32) | low);
         return true;
     }
+
+    static bool TryParseHalf(ReadOnlySpan<char> text, out uint half) =>
+        uint.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out half) && text.Length <= 8;
+
+    public static Lsn Min(Lsn one, Lsn other) => new(Math.Min(one.Value, other.Value));
+
+    public static Lsn Max(Lsn one, Lsn other) => new(Math.Max(one.Value, other.Value));
 
     public static Lsn Parse(ReadOnlySpan<char> text) =>
         TryParse(text, out var lsn) ? lsn : throw new FormatException($"'{text}' is not an LSN such as 16/B374D848.");

@@ -112,6 +112,6 @@ internal static class ManagerReports
 
     static bool IsAt(Member member, ReportedMember reported) =>
         reported.Host is { } host
-        && (host == member.Instance.Host || host == (member.State?.Address ?? member.LastKnown?.Address))
+        && (host == member.Instance.Host || host == member.KnownAddress)
         && (reported.Port is not { } port || port == member.Instance.Port);
 }

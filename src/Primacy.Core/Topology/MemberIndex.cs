@@ -47,7 +47,7 @@ internal sealed class MemberIndex(EquatableArray<Member> members)
         UniqueMember found = default;
         foreach (var member in members)
         {
-            if (AddressOf(member) == address)
+            if (member.KnownAddress == address)
                 found = found.And(member);
         }
         return found;
@@ -60,7 +60,7 @@ internal sealed class MemberIndex(EquatableArray<Member> members)
         UniqueMember found = default;
         foreach (var member in members)
         {
-            if (member.Instance.Port == port && (member.Instance.Host == host || AddressOf(member) == host))
+            if (member.Instance.Port == port && (member.Instance.Host == host || member.KnownAddress == host))
                 found = found.And(member);
         }
         return found;
@@ -86,14 +86,14 @@ internal sealed class MemberIndex(EquatableArray<Member> members)
 
     static void ByAddress(Dictionary<string, UniqueMember> index, Member member)
     {
-        if (AddressOf(member) is { } address)
+        if (member.KnownAddress is { } address)
             Add(index, address, member);
     }
 
     static void ByEndpoint(Dictionary<(string, int), UniqueMember> index, Member member)
     {
         Add(index, (member.Instance.Host, member.Instance.Port), member);
-        if (AddressOf(member) is { } address)
+        if (member.KnownAddress is { } address)
             Add(index, (address, member.Instance.Port), member);
     }
 
@@ -105,8 +105,6 @@ internal sealed class MemberIndex(EquatableArray<Member> members)
         (member.State?.Upstream?.ApplicationName ?? member.LastKnown?.ApplicationName) is { Length: > 0 } name
             ? name
             : null;
-
-    static string? AddressOf(Member member) => member.State?.Address ?? member.LastKnown?.Address;
 }
 
 /// <summary>The only member that matches a name or address; empty if there are several.</summary>

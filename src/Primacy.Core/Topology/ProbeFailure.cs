@@ -68,49 +68,32 @@ internal static class ProbeFailures
         public bool IsDown => failure is ProbeFailure.Refused or ProbeFailure.StartingUp or ProbeFailure.ShuttingDown;
 
         /// <summary>The description, as the end of a sentence that starts with the instance: "db1 …".</summary>
-        public string Sentence =>
-            failure switch
-            {
-                ProbeFailure.Refused => "refuses connections: no server is listening",
-                ProbeFailure.TimedOut => "does not answer in time",
-                ProbeFailure.Unreachable => "cannot be reached over the network",
-                ProbeFailure.Disconnected => "closed the connection while answering",
-                ProbeFailure.Authentication => "rejected the login",
-                ProbeFailure.NameNotFound => "has a host name that does not resolve",
-                ProbeFailure.Tls => "failed the TLS handshake",
-                ProbeFailure.StartingUp => "is starting up",
-                ProbeFailure.ShuttingDown => "is shutting down",
-                ProbeFailure.TooManyClients => "has no free connection slots",
-                ProbeFailure.DatabaseMissing => "does not have the configured database",
-                ProbeFailure.Permission => "denies the monitoring role a required privilege",
-                ProbeFailure.NotPostgres => "answers, but is not PostgreSQL",
-                ProbeFailure.Protocol => "sent an invalid or unsupported response",
-                ProbeFailure.Configuration => "cannot be probed with these settings",
-                ProbeFailure.ServerError => "runs but rejects sessions",
-                _ => "does not answer",
-            };
+        public string Sentence => Describe(failure).Sentence;
 
         /// <summary>The name in metrics and JSON: "timed-out".</summary>
         public string Slug =>
-            failure switch
-            {
-                ProbeFailure.Refused => "refused",
-                ProbeFailure.TimedOut => "timed-out",
-                ProbeFailure.Unreachable => "unreachable",
-                ProbeFailure.Disconnected => "disconnected",
-                ProbeFailure.Authentication => "authentication",
-                ProbeFailure.NameNotFound => "name-not-found",
-                ProbeFailure.Tls => "tls",
-                ProbeFailure.StartingUp => "starting-up",
-                ProbeFailure.ShuttingDown => "shutting-down",
-                ProbeFailure.TooManyClients => "too-many-clients",
-                ProbeFailure.DatabaseMissing => "database-missing",
-                ProbeFailure.Permission => "permission",
-                ProbeFailure.NotPostgres => "not-postgres",
-                ProbeFailure.Protocol => "protocol",
-                ProbeFailure.Configuration => "configuration",
-                ProbeFailure.ServerError => "server-error",
-                _ => throw new ArgumentOutOfRangeException(nameof(failure), failure, null),
-            };
+            Describe(failure).Slug ?? throw new ArgumentOutOfRangeException(nameof(failure), failure, null);
     }
+
+    static (string? Slug, string Sentence) Describe(ProbeFailure failure) =>
+        failure switch
+        {
+            ProbeFailure.Refused => ("refused", "refuses connections: no server is listening"),
+            ProbeFailure.TimedOut => ("timed-out", "does not answer in time"),
+            ProbeFailure.Unreachable => ("unreachable", "cannot be reached over the network"),
+            ProbeFailure.Disconnected => ("disconnected", "closed the connection while answering"),
+            ProbeFailure.Authentication => ("authentication", "rejected the login"),
+            ProbeFailure.NameNotFound => ("name-not-found", "has a host name that does not resolve"),
+            ProbeFailure.Tls => ("tls", "failed the TLS handshake"),
+            ProbeFailure.StartingUp => ("starting-up", "is starting up"),
+            ProbeFailure.ShuttingDown => ("shutting-down", "is shutting down"),
+            ProbeFailure.TooManyClients => ("too-many-clients", "has no free connection slots"),
+            ProbeFailure.DatabaseMissing => ("database-missing", "does not have the configured database"),
+            ProbeFailure.Permission => ("permission", "denies the monitoring role a required privilege"),
+            ProbeFailure.NotPostgres => ("not-postgres", "answers, but is not PostgreSQL"),
+            ProbeFailure.Protocol => ("protocol", "sent an invalid or unsupported response"),
+            ProbeFailure.Configuration => ("configuration", "cannot be probed with these settings"),
+            ProbeFailure.ServerError => ("server-error", "runs but rejects sessions"),
+            _ => (null, "does not answer"),
+        };
 }

@@ -44,31 +44,23 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
         };
 
     /// <summary>Describes a standby that neither streams nor replays an archive.</summary>
-    public static ReplicationStatus WithoutSource(ServerState state) =>
-        state switch
-        {
-            { Upstream: { } upstream } => new(false, $"does not stream: its WAL receiver is {upstream.Status}"),
-            { IsReplicationHidden: true } => new(
-                false,
-                "is a standby; the monitoring role may not see whether it streams",
-                IsHidden: true
-            ),
-            _ => new(
+    public static ReplicationStatus WithoutSource(ServerState state)
+    {
+        if (state.Upstream is { } upstream)
+            return new(false, $"does not stream: its WAL receiver is {upstream.Status}");
+        return state.IsReplicationHidden
+            ? new(false, "is a standby; the monitoring role may not see whether it streams", IsHidden: true)
+            : new(
                 false,
                 "is a standby without a source of WAL: no WAL receiver is running and restore_command is not set"
-            ),
-        };
+            );
+    }
 
     /// <summary>Returns the status of a member that does not answer.</summary>
     internal static ReplicationStatus Unanswered(ClusterView view, Member member) =>
-        view.Replication.SenderTo(member) switch
-        {
-            { } sender when !view.IsDown(member) => new(
-                true,
-                $"{member.NoAnswerReason}, but {sender.Id} reports it as streaming"
-            ),
-            _ => new(false, member.NoAnswerReason),
-        };
+        view.Replication.SenderTo(member) is { } sender && !view.IsDown(member)
+            ? new(true, $"{member.NoAnswerReason}, but {sender.Id} reports it as streaming")
+            : new(false, member.NoAnswerReason);
 
     static ReplicationStatus Streaming(ClusterView view, Member primary, Member member, ServerState state)
     {

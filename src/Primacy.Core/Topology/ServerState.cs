@@ -28,6 +28,9 @@ internal sealed record ServerState
     /// <summary>On a standby, the end of the WAL that was received and flushed.</summary>
     public Lsn? ReceivedLsn { get; init; }
 
+    /// <summary>The end of all WAL that it has. WAL from an archive is replayed without being received.</summary>
+    public Lsn WalEnd => Lsn.Max(Lsn, ReceivedLsn ?? Lsn);
+
     /// <summary>
     /// On a primary that came out of recovery, the end of the last replayed record. After a promotion, this is the fork
     /// point of its timeline; after a crash it is a later position, hence <see cref="WasStreaming"/>.
@@ -39,6 +42,9 @@ internal sealed record ServerState
     /// before, so that <see cref="RecoveryEnd"/> is the fork point.
     /// </summary>
     public bool WasStreaming { get; init; }
+
+    /// <summary>The position at which this postmaster was promoted; null if that is not proven.</summary>
+    public Lsn? PromotionLsn => WasStreaming ? RecoveryEnd : null;
 
     /// <summary>Start time of the postmaster, by the server's clock.</summary>
     public required DateTimeOffset StartedAt { get; init; }

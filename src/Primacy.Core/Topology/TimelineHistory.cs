@@ -59,13 +59,9 @@ internal static class TimelineHistories
                 return i > 0 ? new(one[i - 1].End!.Value, IsNested: false) : null;
             if (one[i].End == other[i].End)
                 continue;
-            return (one[i].End, other[i].End) switch
-            {
-                (null, { } end) => new(end, IsNested: true),
-                ({ } end, null) => new(end, IsNested: true),
-                ({ } left, { } right) => new(left < right ? left : right, IsNested: false),
-                _ => null,
-            };
+            if (one[i].End is { } left && other[i].End is { } right)
+                return new(Lsn.Min(left, right), IsNested: false);
+            return new(one[i].End ?? other[i].End!.Value, IsNested: true);
         }
         return null;
     }

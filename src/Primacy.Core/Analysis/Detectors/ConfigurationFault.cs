@@ -132,14 +132,9 @@ internal static class ConfigurationFaults
     internal static Member[] FindOutsideFollowers(ClusterView view) =>
         view.GetOrCompute(static view =>
             view.Members.All(m => m.LastKnown is { Role: ServerRole.Standby, RoleChanged: false })
-                ? view.Standbys.Where(m => IsFollowingOutside(view, m)).ToArray()
+                ? view.Standbys.Where(m => StandbyClusters.HasLiveOutsideSource(view, m)).ToArray()
                 : []
         );
-
-    /// <summary>A standby whose upstream has disappeared reports that it is streaming for up to a minute.</summary>
-    static bool IsFollowingOutside(ClusterView view, Member member) =>
-        member.State is { Upstream: { IsStreaming: true, Host: not null, SecondsSinceMessage: not > 20 } }
-        && view.Replication.UpstreamOf(member) is null;
 
     static EvidenceItem? DescribeOutsidePrimary(ClusterView view)
     {

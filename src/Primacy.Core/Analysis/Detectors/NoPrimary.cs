@@ -100,25 +100,28 @@ internal static class MostAdvanced
         Member[] standbys =
         [
             .. view
-                .Standbys.OrderByDescending(m => TimelineOf(m)?.Value ?? 0)
-                .ThenByDescending(EndOf)
+                .Standbys.OrderByDescending(m => m.KnownTimeline?.Value ?? 0)
+                .ThenByDescending(m => m.State!.WalEnd)
                 .ThenBy(m => m.Id.Name, StringComparer.Ordinal),
         ];
         if (standbys is not [var best, .. var others])
             return "";
+        var end = best.State!.WalEnd;
         var behind = others.Select(m => Compare(m, best)).OfType<string>().ToArray();
         var text =
-            others.Length == 0 ? $" {best.Id} has WAL up to {EndOf(best)}."
-            : behind.Length == 0 ? $" All standbys have the same WAL, up to {EndOf(best)}."
-            : $" {best.Id} has the most WAL of the standbys, up to {EndOf(best)}: {string.Join(", ", behind)}.";
+            others.Length == 0 ? $" {best.Id} has WAL up to {end}."
+            : behind.Length == 0 ? $" All standbys have the same WAL, up to {end}."
+            : $" {best.Id} has the most WAL of the standbys, up to {end}: {string.Join(", ", behind)}.";
         return text + DescribeFormer(view, best);
     }
 
-    static string? Compare(Member standby, Member best) =>
-        TimelineOf(standby) is { } timeline && timeline != TimelineOf(best) ? $"{standby.Id} is on timeline {timeline}"
-        : EndOf(best).BytesSince(EndOf(standby)) is > 0 and var bytes
-            ? $"{standby.Id} lacks {HumanReadable.Bytes(bytes)}"
-        : null;
+    static string? Compare(Member standby, Member best)
+    {
+        if (standby.KnownTimeline is { } timeline && timeline != best.KnownTimeline)
+            return $"{standby.Id} is on timeline {timeline}";
+        var bytes = best.State!.WalEnd.BytesSince(standby.State!.WalEnd);
+        return bytes > 0 ? $"{standby.Id} lacks {HumanReadable.Bytes(bytes)}" : null;
+    }
 
     static string DescribeFormer(ClusterView view, Member best)
     {
@@ -128,14 +131,9 @@ internal static class MostAdvanced
             .FirstOrDefault();
         if (former is null)
             return "";
-        var bytes = former.LastKnown!.Lsn.BytesSince(EndOf(best));
+        var bytes = former.LastKnown!.Lsn.BytesSince(best.State!.WalEnd);
         return bytes == 0
             ? $" {former.Id}, the last primary, had no more when last reachable."
             : $" {former.Id}, the last primary, had at least {HumanReadable.Bytes(bytes)} more: start it if possible.";
     }
-
-    static Lsn EndOf(Member member) =>
-        member.State!.ReceivedLsn is { } received && received > member.State.Lsn ? received : member.State.Lsn;
-
-    static TimelineId? TimelineOf(Member member) => member.State!.Timeline ?? member.LastKnown?.Timeline;
 }

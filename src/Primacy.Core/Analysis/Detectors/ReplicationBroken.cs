@@ -19,63 +19,45 @@ internal static class ReplicationBroken
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (view.Primaries.Count == 0 && StandbyClusters.IsDeclared(view, policy))
-            return DetectInStandbyCluster(view);
+            return Judge(view, StandbyClusters.StatusOf(view), null);
         if (view.Primaries is not [var primary])
             return new Detection.Undetermined("there is not exactly one primary");
         var others = ReplicationStatus.OfAll(view);
         if (Array.TrueForAll(others, m => m.Status.IsFollowing))
             return Detection.None;
         // Former primaries that may still accept writes are reported as isolated-primary-suspected.
-        var broken = others
-            .Where(m => !m.Status.IsFollowing && m.Member.State is not { Role: ServerRole.Primary })
-            .Where(m => !view.PossiblyWritablePrimaries.Contains(m.Member))
-            .ToArray();
-        if (broken.Length > 0 && broken.All(m => m.Status.IsHidden))
-            return new Detection.Undetermined("the monitoring role may not see whether the standbys stream");
-        broken = [.. broken.Where(m => !m.Status.IsHidden)];
-        if (broken.Length == 0)
-            return Detection.None;
-        var names = broken.Select(m => m.Member.Id).ToEquatableArray();
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.ReplicationBroken,
-                Summary = broken is [var one]
-                    ? $"{one.Member.Id} does not follow {primary.Id}: it {one.Status.Reason}."
-                    : $"{HumanReadable.List(names)} do not follow {primary.Id}.",
-                Primaries = [primary.Id],
-                Subjects = names,
-                LazyEvidence = () =>
-                    [
-                        MemberEvidence.Primary(view, primary),
-                        .. DivergedMemberDescription.MissingWal(view, primary),
-                        .. broken.Select(m => MemberEvidence.Replication(m.Member, m.Status)),
-                        .. MemberEvidence.MissingPrivileges(view),
-                    ],
-            }
+        var standbys = others.Where(m =>
+            m.Member.State is not { Role: ServerRole.Primary } && !view.PossiblyWritablePrimaries.Contains(m.Member)
         );
+        return Judge(view, [.. standbys], primary);
     }
 
-    static Detection DetectInStandbyCluster(ClusterView view)
+    /// <param name="primary">The only primary; null in a standby cluster.</param>
+    static Detection Judge(ClusterView view, (Member Member, ReplicationStatus Status)[] members, Member? primary)
     {
-        var others = Array.FindAll(StandbyClusters.StatusOf(view), m => !m.Status.IsFollowing);
-        if (others.Length == 0)
+        if (Array.TrueForAll(members, m => m.Status.IsFollowing))
             return Detection.None;
-        var broken = Array.FindAll(others, m => !m.Status.IsHidden);
+        var broken = Array.FindAll(members, m => !m.Status.IsFollowing && !m.Status.IsHidden);
         if (broken.Length == 0)
             return new Detection.Undetermined("the monitoring role may not see whether the standbys stream");
         var names = broken.Select(m => m.Member.Id).ToEquatableArray();
+        var source = primary?.Id.Name ?? "the source of this standby cluster";
         return new Detection.Present(
             new Verdict
             {
                 Code = VerdictCode.ReplicationBroken,
                 Summary = broken is [var one]
-                    ? $"{one.Member.Id} does not follow the source of this standby cluster: it {one.Status.Reason}."
-                    : $"{HumanReadable.List(names)} do not follow the source of this standby cluster.",
+                    ? $"{one.Member.Id} does not follow {source}: it {one.Status.Reason}."
+                    : $"{HumanReadable.List(names)} do not follow {source}.",
+                Primaries = primary is null ? [] : [primary.Id],
                 Subjects = names,
                 LazyEvidence = () =>
                     [
-                        .. StandbyClusters.StatusOf(view).Select(m => MemberEvidence.Replication(m.Member, m.Status)),
+                        .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                        .. view.Primaries.SelectMany(m => DivergedMemberDescription.MissingWal(view, m)),
+                        .. (primary is null ? members : broken).Select(m =>
+                            MemberEvidence.Replication(m.Member, m.Status)
+                        ),
                         .. MemberEvidence.MissingPrivileges(view),
                     ],
             }

@@ -47,7 +47,7 @@ internal static class UnexpectedPrimary
     }
 
     static string DescribeSource(ClusterView view) =>
-        StandbyClusters.FindOutsideFollower(view) is { } follower
+        view.Standbys.FirstOrDefault(m => StandbyClusters.HasLiveOutsideSource(view, m)) is { } follower
             ? $"its source still runs, as {follower.Id} streams from {follower.State!.Upstream!.Host}"
             : "unless its source was stopped, both accept writes";
 }

@@ -13,34 +13,31 @@ internal static class DivergedMemberTracker
     /// <param name="formerPrimaries">
     /// Newly found former primaries; existing records with better information are kept.
     /// </param>
-    public static EquatableArray<DivergedMember> Update(ClusterView view, List<DivergedMember>? formerPrimaries)
+    public static EquatableArray<DivergedMember> Update(ClusterView view, List<DivergedMember> formerPrimaries)
     {
-        List<DivergedMember>? observed = null;
+        List<DivergedMember> observed = [];
         foreach (var primary in view.Primaries)
-            FindDiverged(view, primary, ref observed);
-        foreach (var diverged in formerPrimaries ?? [])
+            AddDiverged(view, primary, observed);
+        foreach (var diverged in formerPrimaries)
         {
-            if (!IsKnown(view, diverged) && observed?.Exists(s => IsSame(s, diverged)) is not true)
-                (observed ??= []).Add(diverged);
+            if (!view.DivergedMembers.Concat(observed).Any(known => IsSame(known, diverged)))
+                observed.Add(diverged);
         }
-        if (observed is null && view.DivergedMembers.Count == 0)
-            return view.DivergedMembers;
-        List<DivergedMember> all = [];
-        foreach (var diverged in view.DivergedMembers)
-        {
-            if (observed is not null && observed.Exists(s => IsSame(s, diverged)))
-                continue;
-            var tracked = FreshCopyDetection.TrackPostmasters(view, diverged);
-            if (!IsObsolete(view, tracked))
-                all.Add(tracked);
-        }
-        foreach (var diverged in observed ?? [])
-            all.Add(Refresh(view, diverged));
+        if (observed.Count == 0 && view.DivergedMembers.Count == 0)
+            return [];
+        List<DivergedMember> all =
+        [
+            .. view
+                .DivergedMembers.Where(known => !observed.Exists(now => IsSame(known, now)))
+                .Select(known => FreshCopyDetection.TrackPostmasters(view, known))
+                .Where(known => !IsObsolete(view, known)),
+            .. observed.Select(now => Refresh(view, now)),
+        ];
         return [.. all.FindAll(diverged => !IsResolved(view, diverged, all))];
     }
 
-    /// <summary>Finds all members on another branch than this primary, with WAL after the fork.</summary>
-    static void FindDiverged(ClusterView view, Member primary, ref List<DivergedMember>? observed)
+    /// <summary>Adds all members on another branch than this primary, with WAL after the fork.</summary>
+    static void AddDiverged(ClusterView view, Member primary, List<DivergedMember> observed)
     {
         foreach (var member in view.Members)
         {
@@ -48,29 +45,23 @@ internal static class DivergedMemberTracker
                 continue;
             if (FindDiverged(view, primary, member) is not { } diverged)
                 continue;
-            (observed ??= []).Add(diverged);
+            observed.Add(diverged);
             if (IsRival(primary, member))
                 observed.Add(DivergedFrom(view, primary, member));
         }
     }
 
-    static DivergedMember? FindDiverged(ClusterView view, Member primary, Member member) =>
-        member switch
-        {
-            { State: { Role: ServerRole.Primary } state } => OnBranchOf(view, primary, member, member, state.Lsn),
-            { State: { } state }
-                when view.Replication.RootOf(member) is { State.Role: ServerRole.Primary } branchPrimary =>
-                branchPrimary.Id == primary.Id ? null : OnBranchOf(view, primary, member, branchPrimary, state.Lsn),
-            { State: { } state } => OnLeftTimeline(view, primary, member, member.LastKnown?.FollowedPrimary, state.Lsn),
-            { LastKnown: { Role: ServerRole.Primary } observed } => OnLeftTimeline(
-                view,
-                primary,
-                member,
-                member.Id,
-                observed.Lsn
-            ),
-            _ => null,
-        };
+    static DivergedMember? FindDiverged(ClusterView view, Member primary, Member member)
+    {
+        if (member.State is not { } state)
+            return member.LastKnown is { Role: ServerRole.Primary } last
+                ? OnLeftTimeline(view, primary, member, member.Id, last.Lsn)
+                : null;
+        var head = state.Role is ServerRole.Primary ? member : view.Replication.RootOf(member);
+        if (head?.State?.Role is not ServerRole.Primary)
+            return OnLeftTimeline(view, primary, member, member.LastKnown?.FollowedPrimary, state.Lsn);
+        return head.Id == primary.Id ? null : OnBranchOf(view, primary, member, head, state.Lsn);
+    }
 
     /// <summary>Handles members on the branch of another reachable primary.</summary>
     static DivergedMember? OnBranchOf(
@@ -98,8 +89,7 @@ internal static class DivergedMemberTracker
         Lsn reached
     )
     {
-        var timeline = member.State?.Timeline ?? member.LastKnown?.Timeline;
-        if (timeline is not { } old || primary.State!.Timeline is not { } current || old > current)
+        if (member.KnownTimeline is not { } old || primary.State!.Timeline is not { } current || old > current)
             return null;
         if (old == current)
             return IsRival(primary, member) ? Rival(view, primary, member, reached) : null;
@@ -118,15 +108,11 @@ internal static class DivergedMemberTracker
     /// ancestor has, so either one of the two is a copy that was never promoted, or both were promoted independently.
     /// PostgreSQL would let the former primary follow all the same.
     /// </summary>
-    static DivergedMember Rival(ClusterView view, Member primary, Member member, Lsn reached) =>
-        Of(
-            view,
-            primary,
-            member,
-            member.Id,
-            reached,
-            ForkDetection.WasPromoted(primary) && primary.State!.RecoveryEnd is { } at && reached > at ? at : null
-        );
+    static DivergedMember Rival(ClusterView view, Member primary, Member member, Lsn reached)
+    {
+        var promotedAt = ForkDetection.WasPromoted(primary) ? primary.State!.RecoveryEnd : null;
+        return Of(view, primary, member, member.Id, reached, reached > promotedAt ? promotedAt : null);
+    }
 
     static bool IsRival(Member primary, Member member) =>
         member is { State: null, LastKnown: { Role: ServerRole.Primary, Timeline: { } old } }
@@ -155,12 +141,12 @@ internal static class DivergedMemberTracker
             Instance = member.Id,
             BranchPrimary = branchPrimary,
             OtherPrimary = primary.Id,
-            Timeline = member.State?.Timeline ?? member.LastKnown?.Timeline,
+            Timeline = member.KnownTimeline,
             OtherTimeline = primary.State?.Timeline,
             Fork = fork,
             ReachedLsn = reached,
             At = member.Newest is { State: { } } ? member.Newest.At : member.LastKnown?.SeenAt ?? view.At,
-            StartedAt = member.State?.StartedAt ?? member.LastKnown?.StartedAt,
+            StartedAt = member.KnownStart,
             HistoryWrittenAt = view.HistoryOf(member)?.HistoryWrittenAt,
         };
 
@@ -173,44 +159,27 @@ internal static class DivergedMemberTracker
     static bool IsSame(DivergedMember one, DivergedMember other) =>
         (one.Instance, one.OtherPrimary, IsOwn(one)) == (other.Instance, other.OtherPrimary, IsOwn(other));
 
-    static bool IsKnown(ClusterView view, DivergedMember diverged)
-    {
-        foreach (var known in view.DivergedMembers)
-        {
-            if (IsSame(known, diverged))
-                return true;
-        }
-        return false;
-    }
-
     static bool IsOwn(DivergedMember diverged) => diverged.BranchPrimary == diverged.Instance;
 
     static DivergedMember Refresh(ClusterView view, DivergedMember now)
     {
-        foreach (var previous in view.DivergedMembers)
-        {
-            if (IsSame(previous, now))
-                return FreshCopyDetection.TrackPostmasters(view, Merge(previous, now));
-        }
-        return FreshCopyDetection.TrackPostmasters(view, now);
+        var previous = view.DivergedMembers.FirstOrDefault(known => IsSame(known, now));
+        return FreshCopyDetection.TrackPostmasters(view, previous is null ? now : Merge(previous, now));
     }
 
     /// <summary>Keeps what is already known about the same postmaster.</summary>
-    static DivergedMember Merge(DivergedMember previous, DivergedMember now) =>
-        previous.StartedAt != now.StartedAt || previous.Timeline != now.Timeline
-            ? now with
-            {
-                Postmasters = previous.Postmasters,
-            }
-            : now with
-            {
-                Fork = Earlier(previous.Fork, now.Fork),
-                ReachedLsn = previous.ReachedLsn > now.ReachedLsn ? previous.ReachedLsn : now.ReachedLsn,
-                HistoryWrittenAt = now.HistoryWrittenAt ?? previous.HistoryWrittenAt,
-                Postmasters = previous.Postmasters,
-            };
-
-    static Lsn? Earlier(Lsn? one, Lsn? other) => one is { } a && other is { } b ? (a < b ? a : b) : one ?? other;
+    static DivergedMember Merge(DivergedMember previous, DivergedMember now)
+    {
+        now = now with { Postmasters = previous.Postmasters };
+        if (previous.StartedAt != now.StartedAt || previous.Timeline != now.Timeline)
+            return now;
+        return now with
+        {
+            Fork = now.Fork is null || previous.Fork < now.Fork ? previous.Fork : now.Fork,
+            ReachedLsn = Lsn.Max(previous.ReachedLsn, now.ReachedLsn),
+            HistoryWrittenAt = now.HistoryWrittenAt ?? previous.HistoryWrittenAt,
+        };
+    }
 
     /// <summary>Checks whether the member is no longer declared, or is proven to use another data directory.</summary>
     static bool IsObsolete(ClusterView view, DivergedMember diverged) =>

@@ -67,12 +67,9 @@ internal static class DivergedStandbyCheck
     /// </summary>
     static bool IsOnOtherTimeline(ClusterView view, Member member, DivergedMember diverged)
     {
-        if (
-            member.State is not { Upstream.IsStreaming: true, Timeline: { } now }
-            || diverged.Timeline is not { } previous
-        )
+        if (member.State is not { Upstream.IsStreaming: true, Timeline: { } now })
             return false;
-        if (now == previous)
+        if (diverged.Timeline is not { } previous || now == previous)
             return false;
         if (diverged.OtherTimeline != previous)
             return true;

@@ -22,65 +22,33 @@ internal static class ForkDetection
             ByRecoveryEnd(older, newer),
             ByTwoRecoveries(older, newer),
         ];
-        return forks.FirstOrDefault(f => f is { IsExact: true })
-            ?? (
-                forks.OfType<DetectedFork>().MinBy(f => f.At) is { } bound
-                    ? WithIdenticalWal(view, older, newer, bound)
-                    : null
-            );
+        if (forks.FirstOrDefault(f => f is { IsExact: true }) is { } exact)
+            return exact;
+        var bound = forks.OfType<DetectedFork>().MinBy(f => f.At);
+        // An upper bound is exact if both servers' WAL is known to be identical up to that position.
+        var wal = view.WalComparisonOf(older, newer);
+        if (bound is not null && wal?.Relation is WalRelation.Same && wal.To == bound.At)
+            return bound with { IsExact = true, Proof = ForkProof.Wal, Wal = wal };
+        return bound;
     }
-
-    /// <summary>
-    /// Treats an upper bound as exact if both servers' WAL is known to be identical up to that position.
-    /// </summary>
-    static DetectedFork WithIdenticalWal(ClusterView view, Member older, Member newer, DetectedFork bound) =>
-        view.WalComparisonOf(older, newer) is { Relation: WalRelation.Same, To: { } to } wal && to == bound.At
-            ? bound with
-            {
-                IsExact = true,
-                Proof = ForkProof.Wal,
-                Wal = wal,
-            }
-            : bound;
 
     /// <summary>Checks whether the member created its timeline itself, by being promoted from standby.</summary>
     public static bool WasPromoted(Member member) =>
         member.State is { Role: ServerRole.Primary } state
-        && (
-            state is { RecoveryEnd: { }, WasStreaming: true }
-            || (member.LastKnown?.StandbyTimeline is { } followed && state.Timeline > followed)
-        );
+        && (state.PromotionLsn is not null || state.Timeline > member.LastKnown?.StandbyTimeline);
 
     static DetectedFork? ByWal(ClusterView view, Member older, Member newer)
     {
         if (view.WalComparisonOf(older, newer) is not { } wal)
             return null;
-        return wal switch
-        {
-            { Relation: WalRelation.Forked, Fork: { } at } => new(
-                at,
-                IsExact: true,
-                ForkProof.Wal,
-                IsNestedAt(view, at, older, newer),
-                wal
-            ),
-            { Relation: WalRelation.Apart, Fork: { } at } => new(
-                at,
-                IsExact: false,
-                ForkProof.Wal,
-                IsNested: false,
-                wal
-            ),
-            // The newer primary contains everything that the older one has.
-            { Relation: WalRelation.Same, To: { } to } when to >= older.State!.Lsn => new(
-                older.State.Lsn,
-                IsExact: true,
-                ForkProof.Wal,
-                IsOlder(older, newer),
-                wal
-            ),
-            _ => null,
-        };
+        if (wal is { Relation: WalRelation.Forked, Fork: { } at })
+            return new(at, IsExact: true, ForkProof.Wal, IsNestedAt(view, at, older, newer), wal);
+        if (wal is { Relation: WalRelation.Apart, Fork: { } bound })
+            return new(bound, IsExact: false, ForkProof.Wal, IsNested: false, wal);
+        // The newer primary contains everything that the older one has.
+        if (wal.Relation is WalRelation.Same && wal.To >= older.State!.Lsn)
+            return new(older.State.Lsn, IsExact: true, ForkProof.Wal, IsOlder(older, newer), wal);
+        return null;
     }
 
     static DetectedFork? ByHistory(ClusterView view, Member older, Member newer)
@@ -91,14 +59,10 @@ internal static class ForkDetection
             view.HistoryOf(older) is { Switches: { } } old ? TimelineHistories.FindFork(old, newerHistory)
             : newerHistory.SwitchPointOf(timeline) is { } left ? new HistoryFork(left, IsNested: true)
             : null;
-        return common is { } point
-            ? new(
-                point.At,
-                IsExact: point.IsNested && FindPromotionSource(newer) == older.Id,
-                ForkProof.History,
-                point.IsNested
-            )
-            : null;
+        if (common is not { } point)
+            return null;
+        var isExact = point.IsNested && FindPromotionSource(newer) == older.Id;
+        return new(point.At, isExact, ForkProof.History, point.IsNested);
     }
 
     static DetectedFork? ByRecoveryEnd(Member older, Member newer)
@@ -107,7 +71,7 @@ internal static class ForkDetection
             return null;
         var (olderState, newerState) = (older.State!, newer.State!);
         var isExact =
-            newerState is { RecoveryEnd: { }, WasStreaming: true }
+            newerState.PromotionLsn is not null
             && newerState.Timeline!.Value.Value == olderState.Timeline!.Value.Value + 1
             && FindPromotionSource(newer) == older.Id;
         // Without a recorded end of recovery, the newer primary's own position is the only upper bound.
@@ -119,18 +83,16 @@ internal static class ForkDetection
     /// </summary>
     static DetectedFork? ByTwoRecoveries(Member one, Member other)
     {
-        if (
-            one.State is not { RecoveryEnd: { } left, WasStreaming: true }
-            || other.State is not { RecoveryEnd: { } right, WasStreaming: true }
-            || one.State.Timeline != other.State.Timeline
-        )
+        if (one.State!.PromotionLsn is not { } left || other.State!.PromotionLsn is not { } right)
+            return null;
+        if (one.State.Timeline != other.State.Timeline)
             return null;
         var isExact =
             FindPromotionSource(one) is { } followed
             && FindPromotionSource(other) == followed
             && IsNextAfterStandby(one)
             && IsNextAfterStandby(other);
-        return new(left < right ? left : right, isExact, ForkProof.RecoveryEnd, IsNested: false);
+        return new(Lsn.Min(left, right), isExact, ForkProof.RecoveryEnd, IsNested: false);
     }
 
     /// <summary>
@@ -160,7 +122,7 @@ internal static class ForkDetection
         IsOlder(older, newer)
         && (
             (ByHistory(view, older, newer) is { IsNested: true } history && history.At == fork)
-            || newer.State is { RecoveryEnd: { } end, WasStreaming: true } && end == fork
+            || newer.State!.PromotionLsn == fork
         );
 
     static bool IsOlder(Member older, Member newer) => older.State!.Timeline < newer.State!.Timeline;

@@ -11,37 +11,25 @@ namespace Primacy.Analysis.Splits;
 internal static class FormerPrimaries
 {
     /// <summary>Returns the former primaries to remember, and those that have turned out to be diverged.</summary>
-    public static (List<DivergedMember>? Remembered, List<DivergedMember>? Diverged) Update(
+    public static (List<DivergedMember> Remembered, List<DivergedMember> Diverged) Update(
         ClusterView view,
         LastKnownCluster lastKnown
     )
     {
-        (List<DivergedMember>? Remembered, List<DivergedMember>? Diverged) next = default;
-        foreach (var diverged in lastKnown.DivergedMembers)
+        List<DivergedMember> next = [];
+        foreach (var known in lastKnown.DivergedMembers)
         {
-            if (diverged.IsFormerPrimary && view[diverged.Instance] is { } member)
-                Add(Update(view, member, diverged), ref next);
+            if (known.IsFormerPrimary && Update(view, known) is { } updated)
+                next.Add(updated);
         }
         foreach (var previous in lastKnown.Instances)
         {
-            if (
-                previous is { Role: ServerRole.Primary, Timeline: { } }
-                && view[previous.Instance] is { State.Role: ServerRole.Standby } member
-            )
-                Add(Update(view, member, Of(view, previous)), ref next);
+            var isDemoted =
+                previous.Role is ServerRole.Primary && view[previous.Instance]?.State?.Role is ServerRole.Standby;
+            if (isDemoted && previous.Timeline is not null && Update(view, Of(view, previous)) is { } added)
+                next.Add(added);
         }
-        return next;
-    }
-
-    static void Add(
-        DivergedMember? diverged,
-        ref (List<DivergedMember>? Remembered, List<DivergedMember>? Diverged) next
-    )
-    {
-        if (diverged is { IsFormerPrimary: true })
-            (next.Remembered ??= []).Add(diverged);
-        else if (diverged is { })
-            (next.Diverged ??= []).Add(diverged);
+        return (next.FindAll(one => one.IsFormerPrimary), next.FindAll(one => !one.IsFormerPrimary));
     }
 
     static DivergedMember Of(ClusterView view, LastKnownState previous) =>
@@ -59,24 +47,21 @@ internal static class FormerPrimaries
         };
 
     /// <summary>Returns the value read from the postmaster that wrote the WAL.</summary>
-    static DateTimeOffset? HistoryOf(ClusterView view, LastKnownState previous)
-    {
-        foreach (var history in view.Evidence.TimelineHistories)
-        {
-            if (
-                (history.Instance, history.Timeline) == (previous.Instance, previous.Timeline)
-                && history.StartedAt == previous.StartedAt
+    static DateTimeOffset? HistoryOf(ClusterView view, LastKnownState previous) =>
+        view
+            .Evidence.TimelineHistories.FirstOrDefault(one =>
+                (one.Instance, one.Timeline) == (previous.Instance, previous.Timeline)
+                && one.StartedAt == previous.StartedAt
             )
-                return history.HistoryWrittenAt;
-        }
-        return null;
-    }
+            ?.HistoryWrittenAt;
 
     /// <summary>
     /// Returns the updated record, the primary from which the member diverged, or null if it no longer matters.
     /// </summary>
-    static DivergedMember? Update(ClusterView view, Member member, DivergedMember formerPrimary)
+    static DivergedMember? Update(ClusterView view, DivergedMember formerPrimary)
     {
+        if (view[formerPrimary.Instance] is not { } member)
+            return null;
         if (member.State is not { } state)
             return formerPrimary;
         if (state.Role is ServerRole.Primary || (view.System is { } own && state.System != own))
@@ -85,11 +70,8 @@ internal static class FormerPrimaries
             return FreshCopyDetection.TrackPostmasters(view, formerPrimary);
         if (now != formerPrimary.Timeline)
             return null;
-        return view.Replication.RootOf(member) is { State.Role: ServerRole.Primary } head && head.State.Timeline == now
-            ? formerPrimary with
-            {
-                OtherPrimary = head.Id,
-            }
-            : FreshCopyDetection.TrackPostmasters(view, formerPrimary);
+        if (view.Replication.RootOf(member) is { State.Role: ServerRole.Primary } head && head.State.Timeline == now)
+            return formerPrimary with { OtherPrimary = head.Id };
+        return FreshCopyDetection.TrackPostmasters(view, formerPrimary);
     }
 }

@@ -25,27 +25,22 @@ internal static class FreshCopyDetection
     {
         if (view[diverged.Instance] is not { } member)
             return diverged;
-        return member switch
+        var known = diverged.Postmasters;
+        if (member.State is { } state)
         {
-            { State: { } state, Newest: { } newest } => diverged with
-            {
-                Postmasters = Extend(diverged.Postmasters, state.StartedAt, ClockAt(view, member, newest.At)),
-            },
-            { LastKnown: { StartedAt: { } started } seen } when diverged.Postmasters is null => diverged with
-            {
-                Postmasters = new(started, ClockAt(view, member, seen.SeenAt), null),
-            },
-            _ => diverged,
-        };
+            var seenAt = ClockAt(view, member, member.Newest!.At);
+            known =
+                known?.StartedAt == state.StartedAt
+                    ? known with
+                    {
+                        SeenAt = seenAt ?? known.SeenAt,
+                    }
+                    : new(state.StartedAt, seenAt, known?.SeenAt);
+        }
+        else if (member.LastKnown is { StartedAt: { } started } last)
+            known ??= new(started, ClockAt(view, member, last.SeenAt), null);
+        return diverged with { Postmasters = known };
     }
-
-    static PostmasterHistory Extend(PostmasterHistory? postmasters, DateTimeOffset started, DateTimeOffset? seenAt) =>
-        postmasters is { } && postmasters.StartedAt == started
-            ? postmasters with
-            {
-                SeenAt = seenAt ?? postmasters.SeenAt,
-            }
-            : new(started, seenAt, postmasters?.SeenAt);
 
     /// <summary>Converts a time of Primacy's clock to the server's clock.</summary>
     static DateTimeOffset? ClockAt(ClusterView view, Member member, DateTimeOffset at) =>

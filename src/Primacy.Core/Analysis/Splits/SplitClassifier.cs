@@ -105,7 +105,7 @@ internal static class SameTimelineClassifier
         );
     }
 
-    static bool EndedRecovery(Member member) => member.State is { RecoveryEnd: { }, WasStreaming: true };
+    static bool EndedRecovery(Member member) => member.State?.PromotionLsn is not null;
 
     static bool NeedsReplication(ClusterView view, Member one, Member other) =>
         view.WalComparisonOf(one, other) is { MissingPrivileges.Count: > 0 }

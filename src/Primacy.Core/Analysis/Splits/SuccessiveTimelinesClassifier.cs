@@ -36,11 +36,9 @@ internal static class SuccessiveTimelinesClassifier
         var promotion = PromotedAt(view, newer);
         if (promotion is { } moment && WasUnreachableAt(older, moment) && HasNoFollowers(view, older))
             return Returned(
-                $"{older.Id} was unreachable when {newer.Id} was promoted, and came back without standbys or clients."
-            ) with
-            {
-                IsProven = IsPromotionObserved(newer),
-            };
+                $"{older.Id} was unreachable when {newer.Id} was promoted, and came back without standbys or clients.",
+                IsPromotionObserved(newer)
+            );
         if (WasRestartedDuringPromotion(older, newer))
             return Returned(
                 $"{older.Id} was restarted while {newer.Id} was promoted: its previous postmaster answered until "
@@ -71,23 +69,21 @@ internal static class SuccessiveTimelinesClassifier
     {
         var started = older.State!.StartedAt;
         var isFarApart = (started - promoted).Duration() > ClockSkewMax;
-        return started > promoted
-            ? Returned($"{older.Id} was started at {started:HH:mm:ss} UTC, after {newer.Id} had been promoted.") with
-            {
-                IsProven = IsPromotionObserved(newer) && (isFarApart || WasUnreachableAt(older, promoted)),
-            }
-            : NeverStopped(older, newer) with
-            {
-                IsProven = IsPromotionObserved(newer) && isFarApart,
-            };
+        if (started <= promoted)
+            return NeverStopped(older, newer, IsPromotionObserved(newer) && isFarApart);
+        var isProven = IsPromotionObserved(newer) && (isFarApart || WasUnreachableAt(older, promoted));
+        return Returned(
+            $"{older.Id} was started at {started:HH:mm:ss} UTC, after {newer.Id} had been promoted.",
+            isProven
+        );
     }
 
-    static SplitClassification Returned(string reason) => new(SubKind.Returned, true, reason);
+    static SplitClassification Returned(string reason, bool isProven = true) => new(SubKind.Returned, isProven, reason);
 
-    static SplitClassification NeverStopped(Member older, Member newer) =>
+    static SplitClassification NeverStopped(Member older, Member newer, bool isProven = true) =>
         new(
             SubKind.Partition,
-            true,
+            isProven,
             $"{older.Id} was running before {newer.Id} was promoted and never stopped: {newer.Id} was promoted during a "
                 + "network partition, or manually."
         );
@@ -106,7 +102,7 @@ internal static class SuccessiveTimelinesClassifier
         newer is { State: { } state, LastKnown: { RoleChanged: true } seen }
         && (
             (seen.StartObservedAt <= seen.OtherRoleSeenAt && seen.OtherRoleSeenAt < seen.RoleSince)
-            || (state is { RecoveryEnd: { }, WasStreaming: true } && seen.StartObservedAt <= seen.RoleSince)
+            || (state.PromotionLsn is not null && seen.StartObservedAt <= seen.RoleSince)
         );
 
     static bool WasUnreachableAt(Member older, DateTimeOffset promoted) =>

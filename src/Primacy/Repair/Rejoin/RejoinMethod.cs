@@ -126,13 +126,13 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
             var ownTimeline = i < own.Count ? own[i].Parent : control.Timeline;
             var theirTimeline = i < theirs.Count ? theirs[i].Parent : primary.Info.Timeline!.Value;
             if (ownTimeline != theirTimeline)
-                return i == 0 ? (ownTimeline, default) : (own[i - 1].Parent, Earlier(own[i - 1].At, theirs[i - 1].At));
+                return i == 0 ? (ownTimeline, default) : (own[i - 1].Parent, Lsn.Min(own[i - 1].At, theirs[i - 1].At));
             if (i == own.Count)
                 return (ownTimeline, i < theirs.Count ? theirs[i].At : new Lsn(ulong.MaxValue));
             if (i == theirs.Count)
                 return (ownTimeline, own[i].At);
             if (own[i].At != theirs[i].At)
-                return (ownTimeline, Earlier(own[i].At, theirs[i].At));
+                return (ownTimeline, Lsn.Min(own[i].At, theirs[i].At));
         }
     }
 
@@ -142,8 +142,6 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
         var segmentEnd = (control.Checkpoint.Value / control.SegmentBytes + 1) * control.SegmentBytes;
         return new(Math.Max(control.ReplayEnd.Value, Math.Min(control.Checkpoint.Value + CheckpointBytes, segmentEnd)));
     }
-
-    static Lsn Earlier(Lsn one, Lsn other) => one < other ? one : other;
 
     static RejoinMethod Copy(string reason) => new(RejoinKind.Copy, reason);
 }
