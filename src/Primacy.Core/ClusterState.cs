@@ -4,7 +4,6 @@ using Primacy.Topology;
 namespace Primacy;
 
 /// <summary>The state of a cluster between polls and across restarts.</summary>
-/// <param name="LastKnown">The last known state of the instances.</param>
 /// <param name="Incidents">Incidents that are pending or firing.</param>
 internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<Incident> Incidents)
 {

@@ -15,7 +15,6 @@ internal static class ClusterStateMachine
     /// Processes the result of a poll. Conflicting primaries have to be confirmed by a second read before a decision is
     /// made.
     /// </summary>
-    /// <param name="declared">The declared instances.</param>
     /// <param name="state">The state after the previous poll.</param>
     public static ClusterStep Step(
         string cluster,

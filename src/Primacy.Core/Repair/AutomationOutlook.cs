@@ -7,7 +7,6 @@ namespace Primacy.Repair;
 internal static class AutomationOutlook
 {
     /// <param name="context">The configuration and the last automatic repair.</param>
-    /// <param name="view">The cluster.</param>
     /// <param name="members">The requirements of each member, of which fence and rejoin count here.</param>
     public static EquatableArray<SplitOutlook> Of(
         AutomationContext context,

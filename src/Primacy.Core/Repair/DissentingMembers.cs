@@ -25,7 +25,7 @@ internal static class DissentingMembers
         where primary != keep.Id
         from follower in view.FollowersOf(view[primary]!)
         select new Refusal(
-            RefusalCode.PartnersDisagree,
+            RefusalCode.MembersDisagree,
             $"{follower.Id} {VoteCounting.DescribeFollower(view, follower, primary)}, which is not {keep.Id}, the primary to keep.",
             $"Make {follower.Id} follow {keep.Id} through its HA manager, or stop it, and request a new plan."
         );
@@ -38,7 +38,7 @@ internal static class DissentingMembers
         let how = Contradicts(view, reported, keep)
         where how is not null
         select new Refusal(
-            RefusalCode.PartnersDisagree,
+            RefusalCode.MembersDisagree,
             $"{report.DisplayName} {how}, but {keep.Id} is the primary to keep.",
             report.IsRouter
                 ? $"Set 'pcp' under 'managers', so that the plan moves it, or make {keep.Id} the primary in {report.Manager}, and request a new plan."

@@ -21,7 +21,7 @@ internal static class Planner
         )
             refusals.Add(
                 new(
-                    RefusalCode.PartnersDisagree,
+                    RefusalCode.MembersDisagree,
                     $"pgpool does not use {repairCase.Keep.Instance}, and cannot be moved. {stuck.Reason}",
                     stuck.Remedy
                 )
@@ -253,7 +253,7 @@ internal static class PlanDescription
         {
             yield return string.Create(
                 CultureInfo.InvariantCulture,
-                $"step {number + 1} {step.Slug} {step.Means}: {step.Precondition} {step.Action} {step.Effect}"
+                $"step {number + 1} {step.Slug} {step.Method}: {step.Precondition} {step.Action} {step.Effect}"
             );
         }
     }

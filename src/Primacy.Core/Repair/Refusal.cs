@@ -12,11 +12,11 @@ internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy)
     public string Slug =>
         Code switch
         {
-            RefusalCode.NothingToMend => "nothing-to-mend",
+            RefusalCode.NoSplit => "nothing-to-mend",
             RefusalCode.Unreachable => "unreachable",
             RefusalCode.Undecidable => "undecidable",
             RefusalCode.NotAPrimary => "not-a-primary",
-            RefusalCode.PartnersDisagree => "partners-disagree",
+            RefusalCode.MembersDisagree => "partners-disagree",
             RefusalCode.LastPrimary => "last-primary",
             RefusalCode.ForkUnknown => "fork-unknown",
             RefusalCode.BranchNotKept => "branch-not-kept",
@@ -29,7 +29,7 @@ internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy)
 internal enum RefusalCode
 {
     /// <summary>There is no split that a plan could end.</summary>
-    NothingToMend,
+    NoSplit,
 
     /// <summary>The server to stop is unreachable, so Primacy cannot fence it.</summary>
     Unreachable,
@@ -41,7 +41,7 @@ internal enum RefusalCode
     NotAPrimary,
 
     /// <summary>A member or HA manager supports another primary than the one to keep.</summary>
-    PartnersDisagree,
+    MembersDisagree,
 
     /// <summary>
     /// The primary to keep does not accept writes, or is unreachable: the other one may be the last working primary.

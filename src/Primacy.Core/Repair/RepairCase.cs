@@ -30,12 +30,6 @@ internal sealed record RepairCase
     /// </summary>
     public EquatableArray<string> Warnings { get; init; }
 
-    /// <summary>
-    /// True if pg_rewind can make the losing primary a standby. It compares timeline numbers only, and finds nothing to
-    /// do if both branches have the same ones.
-    /// </summary>
-    public bool CanRewind { get; init; }
-
     /// <summary>True if a router that Primacy may move does not send writes to the primary to keep.</summary>
     public bool NeedsRouterMove { get; init; }
 
@@ -67,7 +61,6 @@ internal abstract record RepairCaseResult
 /// The exact server that was analysed. All values are verified immediately before each action, because names and
 /// addresses can be reassigned and pods can be recreated.
 /// </summary>
-/// <param name="Instance">The declared instance.</param>
 /// <param name="Host">Host name, address or socket directory at which it was reached.</param>
 /// <param name="Port">TCP port, or the number in the socket's name.</param>
 /// <param name="StartedAt">Start time of its postmaster, by the server's clock.</param>

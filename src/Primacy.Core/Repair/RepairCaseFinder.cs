@@ -24,7 +24,7 @@ internal static class RepairCaseFinder
         {
             return Refused(
                 new Refusal(
-                    RefusalCode.NothingToMend,
+                    RefusalCode.NoSplit,
                     $"The split of {view.Cluster} is not confirmed yet.",
                     "Try again in a moment."
                 )
@@ -67,7 +67,6 @@ internal static class RepairCaseFinder
                 Warnings = decision.IsOperatorDecision
                     ? [.. DissentingMembers.Objections(view, split, kept, loser).Select(o => $"{o.Reason} {o.Remedy}")]
                     : [],
-                CanRewind = pair.IsNested,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
@@ -146,7 +145,7 @@ internal static class RepairCaseFinder
             );
         }
         return new(
-            RefusalCode.NothingToMend,
+            RefusalCode.NoSplit,
             $"{view.Cluster} has no split to repair: {assessment.Headline.Summary}",
             view.Primaries.Any(one => one.State!.IsFenced)
                 ? $"Lift the fence: primacy plan {view.Cluster} --reopen"

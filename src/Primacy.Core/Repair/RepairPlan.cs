@@ -32,10 +32,10 @@ internal sealed record RepairPlan
 }
 
 /// <summary>A step of a repair plan. Its sentences do not change as long as the situation does not.</summary>
-/// <param name="Means">Name of the fence or of the way to rejoin; null for other steps.</param>
+/// <param name="Method">Name of the fence or of the way to rejoin; null for other steps.</param>
 /// <param name="Precondition">Conditions that are verified immediately before the step.</param>
 /// <param name="Effect">The expected result. If it does not occur, the repair stops.</param>
-internal sealed record PlanStep(PlanStepKind Kind, string? Means, string Precondition, string Action, string Effect)
+internal sealed record PlanStep(PlanStepKind Kind, string? Method, string Precondition, string Action, string Effect)
 {
     /// <summary>The action that was selected; null for steps that need none.</summary>
     public ActionAvailability.Possible? Availability { get; init; }

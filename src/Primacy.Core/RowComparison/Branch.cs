@@ -28,7 +28,6 @@ internal sealed class Branch(InstanceId instance, BranchChanges changes, IReadOn
 
 /// <summary>A database and its relations.</summary>
 /// <param name="Oid">The OID, by which WAL names it.</param>
-/// <param name="Name">The name.</param>
 /// <param name="Relations">Its tables, and all other relations that contain rows.</param>
 internal sealed record CatalogDatabase(uint Oid, string Name, IReadOnlyList<CatalogRelation> Relations);
 

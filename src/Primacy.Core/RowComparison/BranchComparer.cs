@@ -96,7 +96,13 @@ internal sealed class BranchComparer
     {
         var before = branch.Find(atFork)?.Rows;
         if (table is null)
-            return isNew ? TableChanges.None : TableChanges.None with { Fate = TableFate.Dropped, RowsOfFork = before };
+            return isNew
+                ? TableChanges.None
+                : TableChanges.None with
+                {
+                    Kind = TableChangeKind.Dropped,
+                    RowsOfFork = before,
+                };
         var present = branch.Find(table.File);
         if (isNew)
         {
@@ -105,15 +111,15 @@ internal sealed class BranchComparer
             var rows = present?.Rows;
             return new TableChanges
             {
-                Fate = TableFate.Created,
+                Kind = TableChangeKind.Created,
                 Inserted = (present?.InitialRows ?? 0) + (rows?.InsertedCount ?? 0) - (rows?.DeletedCount ?? 0),
                 Relation = table,
             };
         }
         if (table.File == atFork)
-            return TableChanges.Of(table, TableFate.Kept, before);
+            return TableChanges.Of(table, TableChangeKind.Kept, before);
         if (present is { Content: FileContent.Emptied, HasCopiedPages: false })
-            return TableChanges.Of(table, TableFate.Truncated, present.Rows) with { RowsOfFork = before };
+            return TableChanges.Of(table, TableChangeKind.Truncated, present.Rows) with { RowsOfFork = before };
         // The copy has its rows at other positions.
         var isExact =
             present is { Content: not FileContent.Unknown, Rows.IsEmpty: true, InitialRows: 0 }
@@ -121,7 +127,7 @@ internal sealed class BranchComparer
             && present.CreatedAt == removed;
         if (!isExact)
             AddGap(branch, table, "was rewritten, and rows may have been changed in the same transaction or later");
-        return TableChanges.Of(table, TableFate.Rewritten, before);
+        return TableChanges.Of(table, TableChangeKind.Rewritten, before);
     }
 
     /// <summary>Looks for changes that belong to none of the tables.</summary>
@@ -174,12 +180,16 @@ internal sealed record ComparedTable
     /// The positions at the fork of the rows that were updated or deleted on both sides. If one side has removed all
     /// rows, each one that the other has changed conflicts.
     /// </summary>
-    public IEnumerable<RowPosition> Conflicts =>
-        (One.RowsOfFork, Other.RowsOfFork) is var (one, other) && One.IsEmptied == Other.IsEmptied
-            ? One.IsEmptied || one is null || other is null
-                ? []
-                : one.FindConflicts(other)
-            : (One.IsEmptied ? other : one)?.ChangedRows ?? [];
+    public IEnumerable<RowPosition> Conflicts
+    {
+        get
+        {
+            var (one, other) = (One.RowsOfFork, Other.RowsOfFork);
+            if (One.IsEmptied != Other.IsEmptied)
+                return (One.IsEmptied ? other : one)?.ChangedRows ?? [];
+            return One.IsEmptied || one is null || other is null ? [] : one.FindConflicts(other);
+        }
+    }
 }
 
 /// <summary>The changes of a table on one side.</summary>
@@ -187,7 +197,7 @@ internal sealed record TableChanges
 {
     public static TableChanges None { get; } = new();
 
-    public TableFate Fate { get; init; }
+    public TableChangeKind Kind { get; init; }
 
     public long Inserted { get; init; }
 
@@ -205,17 +215,17 @@ internal sealed record TableChanges
     public RowChanges? RowsOfFork { get; init; }
 
     /// <summary>True if all rows of the fork were removed with their file.</summary>
-    public bool IsEmptied => Fate is TableFate.Truncated or TableFate.Dropped;
+    public bool IsEmptied => Kind is TableChangeKind.Truncated or TableChangeKind.Dropped;
 
     /// <summary>True if the rows can be read at the positions in <see cref="Rows"/>.</summary>
-    public bool HasPositions => Fate != TableFate.Rewritten;
+    public bool HasPositions => Kind != TableChangeKind.Rewritten;
 
-    public bool HasChanges => Fate != TableFate.Kept || Inserted + Updated + Deleted > 0;
+    public bool HasChanges => Kind != TableChangeKind.Kept || Inserted + Updated + Deleted > 0;
 
-    public static TableChanges Of(CatalogRelation table, TableFate fate, RowChanges? rows) =>
+    public static TableChanges Of(CatalogRelation table, TableChangeKind kind, RowChanges? rows) =>
         new()
         {
-            Fate = fate,
+            Kind = kind,
             Inserted = rows?.InsertedCount ?? 0,
             Updated = rows?.UpdatedCount ?? 0,
             Deleted = rows?.DeletedCount ?? 0,
@@ -226,7 +236,7 @@ internal sealed record TableChanges
 }
 
 /// <summary>Changes of a table as a whole since the fork.</summary>
-internal enum TableFate
+internal enum TableChangeKind
 {
     /// <summary>Only rows were changed, if at all.</summary>
     Kept,

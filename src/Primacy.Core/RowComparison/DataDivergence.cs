@@ -118,7 +118,7 @@ internal sealed record DivergedTable
 /// </summary>
 internal sealed record DivergedTableSide(
     InstanceId Instance,
-    TableFate Fate,
+    TableChangeKind Kind,
     long Inserted,
     long Updated,
     long Deleted

@@ -118,7 +118,6 @@ internal sealed record LastKnownState
 }
 
 /// <summary>The last known state of all instances of a cluster, kept between polls and across restarts.</summary>
-/// <param name="System">The system identifier of the cluster.</param>
 /// <param name="Instances">The last known state of every instance that has ever answered.</param>
 internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray<LastKnownState> Instances)
 {

@@ -233,7 +233,6 @@ internal readonly record struct SystemIdentifier(ulong Value)
 /// </summary>
 /// <param name="Status">The receiver's status: "streaming" when connected.</param>
 /// <param name="ApplicationName">The standby's name at its upstream.</param>
-/// <param name="SlotName">The replication slot in use.</param>
 /// <param name="SecondsSinceMessage">Time since the last message of the upstream, by the standby's clock.</param>
 internal sealed record UpstreamLink(
     string Status,

@@ -89,7 +89,4 @@ internal static class TimelineHistories
 /// directory has only new files; a reattached one keeps old ones, even if they are recycled.
 /// </summary>
 /// <remarks>See https://www.postgresql.org/docs/current/functions-admin.html#FUNCTIONS-ADMIN-GENFILE.</remarks>
-/// <param name="ReadAt">Time of reading.</param>
-/// <param name="OldestFileAt">Modification time of the oldest file.</param>
-/// <param name="FirstLsn">Start of the first segment.</param>
 internal sealed record WalDirectoryState(DateTimeOffset ReadAt, DateTimeOffset OldestFileAt, Lsn FirstLsn);

@@ -66,7 +66,6 @@ internal sealed record WalComparison
 
 /// <summary>Transactions on one branch, counted from its WAL.</summary>
 /// <param name="From">Start of the count, usually the fork.</param>
-/// <param name="To">End of the count.</param>
 /// <param name="Commits">All committed transactions.</param>
 /// <param name="ClientCommits">
 /// Commits that changed more than bookkeeping. These would be lost with the branch.

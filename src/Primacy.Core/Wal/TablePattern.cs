@@ -2,7 +2,6 @@ namespace Primacy.Wal;
 
 /// <summary>One table, or all tables of a schema.</summary>
 /// <param name="Database">The database; null for any.</param>
-/// <param name="Schema">The schema.</param>
 /// <param name="Name">The table; null for all.</param>
 internal sealed record TablePattern(string? Database, string Schema, string? Name)
 {

@@ -11,7 +11,6 @@ internal readonly record struct WalRange(TimelineId Timeline, Lsn From, Lsn To)
     /// </summary>
     /// <param name="current">The server's timeline.</param>
     /// <param name="switches">The ancestors of the timeline, oldest first.</param>
-    /// <param name="segmentBytes">The server's segment size.</param>
     public static WalRange First(
         TimelineId current,
         EquatableArray<TimelineSwitch> switches,

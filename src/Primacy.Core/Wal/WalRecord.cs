@@ -50,15 +50,12 @@ internal readonly ref struct WalRecord
 }
 
 /// <summary>The file of a relation, as WAL names it.</summary>
-/// <param name="Tablespace">OID of the tablespace.</param>
 /// <param name="Database">OID of the database; 0 for relations that all databases share.</param>
 /// <param name="Number">The file number, which changes when a table is truncated or rewritten.</param>
 internal readonly record struct RelationFile(uint Tablespace, uint Database, uint Number);
 
 /// <summary>The reference of a record to a block of a relation.</summary>
-/// <param name="File">The relation's file.</param>
 /// <param name="Fork">The fork of the file; 0 for the main one, which contains the rows.</param>
-/// <param name="Block">Number of the block.</param>
 /// <param name="Bytes">Size of the data and image that the record contains for the block.</param>
 internal readonly record struct BlockReference(RelationFile File, byte Fork, uint Block, uint Bytes)
 {

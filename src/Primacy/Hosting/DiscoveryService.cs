@@ -4,6 +4,7 @@ using Primacy.Evidence;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Discovery;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Hosting;
@@ -15,7 +16,7 @@ internal sealed partial class DiscoveryService(
     TimeProvider time,
     ILoggerFactory loggers,
     ILogger<DiscoveryService> logger
-) : DeferredService(lifetime), IManagerReportFeed
+) : DeferredService(lifetime), IManagerReportFeed, IPodDiscovery
 {
     static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(10);
 
@@ -25,10 +26,8 @@ internal sealed partial class DiscoveryService(
     KubernetesConnection? _connection;
     ImmutableDictionary<string, ClusterKey> _keys = ImmutableDictionary<string, ClusterKey>.Empty;
 
-    /// <summary>The connection for other requests about discovered clusters; null while there is none.</summary>
     public KubernetesConnection? Connection => Volatile.Read(ref _connection);
 
-    /// <summary>Returns the pod of an instance; null if the instance was not discovered in Kubernetes.</summary>
     public PodName? FindPod(string cluster, InstanceId instance) =>
         Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
         && Clusters.FirstOrDefault(one => one.Key == key) is { } found

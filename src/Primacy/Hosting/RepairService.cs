@@ -11,7 +11,7 @@ namespace Primacy.Hosting;
 /// Runs automatic repairs, standing orders and readiness checks, keeps fences, and exports their metrics.
 /// </summary>
 internal sealed partial class RepairService(
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairAutomation automation,
     StandingOrderExecutor orders,
     DirectFence fence,
@@ -86,7 +86,7 @@ internal sealed partial class RepairService(
     }
 
     IEnumerable<Measurement<long>> MeasureReadiness() =>
-        from cluster in directory.Clusters
+        from cluster in lookup.Clusters
         where cluster.Repair is not RepairMode.Observe
         from member in readiness.GetLatest(cluster.Name)?.Members ?? []
         select new Measurement<long>(
@@ -96,13 +96,13 @@ internal sealed partial class RepairService(
         );
 
     IEnumerable<Measurement<long>> MeasureAutomation() =>
-        from cluster in directory.Clusters
+        from cluster in lookup.Clusters
         let status = automation.GetStatus(cluster)
         where status is not null
         select new Measurement<long>(status.State is AutomationState.Disarmed ? 1 : 0, Label("cluster", cluster.Name));
 
     IEnumerable<Measurement<long>> MeasureObjections() =>
-        from cluster in directory.Clusters
+        from cluster in lookup.Clusters
         from code in (automation.GetStatus(cluster)?.Objections ?? []).Select(one => one.Code).Distinct()
         select new Measurement<long>(1, Label("cluster", cluster.Name), Label("code", code));
 

@@ -1,9 +1,7 @@
 using Primacy.Configuration;
 using Primacy.Evidence.RowComparison;
 using Primacy.Incidents;
-using Primacy.Kubernetes;
 using Primacy.Kubernetes.Events;
-using Primacy.Kubernetes.Leadership;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Repair;
@@ -31,11 +29,7 @@ internal static class RepairServices
     public static void Add(IServiceCollection services)
     {
         AddChecks(services);
-        services.AddSingleton(provider => new RepairPolicy(
-            cluster =>
-                provider.GetRequiredService<WatchedClusters>()().FirstOrDefault(one => one.Name == cluster)?.Repair,
-            () => GetLeadershipError(provider.GetService<LeaderElector>())
-        ));
+        services.AddSingleton<RepairPolicy>();
         services.AddSingleton(provider => new RepairNotifier(
             provider.GetRequiredService<SnapshotFeed>(),
             key => FindIncident(provider.GetRequiredService<SqliteJournal>(), key),
@@ -61,40 +55,17 @@ internal static class RepairServices
             Reserved = provider.GetRequiredService<ReservedSessions>(),
         });
         services.AddSingleton<DivergenceHistory>();
-        services.AddSingleton(provider => new DivergenceMonitor(
-            provider.GetRequiredService<SnapshotFeed>(),
-            (cluster, instance) =>
-                provider.GetRequiredService<RepairDirectory>().FindInstance(cluster, instance)?.Connection,
-            provider.GetRequiredService<DivergenceReader>(),
-            provider.GetRequiredService<DivergenceHistory>(),
-            provider.GetRequiredService<TimeProvider>(),
-            provider.GetRequiredService<ILogger<DivergenceMonitor>>()
-        )
-        {
-            Export = provider.GetService<SplitRowExport>(),
-        });
+        services.AddSingleton<DivergenceMonitor>();
     }
 
     /// <summary>Registers what saves WAL and rows during a split.</summary>
     public static void AddSplitRecording(IServiceCollection services, WatchOptions options)
     {
-        var store = new SplitStore(options.StateDirectory, options.Splits);
-        services.AddSingleton(store);
+        var rows = Path.Combine(Path.GetFullPath(options.StateDirectory), "rows");
+        services.AddSingleton(new SplitStore(options.StateDirectory, options.Splits));
         services.AddSingleton<SplitRowExport>();
-        services.AddSingleton(provider => new LoserRowExport(
-            Path.Combine(Path.GetFullPath(options.StateDirectory), "rows"),
-            provider.GetRequiredService<RepairDirectory>(),
-            provider.GetRequiredService<DivergenceReader>(),
-            provider.GetRequiredService<TimeProvider>()
-        ));
-        services.AddSingleton(provider => new SplitRecorder(
-            provider.GetRequiredService<SnapshotFeed>(),
-            provider.GetRequiredService<RepairDirectory>().FindConnection,
-            () => provider.GetService<LeaderElector>() is null or { IsLeader: true },
-            store,
-            provider.GetRequiredService<TimeProvider>(),
-            provider.GetRequiredService<ILogger<SplitRecorder>>()
-        ));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
+        services.AddSingleton<SplitRecorder>();
         services.AddHostedService<SplitRecordingService>();
     }
 
@@ -114,30 +85,11 @@ internal static class RepairServices
     static void AddChecks(IServiceCollection services)
     {
         services.AddSingleton(new RepairTimeouts());
-        services.AddSingleton(provider => new RepairDirectory(
-            provider.GetRequiredService<WatchedClusters>().Invoke,
-            (cluster, instance) => provider.GetService<DiscoveryService>()?.FindPod(cluster, instance)
-        ));
-        services.AddSingleton(provider => new AvailableActionsProvider(
-            [.. provider.GetServices<IFence>()],
-            provider.GetService<IBranchRecorder>(),
-            provider.GetRequiredService<RepairTimeouts>(),
-            provider.GetRequiredService<TimeProvider>()
-        )
-        {
-            Rejoiners = [.. provider.GetServices<IRejoiner>()],
-            Router = provider.GetRequiredService<PgpoolRouter>(),
-        });
+        services.AddSingleton<ServerLookup>();
+        services.AddSingleton<RepairTools>();
+        services.AddSingleton<AvailableActionsProvider>();
         services.AddSingleton<ReservedSessions>();
-        services.AddSingleton(provider =>
-        {
-            var directory = provider.GetRequiredService<RepairDirectory>();
-            return new SqlFence(directory.FindConnectionForChanges, provider.GetRequiredService<TimeProvider>())
-            {
-                FindManagedDatabases = directory.FindManagedDatabases,
-                Readers = (provider.GetRequiredService<ReservedSessions>(), directory.FindConnection),
-            };
-        });
+        services.AddSingleton<SqlFence>();
         services.AddSingleton<PgpoolRouter>();
         services.AddSingleton<RepairReadinessCheck>();
     }
@@ -176,38 +128,21 @@ internal static class RepairServices
     }
 
     /// <summary>
-    /// Checks the lease duration on the local clock at this moment, so that a process that was suspended does not act
-    /// as the leader.
-    /// </summary>
-    static string? GetLeadershipError(LeaderElector? elector) =>
-        elector is null or { IsLeader: true }
-            ? null
-            : "This replica is not the leader, and only the leader carries out repairs.";
-
-    /// <summary>
     /// Registers the branch recorder, the fences and the ways to rejoin. Plans prefer them in this order: block writes
     /// first, and use what the operator has configured before what was discovered.
     /// </summary>
     public static void AddFences(IServiceCollection services, WatchOptions options)
     {
         var branches = Path.Combine(Path.GetFullPath(options.StateDirectory), BranchesDirectory);
-        services.AddSingleton<Func<KubernetesConnection?>>(provider =>
-            () => provider.GetService<DiscoveryService>()?.Connection
-        );
         services.AddSingleton<IBranchRecorder>(provider => new BranchRecorder(
-            provider.GetRequiredService<RepairDirectory>().FindConnection,
+            provider.GetRequiredService<ServerLookup>().FindConnection,
             branches,
             provider.GetRequiredService<TimeProvider>()
         ));
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());
         services.AddSingleton<IFence, CommandFence>();
         services.AddSingleton<IFence, CloudNativePgFence>();
-        services.AddSingleton<IFence>(provider => new PodFence(
-            provider.GetRequiredService<RepairDirectory>().FindPod,
-            provider.GetRequiredService<Func<KubernetesConnection?>>(),
-            provider.GetRequiredService<RepairDirectory>().FindConnection,
-            provider.GetRequiredService<TimeProvider>()
-        ));
+        services.AddSingleton<IFence, PodFence>();
         services.AddSingleton<IRejoiner, CommandRejoiner>();
         services.AddSingleton<IRejoiner, CloudNativePgRejoiner>();
         services.AddSingleton<IRejoiner, PodRejoiner>();

@@ -275,6 +275,7 @@ internal sealed class WatchHost : IAsyncDisposable
         services.AddSingleton(reload);
         services.AddSingleton<IMembershipStore>(journal.ExpectedMembership);
         services.AddSingleton<DiscoveryService>();
+        services.AddSingleton<IPodDiscovery>(provider => provider.GetRequiredService<DiscoveryService>());
         services.AddHostedService(provider => provider.GetRequiredService<DiscoveryService>());
         services.AddSingleton<WatchedClusters>(provider =>
             () => provider.GetRequiredService<ClusterSupervisor>().Clusters

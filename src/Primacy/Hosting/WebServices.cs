@@ -5,6 +5,7 @@ using Primacy.Configuration;
 using Primacy.Configuration.PostgresExporter;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
+using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;

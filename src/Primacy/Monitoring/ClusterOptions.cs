@@ -74,3 +74,6 @@ internal sealed record ClusterLabel(string Name, string Value);
 
 /// <summary>A declared member and its connection settings.</summary>
 internal sealed record InstanceOptions(Instance Instance, ConnectionSettings Connection);
+
+/// <summary>Returns the currently configured clusters, whether they have been checked or not.</summary>
+internal delegate IReadOnlyList<ClusterOptions> WatchedClusters();

@@ -1,15 +1,11 @@
 using System.Collections.Concurrent;
+using Primacy.Repair.Branches;
 using Primacy.Repair.Routers;
 
 namespace Primacy.Repair;
 
 /// <summary>Determines which fences and recorders are available for a case, and caches that for pages.</summary>
-internal sealed class AvailableActionsProvider(
-    IReadOnlyList<IFence> fences,
-    IBranchRecorder? recorder,
-    RepairTimeouts timeouts,
-    TimeProvider time
-)
+internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts timeouts, TimeProvider time)
 {
     /// <summary>Age from which a cached result is updated in the background.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
@@ -27,16 +23,7 @@ internal sealed class AvailableActionsProvider(
 
     readonly Dictionary<string, CachedActions> _cache = [];
 
-    /// <summary>Returns the fence with the name given in a plan.</summary>
-    public IFence? FindFence(string? name) => fences.FirstOrDefault(fence => fence.Name == name);
-
-    public IBranchRecorder? Recorder => recorder;
-
-    /// <summary>The ways to rejoin, the preferred one first.</summary>
-    public IReadOnlyList<IRejoiner> Rejoiners { get; init; } = [];
-
-    /// <summary>Moves pgpool; null if no router can be moved.</summary>
-    public PgpoolRouter? Router { get; init; }
+    public RepairTools Tools => tools;
 
     /// <summary>Returns a result that is at most seconds old, for requests that only show it.</summary>
     public async Task<AvailableActions> GetRecentAsync(RepairCase repairCase, CancellationToken cancellation)
@@ -45,13 +32,8 @@ internal sealed class AvailableActionsProvider(
         await queue.WaitAsync(cancellation);
         try
         {
-            CachedActions? cached;
-            lock (_gate)
-                cached = _cache.GetValueOrDefault(repairCase.Loser.Cluster);
-            return
-                cached is { Actions: { } actions, IsUpdating: false }
-                && cached.IsFor(repairCase)
-                && time.GetElapsedTime(cached.At) < ShownAgeMax
+            var cached = FindCached(repairCase);
+            return cached is { Actions: { } actions, IsUpdating: false } && time.GetElapsedTime(cached.At) < ShownAgeMax
                 ? actions
                 : await QueryAsync(repairCase, cancellation);
         }
@@ -66,17 +48,11 @@ internal sealed class AvailableActionsProvider(
     {
         var actions = await CheckAllAsync(
             (repairCase.Loser, repairCase.Keep),
-            stop => recorder?.CheckAvailabilityAsync(repairCase.Loser, repairCase.Fork, stop),
+            stop => tools.Recorder?.CheckAvailabilityAsync(repairCase.Loser, repairCase.Fork, stop),
             (fence, stop) => fence.CheckAvailabilityAsync(repairCase.Loser, stop),
             cancellation
         );
-        lock (_gate)
-            _cache[repairCase.Loser.Cluster] = new CachedActions(
-                repairCase,
-                actions,
-                time.GetTimestamp(),
-                IsUpdating: false
-            );
+        Cache(repairCase, actions, isUpdating: false);
         return actions;
     }
 
@@ -89,16 +65,10 @@ internal sealed class AvailableActionsProvider(
         CachedActions? cached;
         lock (_gate)
         {
-            cached =
-                _cache.GetValueOrDefault(repairCase.Loser.Cluster) is { } one && one.IsFor(repairCase) ? one : null;
-            if (cached is { IsUpdating: true } || (cached is not null && time.GetElapsedTime(cached.At) < AgeMax))
+            cached = FindCached(repairCase);
+            if (cached is not null && (cached.IsUpdating || time.GetElapsedTime(cached.At) < AgeMax))
                 return cached.Actions;
-            _cache[repairCase.Loser.Cluster] = new CachedActions(
-                repairCase,
-                cached?.Actions,
-                time.GetTimestamp(),
-                IsUpdating: true
-            );
+            Cache(repairCase, cached?.Actions, isUpdating: true);
         }
         _ = QueryAsync(repairCase, CancellationToken.None);
         return cached?.Actions;
@@ -112,7 +82,7 @@ internal sealed class AvailableActionsProvider(
     ) =>
         CheckAllAsync(
             (member, keep),
-            stop => recorder?.CheckReadinessAsync(member, stop),
+            stop => tools.Recorder?.CheckReadinessAsync(member, stop),
             (fence, stop) => fence.CheckReadinessAsync(member, stop),
             cancellation
         );
@@ -125,10 +95,10 @@ internal sealed class AvailableActionsProvider(
     )
     {
         var recording = CheckAsync(stop => checkRecorder(stop) ?? new(ActionAvailability.NotApplicable), cancellation);
-        var fencing = Task.WhenAll(fences.Select(CheckFenceAsync));
-        var rejoining = Task.WhenAll(Rejoiners.Select(CheckRejoinerAsync));
+        var fencing = Task.WhenAll(tools.Fences.Select(CheckFenceAsync));
+        var rejoining = Task.WhenAll(tools.Rejoiners.Select(CheckRejoinerAsync));
         var routing = CheckAsync(
-            stop => Router?.CheckAvailabilityAsync(servers.Keep, stop) ?? new(ActionAvailability.NotApplicable),
+            stop => tools.Router?.CheckAvailabilityAsync(servers.Keep, stop) ?? new(ActionAvailability.NotApplicable),
             cancellation
         );
         return new AvailableActions(await recording, [.. await fencing])
@@ -184,8 +154,33 @@ internal sealed class AvailableActionsProvider(
         }
     }
 
-    sealed record CachedActions(RepairCase Case, AvailableActions? Actions, long At, bool IsUpdating)
+    CachedActions? FindCached(RepairCase repairCase)
     {
-        public bool IsFor(RepairCase other) => (Case.Loser, Case.Keep) == (other.Loser, other.Keep);
+        lock (_gate)
+        {
+            var cached = _cache.GetValueOrDefault(repairCase.Loser.Cluster);
+            return (cached?.Case.Loser, cached?.Case.Keep) == (repairCase.Loser, repairCase.Keep) ? cached : null;
+        }
     }
+
+    void Cache(RepairCase repairCase, AvailableActions? actions, bool isUpdating)
+    {
+        lock (_gate)
+            _cache[repairCase.Loser.Cluster] = new(repairCase, actions, time.GetTimestamp(), isUpdating);
+    }
+
+    sealed record CachedActions(RepairCase Case, AvailableActions? Actions, long At, bool IsUpdating);
+}
+
+/// <summary>Everything that steps act with, the preferred first. A step does without a tool that is null.</summary>
+internal sealed record RepairTools(
+    IEnumerable<IFence> Fences,
+    IEnumerable<IRejoiner> Rejoiners,
+    IBranchRecorder? Recorder = null,
+    PgpoolRouter? Router = null,
+    DivergenceMonitor? Divergences = null,
+    LoserRowExport? Rows = null
+)
+{
+    public IFence? FindFence(string? name) => Fences.FirstOrDefault(fence => fence.Name == name);
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
@@ -75,7 +74,6 @@ internal sealed record DataDivergenceReport
 }
 
 /// <summary>A diverged server.</summary>
-/// <param name="Instance">The name of the instance.</param>
 /// <param name="Fork">The last position that it has in common with another side.</param>
 /// <param name="To">The position up to which its WAL was read.</param>
 /// <param name="Commits">Number of transactions since the fork that changed rows or definitions.</param>
@@ -115,7 +113,6 @@ internal sealed record DivergedTableReport
 }
 
 /// <summary>The changes of a table on one side.</summary>
-/// <param name="Instance">The name of the instance.</param>
 /// <param name="Change">created, dropped, truncated or rewritten; null if only rows were changed.</param>
 /// <param name="Inserted">Number of new rows.</param>
 /// <param name="Updated">Number of rows of the fork that were updated.</param>
@@ -129,18 +126,10 @@ internal sealed record DivergedTableSideReport(
 )
 {
     public static DivergedTableSideReport From(DivergedTableSide side) =>
-        new(side.Instance.Name, Word(side.Fate), side.Inserted, side.Updated, side.Deleted);
+        new(side.Instance.Name, Word(side.Kind), side.Inserted, side.Updated, side.Deleted);
 
-    static string? Word(TableFate fate) =>
-        fate switch
-        {
-            TableFate.Kept => null,
-            TableFate.Created => "created",
-            TableFate.Dropped => "dropped",
-            TableFate.Truncated => "truncated",
-            TableFate.Rewritten => "rewritten",
-            _ => throw new UnreachableException(),
-        };
+    static string? Word(TableChangeKind kind) =>
+        kind is TableChangeKind.Kept ? null : kind.ToString().ToLowerInvariant();
 }
 
 /// <summary>A sequence whose last value differs.</summary>
@@ -165,12 +154,10 @@ internal sealed record DivergedSequenceReport
 }
 
 /// <summary>The last value of a sequence on one side.</summary>
-/// <param name="Instance">The name of the instance.</param>
 /// <param name="Value">The value; null if the sequence was not used yet or does not exist.</param>
 internal sealed record SequenceValueReport(string Instance, long? Value);
 
 /// <summary>An object that one side has created, altered or dropped since the fork.</summary>
-/// <param name="Instance">The name of the instance.</param>
 /// <param name="Database">The name of its database; null if it belongs to all, as a role does.</param>
 /// <param name="Change">created, altered or dropped.</param>
 /// <param name="Type">Its type, in the words of pg_identify_object, such as "table column".</param>
@@ -184,14 +171,5 @@ internal sealed record DefinitionChangeReport(
 )
 {
     public static DefinitionChangeReport From(DefinitionChange change) =>
-        new(change.Instance.Name, change.Database, Word(change.Kind), change.Type, change.Name);
-
-    static string Word(DefinitionChangeKind kind) =>
-        kind switch
-        {
-            DefinitionChangeKind.Created => "created",
-            DefinitionChangeKind.Altered => "altered",
-            DefinitionChangeKind.Dropped => "dropped",
-            _ => throw new UnreachableException(),
-        };
+        new(change.Instance.Name, change.Database, change.Kind.ToString().ToLowerInvariant(), change.Type, change.Name);
 }

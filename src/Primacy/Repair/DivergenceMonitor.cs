@@ -2,10 +2,8 @@ using System.Collections.Concurrent;
 using Primacy.Analysis;
 using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
-using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -13,19 +11,15 @@ namespace Primacy.Repair;
 /// Determines what each side has written as soon as servers diverge, and again while that lasts, since servers remove
 /// their WAL within minutes.
 /// </summary>
-/// <param name="feed">The observations of all clusters.</param>
-/// <param name="connect">Returns the connection settings of an instance; null if it is no longer monitored.</param>
-/// <param name="reader">Reads WAL and catalogs.</param>
-/// <param name="history">Keeps the reports.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">The log, which never contains values of rows.</param>
 internal sealed partial class DivergenceMonitor(
     SnapshotFeed feed,
-    Func<string, InstanceId, ConnectionSettings?> connect,
+    ServerLookup lookup,
     DivergenceReader reader,
     DivergenceHistory history,
     TimeProvider time,
-    ILogger<DivergenceMonitor> logger
+    ILogger<DivergenceMonitor> logger,
+    SplitRowExport? export = null
 ) : IAsyncDisposable
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -45,8 +39,8 @@ internal sealed partial class DivergenceMonitor(
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
 
-    /// <summary>Saves the rows after they were counted; null without a state directory.</summary>
-    public SplitRowExport? Export { get; init; }
+    /// <inheritdoc cref="SplitRowExport.Describe"/>
+    public string? DescribeExports(string cluster, string incident) => export?.Describe(cluster, incident);
 
     /// <summary>Reads the diverged clusters until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
@@ -151,46 +145,41 @@ internal sealed partial class DivergenceMonitor(
         {
             var servers = DivergedServers
                 .Of(snapshot.View)
-                .Select(instance => (instance, connect(snapshot.Cluster, instance)))
+                .Select(instance => (instance, Settings: lookup.FindInstance(snapshot.Cluster, instance)?.Connection))
                 .ToArray();
-            var divergence = servers.Any(server => server.Item2 is null)
+            var divergence = servers.Any(server => server.Settings is null)
                 ? Fail("a server is no longer monitored")
                 : await CompareAsync(null, deadline.Token);
             var report = DataDivergenceReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
-            if (Export is { } export && reading.Incident is { } incident)
+            if (export is not null && reading.Incident is { } incident)
                 await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, deadline.Token);
             return report;
 
             async Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation)
             {
-                var sides = servers.Select(server => (server.instance, server.Item2!)).ToArray();
+                var sides = servers.Select(server => (server.instance, server.Settings!)).ToArray();
                 return (await reader.ReadAsync(sides, directory, cancellation)).WithGapsOf(snapshot.View);
             }
         }
         catch (OperationCanceledException) when (deadline.HasExpired)
         {
-            return DataDivergenceReport.From(
-                snapshot.Cluster,
-                reading.Incident,
-                Fail($"reading was not finished within {Deadline.TotalMinutes:0} minutes")
-            );
+            return Failed($"reading was not finished within {Deadline.TotalMinutes:0} minutes");
         }
         catch (Exception fault) when (fault is not OperationCanceledException)
         {
             LogFailed(snapshot.Cluster, fault);
-            return DataDivergenceReport.From(
-                snapshot.Cluster,
-                reading.Incident,
-                Fail("an internal error occurred; the log has it")
-            );
+            return Failed("an internal error occurred; the log has it");
         }
         finally
         {
-            var duration = time.GetElapsedTime(started);
-            reading.Pause = duration * PausePerDuration is var pause && pause > PauseMin ? pause : PauseMin;
+            var pause = time.GetElapsedTime(started) * PausePerDuration;
+            reading.Pause = pause > PauseMin ? pause : PauseMin;
             reading.EndedAt = time.GetTimestamp();
         }
+
+        DataDivergenceReport Failed(string why) =>
+            DataDivergenceReport.From(snapshot.Cluster, reading.Incident, Fail(why));
     }
 
     DataDivergence Fail(string why) =>

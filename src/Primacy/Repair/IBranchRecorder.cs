@@ -73,7 +73,7 @@ internal interface IBranchRecording : IAsyncDisposable
     /// Waits for the end of the branch: the server has ended its stream by shutting down or, if its writes were
     /// blocked, everything up to the position at which it has stopped is durable.
     /// </summary>
-    /// <param name="standsAt">The position at which WAL has stopped; null if the server shuts down.</param>
+    /// <param name="stoppedAt">The position at which WAL has stopped; null if the server shuts down.</param>
     /// <param name="cancellation">Ends the wait; the files stay.</param>
-    Task<RecordingResult> CompleteAsync(Lsn? standsAt, CancellationToken cancellation);
+    Task<RecordingResult> CompleteAsync(Lsn? stoppedAt, CancellationToken cancellation);
 }

@@ -48,8 +48,8 @@ internal abstract record FenceResult
 
     /// <summary>The server was stopped, and that was verified.</summary>
     /// <param name="Evidence">The evidence, as a sentence.</param>
-    /// <param name="StandsAt">The position at which its WAL has stopped; null if the server has ended.</param>
-    public sealed record Fenced(string Evidence, Lsn? StandsAt = null) : FenceResult;
+    /// <param name="StoppedAt">The position at which its WAL has stopped; null if the server has ended.</param>
+    public sealed record Fenced(string Evidence, Lsn? StoppedAt = null) : FenceResult;
 
     /// <summary>Nothing was changed, or all of it was undone.</summary>
     public sealed record Refused(string Reason) : FenceResult

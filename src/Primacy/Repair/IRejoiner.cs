@@ -32,9 +32,7 @@ internal interface IRejoiner
 }
 
 /// <summary>A request to make a fenced server a standby.</summary>
-/// <param name="Loser">The fenced server.</param>
 /// <param name="Keep">The primary that it is to follow.</param>
-/// <param name="Approved">The approved action.</param>
 /// <param name="Objection">Returns why nothing may be done at the moment.</param>
 internal sealed record RejoinRequest(
     RepairTarget Loser,

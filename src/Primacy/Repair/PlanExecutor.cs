@@ -8,49 +8,31 @@ namespace Primacy.Repair;
 /// Carries out a plan. Each step is checked against an observation that started after the step before had ended, saved,
 /// carried out, and saved again. A step that cannot be checked or saved is not carried out.
 /// </summary>
-/// <param name="plan">The plan.</param>
-/// <param name="start">The run in its initial state.</param>
-/// <param name="feed">Provides observations of the cluster.</param>
-/// <param name="actions">Provides the fences and the branch recorder.</param>
-/// <param name="policy">Decides whether repairs are allowed.</param>
-/// <param name="timeouts">The timeouts of the steps.</param>
-/// <param name="save">Saves the run with an entry in the audit log: its action and a description.</param>
-/// <param name="time">The clock.</param>
-/// <param name="replaced">Ends the run if it only waits for the result, because a newer plan is carried out.</param>
 internal sealed class PlanExecutor(
-    RepairPlan plan,
-    RepairRun start,
+    ApprovedRun approved,
     SnapshotFeed feed,
-    AvailableActionsProvider actions,
+    RepairTools tools,
     RepairPolicy policy,
+    RepairLog log,
     RepairTimeouts timeouts,
-    Action<RepairRun, string, string> save,
-    TimeProvider time,
-    CancellationToken replaced
+    TimeProvider time
 )
 {
+    readonly RepairPlan _plan = approved.Plan;
     IBranchRecording? _recording;
     readonly List<IFence> _fences = [];
     Lsn? _stoppedAt;
     RecordingResult? _recorded;
     string? _unconfirmed;
 
-    /// <summary>Returns why the next step must not start, in addition to the checks of every plan.</summary>
-    public ObjectionCheck Veto { get; init; } = () => null;
-
-    /// <summary>Exports the rows after a fence; null to leave that out.</summary>
-    public LoserRowExport? Rows { get; init; }
-
     /// <summary>The current state of the run.</summary>
-    public RepairRun Run { get; private set; } = start;
+    public RepairRun Run { get; private set; } = approved.Start;
 
-    /// <param name="divergences">Counts the changed rows; null to leave that out.</param>
-    /// <param name="stop">Interrupts the run.</param>
-    public async Task RunAsync(DivergenceMonitor? divergences, CancellationToken stop)
+    public async Task RunAsync(CancellationToken stop)
     {
         try
         {
-            await RunStepsAsync(divergences, stop);
+            await RunStepsAsync(stop);
         }
         catch (OperationCanceledException)
         {
@@ -59,10 +41,7 @@ internal sealed class PlanExecutor(
         }
         catch (JournalException fault)
         {
-            End(
-                RepairRunState.Stopped,
-                $"Stopped because the run could not be saved. {fault.Message}{Run.RemainingEffects}{RecordingSummary}"
-            );
+            Stop($"Stopped because the run could not be saved. {fault.Message}");
         }
         finally
         {
@@ -71,37 +50,31 @@ internal sealed class PlanExecutor(
         }
     }
 
-    async Task RunStepsAsync(DivergenceMonitor? divergences, CancellationToken stop)
+    async Task RunStepsAsync(CancellationToken stop)
     {
-        for (var number = 0; number < plan.Steps.Count; number++)
+        for (var number = 0; number < _plan.Steps.Count; number++)
         {
-            var step = plan.Steps[number];
+            var step = _plan.Steps[number];
             if (await FindObjectionAsync(step, stop) is { } objection)
             {
-                End(
-                    RepairRunState.Stopped,
-                    $"Stopped before step {number + 1}, {Run.Steps[number].Title}: {objection}{Run.RemainingEffects}{RecordingSummary}"
-                );
+                Stop($"Stopped before step {number + 1}, {Run.Steps[number].Title}: {objection}");
                 return;
             }
             BeginStep(number);
-            var result = await ExecuteAsync(step, divergences, stop);
+            var result = await ExecuteAsync(step, stop);
             FinishStep(number, result);
             if (result.IsDone)
                 continue;
             if (IsGuarded(step))
             {
-                End(
-                    RepairRunState.Stopped,
-                    $"Stopped at step {number + 1}, {Run.Steps[number].Title}: {result.Outcome}{Run.RemainingEffects}{RecordingSummary}"
-                );
+                Stop($"Stopped at step {number + 1}, {Run.Steps[number].Title}: {result.Outcome}");
                 return;
             }
             // This prevents a rejoin, but waiting for the result does no harm.
             _unconfirmed ??= result.Outcome;
         }
         if (_unconfirmed is null)
-            End(RepairRunState.Verified, $"{plan.Steps[^1].Effect}{RecordingSummary}");
+            End(RepairRunState.Verified, $"{_plan.Steps[^1].Effect}{RecordingSummary}");
         else
             End(RepairRunState.NotVerified, $"Not verified: {_unconfirmed}{Run.RemainingEffects}{RecordingSummary}");
     }
@@ -111,7 +84,7 @@ internal sealed class PlanExecutor(
         step.Kind is PlanStepKind.KeepBranch or PlanStepKind.Fence or PlanStepKind.MoveRouter
         || (step.Kind is PlanStepKind.Rejoin && !RejoinerOf(step).IsPassive);
 
-    IRejoiner RejoinerOf(PlanStep step) => actions.Rejoiners.First(way => way.Name == step.Means);
+    IRejoiner RejoinerOf(PlanStep step) => tools.Rejoiners.First(way => way.Name == step.Method);
 
     /// <summary>Returns why a step may not start, by the configuration, the lease and a new observation.</summary>
     async Task<string?> FindObjectionAsync(PlanStep step, CancellationToken stop)
@@ -126,10 +99,10 @@ internal sealed class PlanExecutor(
             is not { } snapshot
         )
             return $"{Run.Cluster} was not checked for {timeouts.Observation.TotalSeconds:F0} s.";
-        if ((Veto() ?? FindChange(step, snapshot)) is { } change)
+        if ((approved.Veto() ?? FindChange(step, snapshot)) is { } change)
             return change;
         // Clients that got in again may have written more than was recorded and counted.
-        return _fences is [.., var last] ? await last.FindBreachAsync(plan.Case.Loser, stop) : null;
+        return _fences is [.., var last] ? await last.FindBreachAsync(_plan.Case.Loser, stop) : null;
     }
 
     /// <summary>
@@ -137,7 +110,7 @@ internal sealed class PlanExecutor(
     /// </summary>
     async Task<string?> FindExcessLossAsync(CancellationToken stop)
     {
-        if (plan.LossLimit is not { } limit || _stoppedAt is not { } position)
+        if (_plan.LossLimit is not { } limit || _stoppedAt is not { } position)
             return null;
         var lost = await CountLossAsync(position, timeouts.Count, stop);
         return lost is null ? $"The transactions of {Run.Loser} were not counted up to {position}."
@@ -171,12 +144,12 @@ internal sealed class PlanExecutor(
     string? FindChange(PlanStep step, ClusterSnapshot snapshot)
     {
         if (step.Kind is PlanStepKind.Rejoin)
-            return PlanValidator.BeforeRejoin(plan, snapshot.View);
-        var changed = PlanValidator.BeforeFence(plan, snapshot.View, snapshot.Assessment, snapshot.Incidents);
+            return PlanValidator.BeforeRejoin(_plan, snapshot.View);
+        var changed = PlanValidator.BeforeFence(_plan, snapshot.View, snapshot.Assessment, snapshot.Incidents);
         return changed.Count == 0 ? null : $"The plan is no longer valid. {string.Join(" ", changed)}";
     }
 
-    async Task<StepResult> ExecuteAsync(PlanStep step, DivergenceMonitor? divergences, CancellationToken stop)
+    async Task<StepResult> ExecuteAsync(PlanStep step, CancellationToken stop)
     {
         using var deadline = new Deadline(TimeoutOf(step), time, stop);
         try
@@ -187,7 +160,7 @@ internal sealed class PlanExecutor(
                     PlanStepKind.KeepBranch => RecordAsync(deadline.Token),
                     PlanStepKind.Fence => FenceAsync(step, deadline.Token),
                     PlanStepKind.MoveRouter => MoveRouterAsync(step, stop),
-                    PlanStepKind.CountRows => CountRowsAsync(divergences, stop),
+                    PlanStepKind.CountRows => CountRowsAsync(stop),
                     PlanStepKind.CompleteBranch => CompleteAsync(deadline.Token),
                     PlanStepKind.Rejoin => RejoinAsync(step, stop),
                     PlanStepKind.Verify => VerifyAsync(stop),
@@ -222,9 +195,9 @@ internal sealed class PlanExecutor(
 
     async Task<StepResult> RecordAsync(CancellationToken stop)
     {
-        if (actions.Recorder is not { } recorder)
+        if (tools.Recorder is not { } recorder)
             return StepResult.Failed("No branch recorder is available.");
-        switch (await recorder.StartAsync(plan.Case.Loser, plan.Case.Fork, stop))
+        switch (await recorder.StartAsync(_plan.Case.Loser, _plan.Case.Fork, stop))
         {
             case RecordingStart.Started { Recording: var recording }:
                 _recording = recording;
@@ -244,32 +217,33 @@ internal sealed class PlanExecutor(
 
     async Task<StepResult> FenceAsync(PlanStep step, CancellationToken stop)
     {
-        if (actions.FindFence(step.Means) is not { } fence)
-            return StepResult.Failed($"The fence '{step.Means}' is no longer available.");
+        if (tools.FindFence(step.Method) is not { } fence)
+            return StepResult.Failed($"The fence '{step.Method}' is no longer available.");
         // A server whose power is cut sends no more WAL, so the recording has to catch up first.
         if (_stoppedAt is not null)
             _recorded = await _recording!.CompleteAsync(_stoppedAt, stop);
-        var request = new FenceRequest(plan.Case.Loser, step.Availability!, () => FindCurrentObjection(step));
+        var request = new FenceRequest(_plan.Case.Loser, step.Availability!, () => FindCurrentObjection(step));
         var result = await fence.FenceAsync(request, stop);
         if (result is FenceResult.Fenced fenced)
         {
-            _stoppedAt = fenced.StandsAt;
+            _stoppedAt = fenced.StoppedAt;
             _fences.Add(fence);
         }
         return StepResult.Of(result);
     }
 
     Task<StepResult> MoveRouterAsync(PlanStep step, CancellationToken stop) =>
-        actions.Router!.PointToAsync(
+        tools.Router!.PointToAsync(
             feed.Newest[Run.Cluster].View,
-            plan.Case.Keep.Instance,
+            _plan.Case.Keep.Instance,
             () => FindCurrentObjection(step),
             stop
         );
 
     /// <summary>Missing rows only stop a plan that needs them, because the recording has the data.</summary>
-    async Task<StepResult> CountRowsAsync(DivergenceMonitor? divergences, CancellationToken stop)
+    async Task<StepResult> CountRowsAsync(CancellationToken stop)
     {
+        var divergences = tools.Divergences;
         var saved = await ExportRowsAsync(stop);
         var isFinal =
             divergences is not null
@@ -280,21 +254,25 @@ internal sealed class PlanExecutor(
             [
                 isFinal ? "Counted after the fence." : "Counted earlier, so the last changes may be missing.",
                 .. DivergenceSummary.Describe(report),
-                saved?.Summary ?? divergences.Export?.Describe(Run.Cluster, Run.Incident),
+                saved?.Summary ?? divergences.DescribeExports(Run.Cluster, Run.Incident),
             ]
             : ["No count of the changed rows is available.", saved?.Summary];
-        return new(!plan.NeedsRows || saved is not { IsComplete: false }, string.Join(" ", sentences.OfType<string>()));
+        return new(
+            !_plan.NeedsRows || saved is not { IsComplete: false },
+            string.Join(" ", sentences.OfType<string>())
+        );
     }
 
     /// <summary>Returns null if clients can still write, or have written nothing.</summary>
     async Task<SavedRows?> ExportRowsAsync(CancellationToken stop)
     {
-        if (Rows is null || _stoppedAt is not { } position)
+        if (tools.Rows is null || _stoppedAt is not { } position)
             return null;
         var lost = await CountLossAsync(position, timeouts.Observation, stop);
         return lost == 0
             ? null
-            : await Rows.SaveAsync(plan.Case.Loser, plan.Case.Keep, lost ?? long.MaxValue, isRepeated: true)
+            : await tools
+                .Rows.SaveAsync(_plan.Case.Loser, _plan.Case.Keep, lost ?? long.MaxValue, isRepeated: true)
                 .WaitAsync(stop);
     }
 
@@ -302,7 +280,7 @@ internal sealed class PlanExecutor(
     {
         long? lost = null;
         await WaitForObservationAsync(
-            snapshot => (lost = PlanValidator.CountLoss(plan.Case, snapshot.View, position)) is not null,
+            snapshot => (lost = PlanValidator.CountLoss(_plan.Case, snapshot.View, position)) is not null,
             timeout,
             stop
         );
@@ -328,15 +306,15 @@ internal sealed class PlanExecutor(
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var request = new RejoinRequest(
-            plan.Case.Loser,
-            plan.Case.Keep,
+            _plan.Case.Loser,
+            _plan.Case.Keep,
             step.Availability!,
             () => FindCurrentObjection(step)
         );
         var rejoin = RejoinerOf(step).RejoinAsync(request, end.Token);
         string? relapse = null;
         Task watch = WaitForObservationAsync(
-            snapshot => (relapse = PlanValidator.FindRelapse(plan, snapshot.View)) is not null,
+            snapshot => (relapse = PlanValidator.FindRelapse(_plan, snapshot.View)) is not null,
             Timeout.InfiniteTimeSpan,
             end.Token
         );
@@ -352,8 +330,8 @@ internal sealed class PlanExecutor(
     /// </summary>
     async Task<StepResult> VerifyAsync(CancellationToken stop)
     {
-        var verification = new RepairVerification(plan, _fences, actions.Router, timeouts, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(replaced, stop);
+        var verification = new RepairVerification(_plan, _fences, tools.Router, timeouts, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(approved.Replaced, stop);
         try
         {
             await foreach (var all in feed.ReadAllAsync(linked.Token))
@@ -397,7 +375,11 @@ internal sealed class PlanExecutor(
     {
         var now = time.GetUtcNow();
         Run = Run.WithStep(number, step => step with { State = RepairStepState.Begun, BegunAt = now });
-        save(Run, "repair.step", $"step {number + 1}, {Run.Steps[number].Title}, starts: {Run.Steps[number].Action}");
+        log.Write(
+            Run,
+            "repair.step",
+            $"step {number + 1}, {Run.Steps[number].Title}, starts: {Run.Steps[number].Action}"
+        );
     }
 
     void FinishStep(int number, StepResult result)
@@ -406,8 +388,10 @@ internal sealed class PlanExecutor(
         var state = result.IsDone ? RepairStepState.Done : RepairStepState.Failed;
         Run = Run.WithStep(number, step => step with { State = state, EndedAt = now, Outcome = result.Outcome });
         var how = result.IsDone ? "is done" : "has failed";
-        save(Run, "repair.step", $"step {number + 1}, {Run.Steps[number].Title}, {how}: {result.Outcome}");
+        log.Write(Run, "repair.step", $"step {number + 1}, {Run.Steps[number].Title}, {how}: {result.Outcome}");
     }
+
+    void Stop(string why) => End(RepairRunState.Stopped, $"{why}{Run.RemainingEffects}{RecordingSummary}");
 
     void End(RepairRunState state, string outcome)
     {
@@ -420,11 +404,16 @@ internal sealed class PlanExecutor(
     {
         try
         {
-            save(Run, "repair.end", outcome);
+            log.Write(Run, "repair.end", outcome);
         }
         catch (JournalException) { }
     }
 }
+
+/// <summary>A run in its initial state, and its plan.</summary>
+/// <param name="Veto">Returns why the next step must not start, in addition to the checks of every plan.</param>
+/// <param name="Replaced">Ends the wait for the result, because a newer plan is carried out.</param>
+internal sealed record ApprovedRun(RepairPlan Plan, RepairRun Start, ObjectionCheck Veto, CancellationToken Replaced);
 
 /// <summary>Timeouts of repair runs.</summary>
 internal sealed record RepairTimeouts

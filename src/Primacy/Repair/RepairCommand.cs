@@ -29,9 +29,7 @@ internal sealed partial class RepairCommand
     string? _unsafeValue;
 
     /// <param name="template">The program and its arguments.</param>
-    /// <param name="cluster">The name of the cluster.</param>
     /// <param name="podNamespace">The namespace of the server's pod; null if it has none.</param>
-    /// <param name="server">The server to act on.</param>
     /// <param name="primary">The primary to keep; null if the command has no placeholders for it.</param>
     public RepairCommand(
         EquatableArray<string> template,

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
-using Primacy.Repair.Branches;
 
 namespace Primacy.Repair;
 
@@ -9,22 +8,20 @@ namespace Primacy.Repair;
 /// Proposes plans for split clusters, and carries them out once an operator has approved them by hash. A cluster has
 /// one run at a time; a run that was interrupted is shown as such and never resumed.
 /// </summary>
-internal sealed partial class RepairCoordinator(
+internal sealed class RepairCoordinator(
     SnapshotFeed feed,
     AvailableActionsProvider actions,
-    IRepairStore store,
     RepairPolicy policy,
-    RepairNotifier notifier,
+    RepairLog log,
     RepairTimeouts timeouts,
-    TimeProvider time,
-    ILogger<RepairCoordinator> logger,
-    DivergenceMonitor? divergences = null,
-    LoserRowExport? rows = null
+    TimeProvider time
 ) : IAsyncDisposable
 {
     readonly CancellationTokenSource _stop = new();
-    readonly ConcurrentDictionary<string, RunningRepair> _running = new();
-    readonly ConcurrentDictionary<string, RepairRun?> _latestRuns = new();
+    readonly ConcurrentDictionary<
+        string,
+        (PlanExecutor Executor, CancellationTokenSource Replaced, Task Task)
+    > _running = new();
     readonly RecentPlans _recentPlans = new();
     readonly Lock _gate = new();
 
@@ -37,20 +34,8 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Marks runs as interrupted that were in progress when the process ended.</summary>
     public void CloseInterruptedRuns()
     {
-        actions.Recorder?.CloseInterrupted();
-        foreach (var run in store.GetUnfinished())
-        {
-            var ended = run.AsInterrupted(time.GetUtcNow());
-            try
-            {
-                Save(ended, "repair.interrupted", ended.Outcome!);
-            }
-            catch (JournalException)
-            {
-                // The disk is full. The next start saves it.
-                _latestRuns[run.Cluster] = ended;
-            }
-        }
+        actions.Tools.Recorder?.CloseInterrupted();
+        log.CloseInterruptedRuns();
     }
 
     /// <summary>Returns the current plan; null if the cluster has not been observed.</summary>
@@ -70,16 +55,8 @@ internal sealed partial class RepairCoordinator(
             _ => throw new System.Diagnostics.UnreachableException(),
         };
 
-    /// <summary>Returns the run that is in progress, or the last one; null if there was none.</summary>
-    public RepairRun? GetLatestRun(string cluster)
-    {
-        if (_latestRuns.TryGetValue(cluster, out var repairCase))
-            return repairCase;
-        // A request may contain any name, so only runs of existing clusters are cached.
-        return feed.Newest.ContainsKey(cluster)
-            ? _latestRuns.GetOrAdd(cluster, store.GetLatest)
-            : store.GetLatest(cluster);
-    }
+    /// <inheritdoc cref="RepairLog.GetLatestRun"/>
+    public RepairRun? GetLatestRun(string cluster) => log.GetLatestRun(cluster);
 
     /// <summary>Starts the approved plan, unless it has changed or may not be carried out.</summary>
     /// <exception cref="JournalException">The run cannot be saved, so nothing is done.</exception>
@@ -186,17 +163,14 @@ internal sealed partial class RepairCoordinator(
             Steps = [.. plan.Steps.Select(RepairRunStep.FromPlan)],
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
         };
-        Save(run, "repair.approve", $"plan {run.Hash}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
+        log.Write(run, "repair.approve", $"plan {run.Hash}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         foreach (var other in _running.Values.Where(other => other.Executor.Run.Cluster == run.Cluster))
             other.Replaced.Cancel();
         var replaced = new CancellationTokenSource();
-        var executor = new PlanExecutor(plan, run, feed, actions, policy, timeouts, Save, time, replaced.Token)
-        {
-            Veto = approval.Veto,
-            Rows = rows,
-        };
-        _running[run.Id] = new(executor, replaced, RunAsync(executor, started.Task));
+        var approved = new ApprovedRun(plan, run, approval.Veto, replaced.Token);
+        var executor = new PlanExecutor(approved, feed, actions.Tools, policy, log, timeouts, time);
+        _running[run.Id] = (executor, replaced, RunAsync(executor, started.Task));
         started.SetResult();
         return run;
     }
@@ -204,28 +178,21 @@ internal sealed partial class RepairCoordinator(
     async Task RunAsync(PlanExecutor executor, Task started)
     {
         await started;
-        var run = executor.Run;
         try
         {
-            await executor.RunAsync(divergences, _stop.Token);
+            await executor.RunAsync(_stop.Token);
         }
         // Nothing awaits a run, so an unexpected error would be lost otherwise.
         catch (Exception error)
         {
-            LogFailed(logger, error, run.Cluster, run.Id);
+            log.LogFailed(error, executor.Run.Cluster, executor.Run.Id);
         }
         finally
         {
-            // The end counts even if it could not be saved: no other run could start otherwise.
+            // No other run could start otherwise.
             var last = executor.Run;
-            lock (_gate)
-            {
-                // The next run may have started while the recording of this one was being closed.
-                if (_latestRuns.GetValueOrDefault(run.Cluster)?.Id == run.Id)
-                    _latestRuns[run.Cluster] =
-                        last.State is RepairRunState.Running ? last.AsInterrupted(time.GetUtcNow()) : last;
-            }
-            _running.TryRemove(run.Id, out _);
+            log.Remember(last.State is RepairRunState.Running ? last.AsInterrupted(time.GetUtcNow()) : last);
+            _running.TryRemove(last.Id, out _);
         }
     }
 
@@ -239,30 +206,9 @@ internal sealed partial class RepairCoordinator(
             _recentPlans.Add(hash, plan.Basis);
         return status;
     }
-
-    /// <summary>Saves a run before it becomes visible.</summary>
-    void Save(RepairRun run, string act, string what)
-    {
-        store.Save(run, new AuditEntry(time.GetUtcNow(), run.Actor, act, run.Incident, what));
-        // A run that was replaced ends after the next one has started.
-        _latestRuns.AddOrUpdate(
-            run.Cluster,
-            run,
-            (_, latest) => latest is not null && latest.StartedAt > run.StartedAt ? latest : run
-        );
-        LogSaved(logger, run.Cluster, run.Id, act, what);
-        notifier.Notify(run);
-    }
-
-    [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: repair {Run} failed unexpectedly")]
-    static partial void LogFailed(ILogger logger, Exception error, string cluster, string run);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: repair {Run}: {Act}: {What}")]
-    static partial void LogSaved(ILogger logger, string cluster, string run, string act, string what);
 }
 
 /// <summary>An operator's approval of a plan.</summary>
-/// <param name="Cluster">The cluster.</param>
 /// <param name="Hash">The hash of the plan that the operator has reviewed.</param>
 /// <param name="Keep">The primary to keep, if the operator has chosen it; null if the evidence decides.</param>
 /// <param name="Reason">The reason, for the audit log.</param>
@@ -271,7 +217,7 @@ internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, s
 {
     public const int ReasonMax = 1000;
 
-    /// <inheritdoc cref="PlanExecutor.Veto"/>
+    /// <inheritdoc cref="ApprovedRun.Veto"/>
     public ObjectionCheck Veto { get; init; } = () => null;
 
     /// <summary>Returns why a text is not accepted as the reason for an action; null if it is.</summary>
@@ -280,9 +226,3 @@ internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, s
         : reason.Length > ReasonMax ? $"The reason is longer than {ReasonMax} characters."
         : null;
 }
-
-/// <summary>A run in progress.</summary>
-/// <param name="Executor">Carries out the plan.</param>
-/// <param name="Replaced">Signals the executor that a newer plan is carried out.</param>
-/// <param name="Task">The run.</param>
-internal sealed record RunningRepair(PlanExecutor Executor, CancellationTokenSource Replaced, Task Task);

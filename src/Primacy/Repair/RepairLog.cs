@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Monitoring;
@@ -20,17 +21,19 @@ internal sealed record RepairInstructions(string Cluster)
 }
 
 /// <summary>
-/// Records what is decided about repairs outside of a run, and holds the instructions of operators. All methods throw
+/// Records runs and all other decisions about repairs, and holds the instructions of operators. All methods throw
 /// <see cref="JournalException"/> if the journal fails; the decision then has no effect.
 /// </summary>
 internal sealed partial class RepairLog(
     IRepairStore store,
+    SnapshotFeed feed,
     RepairNotifier notifier,
     TimeProvider time,
     ILogger<RepairLog> logger
 )
 {
     readonly Lock _gate = new();
+    readonly ConcurrentDictionary<string, RepairRun?> _latestRuns = new();
     ImmutableDictionary<string, RepairInstructions>? _instructions;
 
     public ImmutableDictionary<string, RepairInstructions> Instructions
@@ -46,8 +49,6 @@ internal sealed partial class RepairLog(
         Instructions.GetValueOrDefault(cluster) ?? new(cluster);
 
     /// <summary>Adds an entry to the audit log and to the timeline of the cluster's most severe incident.</summary>
-    /// <param name="snapshot">The cluster.</param>
-    /// <param name="entry">The entry.</param>
     /// <param name="change">Changes the instructions in the same transaction.</param>
     public void Write(
         ClusterSnapshot snapshot,
@@ -71,6 +72,57 @@ internal sealed partial class RepairLog(
         if (incident is not null && entry.Next is { } next)
             notifier.Notify(cluster, incident, new RepairProgress(entry.Text, next));
     }
+
+    /// <summary>Saves a run before it becomes visible.</summary>
+    public void Write(RepairRun run, string action, string text)
+    {
+        store.Save(run, new AuditEntry(time.GetUtcNow(), run.Actor, action, run.Incident, text));
+        // A run that was replaced ends after the next one has started.
+        _latestRuns.AddOrUpdate(run.Cluster, run, (_, latest) => latest?.StartedAt > run.StartedAt ? latest : run);
+        LogSaved(run.Cluster, run.Id, action, text);
+        notifier.Notify(run);
+    }
+
+    /// <summary>Makes the end of a run count even if it could not be saved, unless the next run has started.</summary>
+    public void Remember(RepairRun ended) =>
+        _latestRuns.AddOrUpdate(ended.Cluster, ended, (_, latest) => latest?.Id == ended.Id ? ended : latest);
+
+    /// <summary>Returns the run that is in progress, or the last one; null if there was none.</summary>
+    public RepairRun? GetLatestRun(string cluster)
+    {
+        if (_latestRuns.TryGetValue(cluster, out var run))
+            return run;
+        // A request may contain any name, so only runs of existing clusters are cached.
+        return feed.Newest.ContainsKey(cluster)
+            ? _latestRuns.GetOrAdd(cluster, store.GetLatest)
+            : store.GetLatest(cluster);
+    }
+
+    public RepairRun? GetLatestAutomaticRun(string cluster) => store.GetLatestAutomatic(cluster);
+
+    /// <summary>Marks runs as interrupted that were in progress when the process ended.</summary>
+    public void CloseInterruptedRuns()
+    {
+        foreach (var run in store.GetUnfinished())
+        {
+            var ended = run.AsInterrupted(time.GetUtcNow());
+            try
+            {
+                Write(ended, "repair.interrupted", ended.Outcome!);
+            }
+            catch (JournalException)
+            {
+                // The disk is full. The next start saves it.
+                _latestRuns[run.Cluster] = ended;
+            }
+        }
+    }
+
+    [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: repair {Run} failed unexpectedly")]
+    public partial void LogFailed(Exception error, string cluster, string run);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: repair {Run}: {Act}: {What}")]
+    partial void LogSaved(string cluster, string run, string act, string what);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: {Action}: {Text}")]
     partial void LogWritten(string cluster, string action, string text);

@@ -7,10 +7,8 @@ namespace Primacy.Repair;
 /// Notifies the receivers of an incident of its repair: the approval, the moment when all servers are stopped, and the
 /// end.
 /// </summary>
-/// <param name="feed">Provides the open incidents.</param>
 /// <param name="find">Returns a stored incident by its key; null if it is unknown.</param>
 /// <param name="send">Stores and delivers an event.</param>
-/// <param name="time">The clock.</param>
 internal sealed class RepairNotifier(
     SnapshotFeed feed,
     Func<string, Incident?> find,

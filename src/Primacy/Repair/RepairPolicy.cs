@@ -1,9 +1,10 @@
+using Primacy.Kubernetes.Leadership;
+
 namespace Primacy.Repair;
 
 /// <summary>Decides whether repairs are allowed at the moment.</summary>
-/// <param name="modeOf">Returns the configured mode of a cluster; null if it is not monitored.</param>
-/// <param name="leadership">Returns why this replica may not act; always null if it is the only one.</param>
-internal sealed class RepairPolicy(Func<string, RepairMode?> modeOf, ObjectionCheck leadership)
+/// <param name="elector">Null if this is the only replica.</param>
+internal sealed class RepairPolicy(ServerLookup lookup, LeaderElector? elector = null)
 {
     /// <summary>Whether <c>repair: off</c> is set at the top of the configuration.</summary>
     public bool IsDisabled
@@ -12,15 +13,21 @@ internal sealed class RepairPolicy(Func<string, RepairMode?> modeOf, ObjectionCh
         set => Volatile.Write(ref field, value);
     }
 
-    public RepairMode GetMode(string cluster) => modeOf(cluster) ?? RepairMode.Observe;
+    /// <summary>Checks the lease at this moment, so that a process that was suspended does not act as the leader.</summary>
+    public bool IsLeader => elector is null || elector.IsLeader;
+
+    public RepairMode GetMode(string cluster) => lookup.ModeOf(cluster);
 
     /// <summary>Returns why no plan for a cluster may be carried out now, as a sentence; null if one may.</summary>
-    public string? FindObjection(string cluster) =>
-        IsDisabled ? "Repairs are disabled: 'repair: off' is set at the top of the configuration."
-        : GetMode(cluster) is RepairMode.Observe
-            ? $"'repair: observe' is set for {cluster}: plans are shown but not carried out. To allow it, set "
-                + "'repair: propose' in the configuration."
-        : leadership();
+    public string? FindObjection(string cluster)
+    {
+        if (IsDisabled)
+            return "Repairs are disabled: 'repair: off' is set at the top of the configuration.";
+        if (GetMode(cluster) is RepairMode.Observe)
+            return $"'repair: observe' is set for {cluster}: plans are shown but not carried out. To allow it, set "
+                + "'repair: propose' in the configuration.";
+        return IsLeader ? null : "This replica is not the leader, and only the leader carries out repairs.";
+    }
 }
 
 /// <summary>

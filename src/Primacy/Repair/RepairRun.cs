@@ -157,9 +157,9 @@ internal enum RepairRunState
 
 /// <summary>A step of a run and its result.</summary>
 /// <param name="Slug">The kind of step, such as "fence".</param>
-/// <param name="Means">The name of the fence or of the way to rejoin; null for other steps.</param>
+/// <param name="Method">The name of the fence or of the way to rejoin; null for other steps.</param>
 /// <param name="Action">The action, as described in the plan.</param>
-internal sealed record RepairRunStep(string Slug, string? Means, string Action)
+internal sealed record RepairRunStep(string Slug, string? Method, string Action)
 {
     public RepairStepState State { get; init; }
 
@@ -170,9 +170,9 @@ internal sealed record RepairRunStep(string Slug, string? Means, string Action)
     /// <summary>The result as a sentence; null until the step has ended.</summary>
     public string? Outcome { get; init; }
 
-    public string Title => Means is null ? Slug : $"{Slug} ({Means})";
+    public string Title => Method is null ? Slug : $"{Slug} ({Method})";
 
-    public static RepairRunStep FromPlan(PlanStep step) => new(step.Slug, step.Means, step.Action);
+    public static RepairRunStep FromPlan(PlanStep step) => new(step.Slug, step.Method, step.Action);
 }
 
 /// <summary>Progress of a step.</summary>

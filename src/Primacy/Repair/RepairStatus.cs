@@ -4,10 +4,8 @@ using System.Text;
 namespace Primacy.Repair;
 
 /// <summary>The current plan for a cluster, whether it may be carried out, and the last run.</summary>
-/// <param name="Cluster">The name of the cluster.</param>
 /// <param name="At">The time of the observation on which it is based.</param>
 /// <param name="Proposal">The plan, or why there is none.</param>
-/// <param name="Mode">The configured mode.</param>
 /// <param name="Objection">The reason why it may not be carried out now; null if it may.</param>
 /// <param name="Run">The run that is in progress, or the last one.</param>
 internal sealed record RepairStatus(

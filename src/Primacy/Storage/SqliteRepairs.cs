@@ -132,7 +132,7 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             ("$repair", run),
             ("$number", number),
             ("$slug", step.Slug),
-            ("$means", step.Means),
+            ("$means", step.Method),
             ("$action", step.Action),
             ("$state", step.State.ToString()),
             ("$begun_at", StoredTime.Write(step.BegunAt)),

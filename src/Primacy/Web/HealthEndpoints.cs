@@ -73,6 +73,3 @@ internal sealed class WatcherLiveness(SnapshotFeed feed, WatchedClusters watched
         ];
     }
 }
-
-/// <summary>Returns the currently configured clusters, whether they have been checked or not.</summary>
-internal delegate IReadOnlyList<ClusterOptions> WatchedClusters();

@@ -181,7 +181,7 @@ public sealed class AutomationPolicyTests
         {
             { Plan: { } plan } => string.Join(
                 ", ",
-                plan.Steps.Where(step => step.Means is not null).Select(step => $"{step.Slug} {step.Means}")
+                plan.Steps.Where(step => step.Method is not null).Select(step => $"{step.Slug} {step.Method}")
             ),
             var declined => string.Join(" ", declined.Objections.Select(one => one.Reason)),
         };

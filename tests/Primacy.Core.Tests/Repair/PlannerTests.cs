@@ -37,7 +37,7 @@ public sealed class PlannerTests
                 "verify |  | The recording is complete. | Waits until b is the only primary, clients can commit there, and a streams from it. | b is "
                     + "the only primary, and a streams from it.",
             ],
-            plan.Steps.Select(s => $"{s.Slug} | {s.Means} | {s.Precondition} | {s.Action} | {s.Effect}")
+            plan.Steps.Select(s => $"{s.Slug} | {s.Method} | {s.Precondition} | {s.Action} | {s.Effect}")
         );
         Assert.Equal(
             [Records, Sql.Availability, null, Pod.Availability, null, null],
@@ -83,7 +83,7 @@ public sealed class PlannerTests
                 "decided by the evidence",
                 "data loss: no client transactions",
                 .. plan.Steps.Select(
-                    (s, i) => $"step {i + 1} {s.Slug} {s.Means}: {s.Precondition} {s.Action} {s.Effect}"
+                    (s, i) => $"step {i + 1} {s.Slug} {s.Method}: {s.Precondition} {s.Action} {s.Effect}"
                 ),
             ],
             plan.Basis
@@ -195,7 +195,7 @@ public sealed class PlannerTests
             new ActionAvailability.Possible("Blocks.", "")
         );
         var plan = Plan(new SplitCluster().Case(), Records, Pod, hook, block);
-        Assert.Equal(["pod", "late"], plan.Steps.Where(s => s.Kind is PlanStepKind.Fence).Select(s => s.Means));
+        Assert.Equal(["pod", "late"], plan.Steps.Where(s => s.Kind is PlanStepKind.Fence).Select(s => s.Method));
     }
 
     [Fact]
@@ -203,7 +203,7 @@ public sealed class PlannerTests
     {
         var no = Sql with { Availability = new ActionAvailability.Impossible("No right.", "Grant it.") };
         var plan = Plan(new SplitCluster().Case(), Records, no, Pod);
-        Assert.Equal(["pod"], plan.Steps.Where(s => s.Kind is PlanStepKind.Fence).Select(s => s.Means));
+        Assert.Equal(["pod"], plan.Steps.Where(s => s.Kind is PlanStepKind.Fence).Select(s => s.Method));
     }
 
     [Fact]

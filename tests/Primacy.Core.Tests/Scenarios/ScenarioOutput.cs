@@ -117,7 +117,7 @@ static class PlanLines
         [
             $"stop {known.Loser.Instance}. {known.Decision}",
             .. plan.Loss.Select(line => $"  loss: {line}"),
-            .. plan.Steps.Select(s => $"  {s.Slug}{(s.Means is { } fence ? $" ({fence})" : "")}: {s.Effect}"),
+            .. plan.Steps.Select(s => $"  {s.Slug}{(s.Method is { } fence ? $" ({fence})" : "")}: {s.Effect}"),
             .. plan.RemainingWork.Select(line => $"  then: {line}"),
         ];
     }

@@ -129,8 +129,10 @@ public sealed class ProbeTlsTests : IDisposable
         await using var server = FakePostgresServer.Start(session =>
             session.RefuseAsync("3D000", Message, _certificate)
         );
-        var fence = new SqlFence(_ => WithoutCertificate(server), TimeProvider.System);
         var loser = new RepairTarget("orders", Db1, "localhost", server.Port, new(1), new(1), default);
+        InstanceOptions instance = new(loser.ToInstance(), WithoutCertificate(server));
+        var lookup = new ServerLookup(() => [new() { Name = "orders", Instances = [instance] }]);
+        var fence = new SqlFence(lookup, TimeProvider.System);
 
         var availability = await fence.CheckAvailabilityAsync(loser, TestContext.Current.CancellationToken);
 

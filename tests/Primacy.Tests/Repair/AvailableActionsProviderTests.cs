@@ -43,7 +43,7 @@ public sealed class AvailableActionsProviderTests
 
     async Task<ActionAvailability> CheckAsync(Func<CancellationToken, Task<ActionAvailability>> check)
     {
-        var provider = new AvailableActionsProvider([new StubFence(check)], null, new RepairTimeouts(), _time);
+        var provider = new AvailableActionsProvider(new([new StubFence(check)], []), new RepairTimeouts(), _time);
         var split = SplitSnapshots.At(_time.GetUtcNow());
         var found = RepairCaseFinder.Find(split.View, split.Assessment, split.Incidents);
         var actions = await provider.QueryAsync(Assert.IsType<RepairCaseResult.Open>(found).Case, Cancellation);

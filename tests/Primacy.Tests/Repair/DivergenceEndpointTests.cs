@@ -129,8 +129,8 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
                         ClashingKeys = 1,
                         Sides =
                         [
-                            new(new InstanceId("db1"), TableFate.Kept, 2, 0, 1),
-                            new(new InstanceId("db2"), TableFate.Kept, 0, 5, 0),
+                            new(new InstanceId("db1"), TableChangeKind.Kept, 2, 0, 1),
+                            new(new InstanceId("db2"), TableChangeKind.Kept, 0, 5, 0),
                         ],
                     },
                 ],

@@ -26,7 +26,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
 
     LabCluster Lab => _lab!;
 
-    PgpoolRouter Router => new(new RepairDirectory(() => [_cluster], (_, _) => null), TimeProvider.System);
+    PgpoolRouter Router => new(new ServerLookup(() => [_cluster]), TimeProvider.System);
 
     [Theory]
     [InlineData(true)]

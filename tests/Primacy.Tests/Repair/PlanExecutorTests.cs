@@ -232,15 +232,20 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             Verify = TimeSpan.FromSeconds(1),
             BreachCheck = TimeSpan.Zero,
         };
+        ClusterOptions cluster = new()
+        {
+            Name = "orders",
+            Instances = [],
+            Repair = RepairMode.Propose,
+        };
+        var notifier = new RepairNotifier(_feed, _ => null, _notified.Add, Time);
         return new RepairCoordinator(
             _feed,
-            new AvailableActionsProvider([_fence], _fence, times, Time) { Rejoiners = _rejoiners },
-            _journal.Repairs,
-            new RepairPolicy(_ => RepairMode.Propose, () => null),
-            new RepairNotifier(_feed, _ => null, _notified.Add, Time),
+            new AvailableActionsProvider(new RepairTools([_fence], _rejoiners, _fence), times, Time),
+            new RepairPolicy(new ServerLookup(() => [cluster])),
+            new RepairLog(_journal.Repairs, _feed, notifier, Time, new Logger<RepairLog>(_log)),
             times,
-            Time,
-            new Logger<RepairCoordinator>(_log)
+            Time
         );
     }
 
@@ -358,7 +363,7 @@ sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
 
     public Task<string?> CatchUpAsync(CancellationToken cancellation) => Task.FromResult(CatchUp);
 
-    public Task<RecordingResult> CompleteAsync(Lsn? standsAt, CancellationToken cancellation) =>
+    public Task<RecordingResult> CompleteAsync(Lsn? stoppedAt, CancellationToken cancellation) =>
         Task.FromResult<RecordingResult>(
             Incomplete is null
                 ? new RecordingResult.Complete(FlushedLsn)

@@ -83,7 +83,7 @@ internal sealed class ChangeFiles : IDisposable
         yield return $"A statement changes nothing if the row on {to.Side} has other values by now.";
         if (to.Rows is null)
             yield return $"{to.Side} does not have this table. Create it first.";
-        if (from.Changes.Fate is TableFate.Truncated)
+        if (from.Changes.Kind is TableChangeKind.Truncated)
             yield return $"{from.Side} has truncated this table. These statements only insert its new rows.";
         foreach (var column in _statements.MissingColumns)
             yield return $"{to.Side} does not have the column {column}. Add it, or use its former name in this file.";

@@ -237,7 +237,7 @@ internal sealed class DivergenceBuilder(
     }
 
     static DivergedTableSide Describe(BranchReader side, TableChanges changes) =>
-        new(side.Instance, changes.Fate, changes.Inserted, changes.Updated, changes.Deleted);
+        new(side.Instance, changes.Kind, changes.Inserted, changes.Updated, changes.Deleted);
 
     async Task CompareSequencesAsync(DatabaseSession first, DatabaseSession second)
     {

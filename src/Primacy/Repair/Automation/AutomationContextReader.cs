@@ -8,9 +8,8 @@ namespace Primacy.Repair.Automation;
 /// <summary>Collects the circumstances that <see cref="AutomationPolicy"/> needs from the other services.</summary>
 internal sealed class AutomationContextReader(
     SnapshotFeed feed,
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairCoordinator repairs,
-    IRepairStore store,
     RepairLog log,
     ActiveMutes mutes,
     TimeProvider time
@@ -31,10 +30,10 @@ internal sealed class AutomationContextReader(
                     .Running.Where(run => !run.IsVerifying || now - run.StartedAt < RecentTime)
                     .Select(run => run.Cluster)
             );
-        return new AutomationContext(repairs.Policy.GetMode(cluster), directory.OptionsOf(cluster))
+        return new AutomationContext(repairs.Policy.GetMode(cluster), lookup.OptionsOf(cluster))
         {
             LastRun = FindLastRun(cluster),
-            Managers = directory.ManagersOf(cluster),
+            Managers = lookup.ManagersOf(cluster),
             VetoedBy = instructions.VetoedIncident == incident.Key ? instructions.VetoedBy : null,
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             IsMuted = mutes.FindMute(incident, now) is not null,
@@ -62,7 +61,7 @@ internal sealed class AutomationContextReader(
     {
         var run = repairs.GetLatestRun(cluster);
         if (run is { IsAutomatic: false })
-            run = store.GetLatestAutomatic(cluster);
+            run = log.GetLatestAutomaticRun(cluster);
         return run is not null && run.Id != log.InstructionsFor(cluster).RearmedAfter
             ? new AutomaticRun(run.Incident, run.StartedAt, run.HasFailedStep)
             : null;

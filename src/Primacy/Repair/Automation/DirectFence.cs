@@ -114,7 +114,6 @@ internal sealed class DirectFence(
 }
 
 /// <summary>A request to fence a primary without a plan.</summary>
-/// <param name="Loser">The server to fence.</param>
 /// <param name="Keep">The primary that has to accept writes meanwhile.</param>
 /// <param name="Intent">The entry for the journal before the first attempt.</param>
 /// <param name="Objection">Returns why nothing may be done at the moment, in addition to the usual checks.</param>

@@ -1,9 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
-using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
-using Primacy.Repair.Routers;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;
@@ -14,15 +12,13 @@ namespace Primacy.Repair.Automation;
 /// </summary>
 internal sealed class FenceKeeper(
     SnapshotFeed feed,
-    RepairDirectory directory,
-    RepairCoordinator repairs,
-    AvailableActionsProvider actions,
+    ServerLookup lookup,
+    RepairPolicy policy,
+    RepairTools tools,
     SqlFence fence,
-    PgpoolRouter router,
     ReservedSessions reserved,
     RepairLog log,
-    TimeProvider time,
-    LoserRowExport? rows = null
+    TimeProvider time
 )
 {
     public const string ReopenAction = "repair.reopen";
@@ -49,7 +45,7 @@ internal sealed class FenceKeeper(
                     continue;
                 var server = RepairCaseFinder.TargetOnAnyTimeline(snapshot.View, member);
                 seen.Add(server);
-                if (repairs.Policy.FindObjection(snapshot.Cluster) is null)
+                if (policy.FindObjection(snapshot.Cluster) is null)
                     Evaluate(snapshot, member, server, stop);
             }
         }
@@ -60,11 +56,8 @@ internal sealed class FenceKeeper(
     }
 
     /// <summary>Lifts the fence of a member, and moves the router to it if it is the only primary.</summary>
-    /// <param name="view">The cluster.</param>
-    /// <param name="member">The fenced member.</param>
     /// <param name="opensAll">True to open its closed databases even if none has Primacy's mark.</param>
     /// <param name="objection">Returns why nothing may be done at the moment.</param>
-    /// <param name="cancellation">Ends the attempt.</param>
     public async Task<StepResult> LiftAsync(
         ClusterView view,
         Member member,
@@ -82,8 +75,8 @@ internal sealed class FenceKeeper(
             member.State!.Role is ServerRole.Primary
             && view.Primaries.All(one => one.Id == member.Id || one.State!.IsFenced);
         var moved =
-            isOnlyOpen && directory.FindCluster(view.Cluster) is { Managers.Pcp: not null }
-                ? $" {(await router.PointToAsync(view, member.Id, objection, cancellation)).Outcome}"
+            isOnlyOpen && lookup.FindCluster(view.Cluster) is { Managers.Pcp: not null }
+                ? $" {(await tools.Router!.PointToAsync(view, member.Id, objection, cancellation)).Outcome}"
                 : "";
         return StepResult.Done($"The fence of {member.Id} is lifted.{moved}");
     }
@@ -126,7 +119,7 @@ internal sealed class FenceKeeper(
         var view = snapshot.View;
         // An operator may keep another primary than the quorum names, for as long as that one accepts writes.
         var isOverruled =
-            repairs.GetLatestRun(snapshot.Cluster) is { IsAutomatic: false } run
+            log.GetLatestRun(snapshot.Cluster) is { IsAutomatic: false } run
             && (run.Incident, run.Loser) == (snapshot.FindSplit()?.Key, instance.Name)
             && view.Primaries.Any(one => one.Id.Name == run.Keep && !one.State!.IsFenced);
         return view[instance] is { } member ? FenceRelease.FindReason(view, member, isOverruled) : null;
@@ -138,13 +131,16 @@ internal sealed class FenceKeeper(
             snapshot.View,
             member,
             opensAll: false,
-            () => repairs.Policy.FindObjection(snapshot.Cluster),
+            () => policy.FindObjection(snapshot.Cluster),
             stop
         );
         var isNotified = !result.IsDone || member.State!.Role is ServerRole.Primary;
         var next = result.IsDone ? "Check that clients can commit." : "Lift it by hand.";
         if (result.IsDone || !isRetry)
-            log.Write(feed.NewestOf(snapshot), new(ReopenAction, $"{reason} {result.Outcome}", isNotified ? next : null));
+            log.Write(
+                feed.NewestOf(snapshot),
+                new(ReopenAction, $"{reason} {result.Outcome}", isNotified ? next : null)
+            );
     }
 
     async Task TightenAsync(ClusterSnapshot snapshot, RepairTarget loser, KeptFence kept, CancellationToken stop)
@@ -153,7 +149,7 @@ internal sealed class FenceKeeper(
         var result = await fence.TightenAsync(loser, objection, stop);
         if (
             result is FenceResult.Refused { IsUnavailable: true }
-            && repairs.Policy.GetMode(loser.Cluster) is RepairMode.Protect
+            && policy.GetMode(loser.Cluster) is RepairMode.Protect
         )
             result = await StopAsync(snapshot, loser, objection, stop) ?? result;
         var outcome = result is FenceResult.Refused refused ? refused.Reason : StepResult.Of(result).Outcome;
@@ -178,14 +174,14 @@ internal sealed class FenceKeeper(
     )
     {
         if (
-            actions.FindFence(CommandFence.Slug) is not { } command
+            tools.FindFence(CommandFence.Slug) is not { } command
             || await command.CheckAvailabilityAsync(loser, stop) is not ActionAvailability.Possible possible
             || FindOpen(snapshot.View) is not { } keep
         )
             return null;
-        var saved = rows is null
+        var saved = tools.Rows is null
             ? null
-            : await rows.SaveAsync(loser, keep, long.MaxValue, isRepeated: true).WaitAsync(stop);
+            : await tools.Rows.SaveAsync(loser, keep, long.MaxValue, isRepeated: true).WaitAsync(stop);
         log.Write(snapshot, new(LeakAction, $"Stopping {loser.Instance}. {saved?.Summary} {possible.Description}"));
         return await command.FenceAsync(new(loser, possible, objection), stop);
     }
@@ -193,7 +189,7 @@ internal sealed class FenceKeeper(
     string? FindObjection(ClusterSnapshot snapshot, RepairTarget loser)
     {
         var view = feed.NewestOf(snapshot).View;
-        return repairs.Policy.FindObjection(loser.Cluster)
+        return policy.FindObjection(loser.Cluster)
             ?? (
                 view[loser.Instance]?.State is not { IsFenced: true } ? "Its fence was lifted."
                 : FindOpen(view) is null ? "No other primary accepts writes."

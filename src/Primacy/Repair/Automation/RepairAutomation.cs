@@ -12,15 +12,14 @@ internal delegate bool DeliveryCheck(string incident, DateTimeOffset since);
 /// <summary>Announces and starts the repairs that <see cref="AutomationPolicy"/> allows.</summary>
 internal sealed class RepairAutomation(
     SnapshotFeed feed,
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairCoordinator repairs,
     AvailableActionsProvider actions,
     AutomationContextReader contexts,
     RepairLog log,
     DeliveryCheck isDelivered,
     DirectFence fence,
-    TimeProvider time,
-    LoserRowExport? rows = null
+    TimeProvider time
 )
 {
     readonly ConcurrentDictionary<string, FollowedSplit> _splits = new();
@@ -29,7 +28,7 @@ internal sealed class RepairAutomation(
     public bool Evaluate(CancellationToken stop)
     {
         List<string> followed = [];
-        foreach (var cluster in directory.Clusters.Where(one => one.Repair >= RepairMode.Fence))
+        foreach (var cluster in lookup.Clusters.Where(one => one.Repair >= RepairMode.Fence))
         {
             if (
                 feed.Newest.GetValueOrDefault(cluster.Name) is not { } snapshot
@@ -112,7 +111,7 @@ internal sealed class RepairAutomation(
     /// <summary>A manager that is not configured is reported before it keeps a split from being repaired.</summary>
     AutomationStatus DescribeArmed(ClusterOptions cluster) =>
         feed.Newest.GetValueOrDefault(cluster.Name) is { } snapshot
-        && directory.ManagersOf(cluster.Name).Check(snapshot.View, cluster.Repair) is { } objection
+        && lookup.ManagersOf(cluster.Name).Check(snapshot.View, cluster.Repair) is { } objection
             ? new(AutomationState.Declined, $"Automation is off. {objection.Reason}") { Objections = [objection] }
             : new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive.");
 
@@ -186,7 +185,7 @@ internal sealed class RepairAutomation(
     {
         var (view, sides) = (snapshot.View, snapshot.Assessment.Split?.Split?.Sides ?? []);
         if (
-            rows is null
+            actions.Tools.Rows is not { } rows
             || sides.FirstOrDefault(side => side is { IsFenced: true, ClientCommits: not 0, NothingLost: false })
                 is not { } fenced
             || sides.FirstOrDefault(side => !side.IsFenced) is not { } open

@@ -51,11 +51,10 @@ internal sealed record RepairControlRequest(
 /// <summary>Applies the instructions of operators: vetoes, re-arming, standing orders and lifting a fence.</summary>
 internal sealed class RepairControls(
     SnapshotFeed feed,
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairPolicy policy,
     RepairAutomation automation,
     FenceKeeper fences,
-    IRepairStore store,
     RepairLog log,
     RepairTimeouts timeouts,
     TimeProvider time
@@ -95,7 +94,7 @@ internal sealed class RepairControls(
 
     Result Rearm(ClusterSnapshot snapshot, RepairControlRequest request)
     {
-        var last = store.GetLatestAutomatic(request.Cluster);
+        var last = log.GetLatestAutomaticRun(request.Cluster);
         if (last is { State: RepairRunState.Running })
             return Reject("An automatic repair is in progress.");
         var result = Save(
@@ -179,7 +178,7 @@ internal sealed class RepairControls(
         if (request.Control == RepairControl.Close)
             return Save(snapshot, request, order.Description, known => known with { Order = order });
 
-        var command = directory.GetCommand(
+        var command = lookup.GetCommand(
             options => options.StopCommand,
             request.Cluster,
             snapshot.View[order.Loser]!.Instance

@@ -80,7 +80,6 @@ internal sealed class BranchArchive : IDisposable
     /// Writes the state to the manifest while WAL is still appended on another thread: after a crash, the manifest is
     /// all that is known about the recording.
     /// </summary>
-    /// <param name="state">The state.</param>
     /// <param name="why">The reason, as a sentence.</param>
     /// <param name="flushed">A position up to which WAL is durable.</param>
     public void SetState(string state, string why, Lsn flushed) =>

@@ -10,11 +10,13 @@ namespace Primacy.Repair.Branches;
 /// ends its stream. It uses no replication slot: creating one would write to a server that must not change any more, an
 /// abandoned slot fills the server's disk, and a slot cannot bring back WAL that has been removed.
 /// </summary>
-/// <param name="reach">Returns the connection settings of a server; null if there are none.</param>
+/// <param name="findConnection">Returns the connection settings of a server; null if there are none.</param>
 /// <param name="root">The directory of all branches.</param>
-/// <param name="time">The clock.</param>
-internal sealed class BranchRecorder(Func<RepairTarget, ConnectionSettings?> reach, string root, TimeProvider time)
-    : IBranchRecorder
+internal sealed class BranchRecorder(
+    Func<RepairTarget, ConnectionSettings?> findConnection,
+    string root,
+    TimeProvider time
+) : IBranchRecorder
 {
     static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(15);
 
@@ -28,7 +30,7 @@ internal sealed class BranchRecorder(Func<RepairTarget, ConnectionSettings?> rea
         CancellationToken cancellation
     )
     {
-        if (reach(loser) is not { } settings)
+        if (findConnection(loser) is not { } settings)
             return new ActionAvailability.Impossible(NoSettings, "Add the instance to the configuration.");
         using var deadline = new Deadline(ConnectTimeout, time, cancellation);
         try
@@ -57,7 +59,7 @@ internal sealed class BranchRecorder(Func<RepairTarget, ConnectionSettings?> rea
 
     public async ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation)
     {
-        if (reach(member) is not { } settings)
+        if (findConnection(member) is not { } settings)
             return ActionAvailability.NotApplicable;
         try
         {
@@ -85,7 +87,7 @@ internal sealed class BranchRecorder(Func<RepairTarget, ConnectionSettings?> rea
 
     public async Task<RecordingStart> StartAsync(RepairTarget loser, Lsn fork, CancellationToken cancellation)
     {
-        if (reach(loser) is not { } settings)
+        if (findConnection(loser) is not { } settings)
             return new RecordingStart.Refused(NoSettings);
         var stop = new CancellationTokenSource();
         BranchRecording? recording = null;

@@ -34,13 +34,8 @@ internal sealed class BranchRecording : IBranchRecording
         CancellationTokenSource cancellation
     )
     {
-        (_loser, _source, _archive, _cancellation, _flushedLsn) = (
-            loser,
-            source,
-            archive,
-            cancellation,
-            archive.FlushedLsn.Value
-        );
+        (_loser, _source, _archive, _cancellation) = (loser, source, archive, cancellation);
+        _flushedLsn = archive.FlushedLsn.Value;
         _initialLsn = source.Server.FlushedLsn;
         _run = Task.Run(() => RunAsync(connection));
     }
@@ -63,9 +58,9 @@ internal sealed class BranchRecording : IBranchRecording
         return null;
     }
 
-    public async Task<RecordingResult> CompleteAsync(Lsn? standsAt, CancellationToken cancellation)
+    public async Task<RecordingResult> CompleteAsync(Lsn? stoppedAt, CancellationToken cancellation)
     {
-        if (standsAt is not { } position || !await WaitUntilDurableAsync(position, cancellation))
+        if (stoppedAt is not { } position || !await WaitUntilDurableAsync(position, cancellation))
             return await _run.WaitAsync(cancellation);
         _blockedAt = position;
         _archive.SetState(Blocked, DescribeBlocked(position), FlushedLsn);
@@ -203,18 +198,12 @@ internal sealed class BranchRecording : IBranchRecording
     {
         try
         {
-            switch (result)
-            {
-                case RecordingResult.Complete complete:
-                    _archive.End("complete", BranchManifest.CompleteReason);
-                    return new RecordingResult.Complete(complete.UpTo);
-                case RecordingResult.Incomplete when _blockedAt is { } position:
-                    _archive.End(Blocked, DescribeBlocked(position));
-                    return result;
-                case RecordingResult.Incomplete incomplete:
-                    _archive.End("incomplete", incomplete.Reason);
-                    return result;
-            }
+            if (result is not RecordingResult.Incomplete incomplete)
+                _archive.End("complete", BranchManifest.CompleteReason);
+            else if (_blockedAt is { } position)
+                _archive.End(Blocked, DescribeBlocked(position));
+            else
+                _archive.End("incomplete", incomplete.Reason);
             return result;
         }
         catch (Exception fault)

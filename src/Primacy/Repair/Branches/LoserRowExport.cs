@@ -9,10 +9,7 @@ namespace Primacy.Repair.Branches;
 /// saved during a split, a complete export is never deleted without a newer one.
 /// </summary>
 /// <param name="root">The directory of all exports.</param>
-/// <param name="directory">Provides the connection settings.</param>
-/// <param name="reader">Reads the servers.</param>
-/// <param name="time">The clock.</param>
-internal sealed class LoserRowExport(string root, RepairDirectory directory, DivergenceReader reader, TimeProvider time)
+internal sealed class LoserRowExport(string root, ServerLookup lookup, DivergenceReader reader, TimeProvider time)
     : IAsyncDisposable
 {
     /// <summary>A terminated session or a restarting standby makes one reading incomplete.</summary>
@@ -28,7 +25,6 @@ internal sealed class LoserRowExport(string root, RepairDirectory directory, Div
     /// <summary>
     /// Returns the export that has at least these client transactions, and starts it if there is none.
     /// </summary>
-    /// <param name="loser">The fenced server.</param>
     /// <param name="keep">The primary to compare it with.</param>
     /// <param name="commits">Its client transactions as counted so far; null if they are not counted.</param>
     /// <param name="isRepeated">True to try again if the last result is incomplete.</param>
@@ -88,7 +84,7 @@ internal sealed class LoserRowExport(string root, RepairDirectory directory, Div
 
     async Task<SavedRows> TryExportAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation)
     {
-        if (directory.FindConnection(loser) is not { } losers || directory.FindConnection(keep) is not { } keeps)
+        if (lookup.FindConnection(loser) is not { } losers || lookup.FindConnection(keep) is not { } keeps)
             return new(null, ["A server is no longer monitored."]);
         var name =
             $"{BranchDirectory.Sanitize(loser.Instance.Name)}-{time.GetUtcNow().ToString(Incident.KeyTimeFormat, CultureInfo.InvariantCulture)}";

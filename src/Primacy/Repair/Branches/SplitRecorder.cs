@@ -9,16 +9,10 @@ namespace Primacy.Repair.Branches;
 /// Records the WAL of every primary while a cluster is split. Servers remove their WAL within minutes, and an HA
 /// manager may rewind one before an operator has seen the alert.
 /// </summary>
-/// <param name="feed">The observations of all clusters.</param>
-/// <param name="reach">Returns the connection settings of a server; null if there are none.</param>
-/// <param name="isLeader">Of several replicas only one records, because a server has few WAL senders.</param>
-/// <param name="store">The place of the files.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">The log.</param>
 internal sealed partial class SplitRecorder(
     SnapshotFeed feed,
-    Func<RepairTarget, ConnectionSettings?> reach,
-    Func<bool> isLeader,
+    ServerLookup lookup,
+    RepairPolicy policy,
     SplitStore store,
     TimeProvider time,
     ILogger<SplitRecorder> logger
@@ -45,7 +39,8 @@ internal sealed partial class SplitRecorder(
         while (await timer.WaitForNextTickAsync(CancellationToken.None))
         {
             var splits = FindSplits();
-            var recorded = store.Options.BytesMax > 0 && isLeader() ? splits : [];
+            // Of several replicas only one records, because a server has few WAL senders.
+            var recorded = store.Options.BytesMax > 0 && policy.IsLeader ? splits : [];
             await StopAllButAsync([.. recorded.Select(split => split.Incident.Key)]);
             foreach (var (view, incident) in recorded)
                 Start(view, incident);
@@ -97,7 +92,7 @@ internal sealed partial class SplitRecorder(
 
     async Task RecordAsync(RepairTarget target, Lsn? fork, long share, CancellationToken stop)
     {
-        using var recording = new ClaimantRecording(target, fork, share, store, time);
+        using var recording = new SplitRecording(target, fork, share, store, time);
         LogStarted(target.Cluster, target.Instance, store.Root);
         var (state, why) = ("incomplete", "The recording ended before the server shut down.");
         try
@@ -115,7 +110,7 @@ internal sealed partial class SplitRecorder(
         CleanUp(() => recording.End(state, why));
     }
 
-    async Task RecordWithRetriesAsync(RepairTarget target, ClaimantRecording recording, CancellationToken stop)
+    async Task RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
     {
         for (var isLogged = false; ; await Task.Delay(RetryInterval, time, stop))
         {
@@ -123,7 +118,7 @@ internal sealed partial class SplitRecorder(
             if (
                 feed.Newest.GetValueOrDefault(target.Cluster) is not { } snapshot
                 || !FindPrimaries(snapshot.View).Contains(target)
-                || reach(target) is not { } settings
+                || lookup.FindConnection(target) is not { } settings
             )
                 continue;
             try

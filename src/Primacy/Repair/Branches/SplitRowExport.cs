@@ -16,8 +16,6 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
     readonly ConcurrentDictionary<string, (string Incident, DataDivergence Result, string Path)> _latest = new();
 
     /// <summary>Exports the rows if that is configured and they have changed. Errors are logged.</summary>
-    /// <param name="cluster">The cluster's name.</param>
-    /// <param name="incident">The incident's key.</param>
     /// <param name="counted">The result of the latest reading without rows.</param>
     /// <param name="export">Reads the servers, and writes the rows to a directory.</param>
     /// <param name="cancellation">Ends the export and deletes its files.</param>

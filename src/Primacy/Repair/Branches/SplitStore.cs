@@ -19,7 +19,6 @@ internal sealed record SplitOptions
 /// written without an approval, and are therefore limited in size and age.
 /// </summary>
 /// <param name="stateDirectory">The state directory, which also contains the journal and the kept branches.</param>
-/// <param name="options">The limits.</param>
 internal sealed class SplitStore(string stateDirectory, SplitOptions options)
 {
     public static readonly TimeSpan Retention = TimeSpan.FromDays(7);

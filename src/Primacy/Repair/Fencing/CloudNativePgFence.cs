@@ -10,17 +10,13 @@ namespace Primacy.Repair.Fencing;
 /// primary is rewound at its start, before the annotation is read. See
 /// https://cloudnative-pg.io/documentation/current/fencing/.
 /// </summary>
-internal sealed class CloudNativePgFence(
-    RepairDirectory directory,
-    Func<KubernetesConnection?> connect,
-    TimeProvider time
-) : IFence
+internal sealed class CloudNativePgFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     public const string Slug = "cloudnative-pg";
 
     static readonly TimeSpan StopTimeout = TimeSpan.FromMinutes(5);
 
-    readonly ServerStopCheck _server = new(time);
+    readonly ServerStopCheck _server = new(lookup, time);
 
     public string Name => Slug;
 
@@ -30,7 +26,8 @@ internal sealed class CloudNativePgFence(
         RepairTarget member,
         CancellationToken cancellation
     ) =>
-        await FindAsync(member, cancellation) is not { } instance ? ActionAvailability.NotApplicable
+        await CloudNativePgInstance.FindAsync(lookup, member, cancellation) is not { } instance
+            ? ActionAvailability.NotApplicable
         : await instance.MayChangeAsync(cancellation) ? Describe(instance)
         : new ActionAvailability.Impossible(
             $"The service account is not allowed to annotate the Cluster {instance.Cluster}.",
@@ -40,18 +37,15 @@ internal sealed class CloudNativePgFence(
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
-    ) =>
-        await _server.ConfirmAsync(
-            await CheckReadinessAsync(loser, cancellation),
-            loser,
-            directory.FindConnection(loser),
-            cancellation
-        );
+    ) => await _server.ConfirmAsync(await CheckReadinessAsync(loser, cancellation), loser, cancellation);
 
     public async Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation)
     {
-        var (loser, settings) = (request.Loser, directory.FindConnection(request.Loser));
-        if (await FindAsync(loser, cancellation) is not { } instance || Describe(instance) != request.Approved)
+        var (loser, settings) = (request.Loser, lookup.FindConnection(request.Loser));
+        if (
+            await CloudNativePgInstance.FindAsync(lookup, loser, cancellation) is not { } instance
+            || Describe(instance) != request.Approved
+        )
             return new FenceResult.Refused(
                 $"The approved plan is out of date: the pod of {loser.Instance} has changed."
             );
@@ -69,9 +63,6 @@ internal sealed class CloudNativePgFence(
                 $"{loser.Instance} is annotated as fenced, but its server has not ended. {warning}"
             );
     }
-
-    Task<CloudNativePgInstance?> FindAsync(RepairTarget server, CancellationToken cancellation) =>
-        CloudNativePgInstance.FindAsync(connect(), directory.FindPod(server), cancellation);
 
     static ActionAvailability.Possible Describe(CloudNativePgInstance instance) =>
         new(
@@ -108,16 +99,18 @@ internal sealed record CloudNativePgInstance(
 
     /// <summary>Returns null if there is no such pod, or if it belongs to another operator.</summary>
     public static async Task<CloudNativePgInstance?> FindAsync(
-        KubernetesConnection? connection,
-        PodName? name,
+        ServerLookup lookup,
+        RepairTarget server,
         CancellationToken cancellation
-    ) =>
-        connection is not null
-        && name is { } pod
-        && await new PodClient(connection, pod).FindAsync(cancellation) is { Metadata.Labels: { } labels } found
-        && Array.Find(Prefixes, one => labels.ContainsKey($"{one}/cluster")) is { } prefix
-            ? new(connection, pod, found.Metadata.Uid!, prefix, labels[$"{prefix}/cluster"])
-            : null;
+    )
+    {
+        if (lookup.Kubernetes is not { } connection || lookup.FindPod(server) is not { } pod)
+            return null;
+        if (await new PodClient(connection, pod).FindAsync(cancellation) is not { Metadata.Labels: { } labels } found)
+            return null;
+        var prefix = Array.Find(Prefixes, one => labels.ContainsKey($"{one}/cluster"));
+        return prefix is null ? null : new(connection, pod, found.Metadata.Uid!, prefix, labels[$"{prefix}/cluster"]);
+    }
 
     public Task<bool> MayChangeAsync(CancellationToken cancellation) =>
         Api.MayAsync("patch", Group, Resource, Cluster, cancellation);

@@ -1,13 +1,13 @@
 namespace Primacy.Repair.Fencing;
 
 /// <summary>Stops a server with the configured command: by its service manager, its hypervisor or its power.</summary>
-internal sealed class CommandFence(RepairDirectory directory, TimeProvider time) : IFence
+internal sealed class CommandFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     public const string Slug = "command";
 
     public static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(5);
 
-    readonly ServerStopCheck _server = new(time);
+    readonly ServerStopCheck _server = new(lookup, time);
 
     public string Name => Slug;
 
@@ -19,21 +19,13 @@ internal sealed class CommandFence(RepairDirectory directory, TimeProvider time)
     public ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation) =>
         new(CommandFor(member).Availability);
 
-    public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
-        RepairTarget loser,
-        CancellationToken cancellation
-    ) =>
-        await _server.ConfirmAsync(
-            CommandFor(loser).Availability,
-            loser,
-            directory.FindConnection(loser),
-            cancellation
-        );
+    public ValueTask<ActionAvailability> CheckAvailabilityAsync(RepairTarget loser, CancellationToken cancellation) =>
+        _server.ConfirmAsync(CommandFor(loser).Availability, loser, cancellation);
 
     public async Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation)
     {
         var loser = request.Loser;
-        var (command, settings) = (CommandFor(loser), directory.FindConnection(loser));
+        var (command, settings) = (CommandFor(loser), lookup.FindConnection(loser));
         if (command.Availability != request.Approved)
             return new FenceResult.Refused("The approved plan is out of date: 'stopCommand' has changed.");
         if (await _server.FindObstacleAsync(request, settings, cancellation) is { } obstacle)
@@ -47,5 +39,5 @@ internal sealed class CommandFence(RepairDirectory directory, TimeProvider time)
     }
 
     RepairCommand CommandFor(RepairTarget server) =>
-        directory.GetCommand(options => options.StopCommand, server.Cluster, server.ToInstance());
+        lookup.GetCommand(options => options.StopCommand, server.Cluster, server.ToInstance());
 }

@@ -65,7 +65,6 @@ internal sealed record DatabaseAccess
     public string ReopenScript =>
         string.Join(" ", Open.Select(database => $"ALTER DATABASE {database.Quoted} ALLOW_CONNECTIONS true;"));
 
-    /// <param name="session">A session on the server.</param>
     /// <param name="managed">The databases of configured HA managers.</param>
     public static async Task<DatabaseAccess> ReadAsync(PostgresConnection session, IReadOnlyList<string> managed)
     {
@@ -94,7 +93,6 @@ internal sealed record DatabaseAccess
     }
 
     /// <summary>Returns why the role cannot close the databases and end their sessions; null if it can.</summary>
-    /// <param name="server">The name of the server.</param>
     /// <param name="grantOn">The server on which to grant missing privileges.</param>
     public ActionAvailability.Impossible? FindClosingObstacle(string server, string grantOn)
     {
@@ -155,11 +153,8 @@ internal sealed record DatabaseAccess
 
 /// <summary>A database of a server.</summary>
 /// <param name="Quoted">The name as a quoted identifier.</param>
-/// <param name="Name">The name.</param>
-/// <param name="AllowsConnections">Whether it accepts connections.</param>
 /// <param name="IsOwned">Whether the role has the privileges of the owner.</param>
 /// <param name="Owner">The owner as a quoted identifier.</param>
-/// <param name="Oid">The OID.</param>
 /// <param name="Superusers">Superusers with sessions in it, other than Primacy's; null if there are none.</param>
 internal sealed record DatabaseInfo(
     string Quoted,

@@ -43,7 +43,6 @@ internal static class DatabaseClosure
     }
 
     /// <summary>Opens the marked databases. On a standby it does nothing.</summary>
-    /// <param name="session">A session on the server.</param>
     /// <param name="opensAll">True to open all closed databases if none is marked.</param>
     public static async Task OpenAsync(PostgresConnection session, bool opensAll)
     {

@@ -8,16 +8,7 @@ namespace Primacy.Repair.Fencing;
 /// Deletes the pod of a primary. Its controller creates the pod again, so this is only right where the new server will
 /// follow the other primary.
 /// </summary>
-/// <param name="find">Returns the pod of a discovered server; null for other servers.</param>
-/// <param name="connect">Returns the connection to the API server; null if it is unreachable or not configured.</param>
-/// <param name="reach">Returns the connection settings of a server; null if there are none.</param>
-/// <param name="time">The clock.</param>
-internal sealed class PodFence(
-    Func<RepairTarget, PodName?> find,
-    Func<KubernetesConnection?> connect,
-    Func<RepairTarget, ConnectionSettings?> reach,
-    TimeProvider time
-) : IFence
+internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     const string Remedy = "Grant list and delete on pods in its namespace: the chart does with repair.enabled=true.";
 
@@ -32,7 +23,7 @@ internal sealed class PodFence(
 
     public const string Slug = "pod";
 
-    readonly ServerStopCheck _server = new(time);
+    readonly ServerStopCheck _server = new(lookup, time);
 
     public string Name => Slug;
 
@@ -41,13 +32,13 @@ internal sealed class PodFence(
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
-    ) => await _server.ConfirmAsync(await CheckReadinessAsync(loser, cancellation), loser, reach(loser), cancellation);
+    ) => await _server.ConfirmAsync(await CheckReadinessAsync(loser, cancellation), loser, cancellation);
 
     public async ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation)
     {
-        if (find(member) is not { } pod)
+        if (lookup.FindPod(member) is not { } pod)
             return ActionAvailability.NotApplicable;
-        if (connect() is not { } connection)
+        if (lookup.Kubernetes is not { } connection)
             return new ActionAvailability.Impossible(
                 "The Kubernetes API cannot be reached.",
                 "See the log of Primacy."
@@ -55,10 +46,7 @@ internal sealed class PodFence(
         try
         {
             var api = new PodClient(connection, pod);
-            if (
-                DescribeDeletion(member, pod, await api.FindAsync(cancellation))
-                is not ActionAvailability.Possible availability
-            )
+            if (DescribeDeletion(member, pod, await api.FindAsync(cancellation)) is not { } availability)
                 return new ActionAvailability.Impossible(
                     $"The pod {pod} at {member.Host} no longer exists.",
                     CheckCluster
@@ -82,11 +70,11 @@ internal sealed class PodFence(
     public async Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation)
     {
         var loser = request.Loser;
-        if (find(loser) is not { } pod)
+        if (lookup.FindPod(loser) is not { } pod)
             return new FenceResult.Refused($"No pod was discovered for {loser.Instance}.");
-        if (connect() is not { } connection)
+        if (lookup.Kubernetes is not { } connection)
             return new FenceResult.Refused("The Kubernetes API cannot be reached.");
-        var settings = reach(loser);
+        var settings = lookup.FindConnection(loser);
         var isRequested = false;
         try
         {
@@ -99,7 +87,7 @@ internal sealed class PodFence(
             isRequested = true;
             return await RequestDeletionAsync(api, found!.Metadata.Uid!, cancellation) is { } rejection
                 ? new FenceResult.Refused(rejection)
-                : await VerifyStoppedAsync((loser, settings), pod, api, found, cancellation);
+                : await VerifyStoppedAsync(loser, settings, pod, api, found, cancellation);
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
         {
@@ -134,29 +122,24 @@ internal sealed class PodFence(
     /// from the API, but may still run on a node that is cut off.
     /// </summary>
     async Task<FenceResult> VerifyStoppedAsync(
-        (RepairTarget Loser, ConnectionSettings? Settings) expected,
+        RepairTarget loser,
+        ConnectionSettings? settings,
         PodName pod,
         PodClient api,
         PodResource deleted,
         CancellationToken cancellation
     )
     {
-        var (loser, settings) = expected;
         if (await WaitForDeletionAsync(pod, api, deleted, cancellation) is { } state)
             return new FenceResult.Unknown(state);
         // Checks the address in the plan, since discovery may already have found the next pod.
-        return await _server.CheckAsync(loser, settings, cancellation) switch
-        {
-            ServerCheck.Match => new FenceResult.Unknown(
-                $"The pod {pod} is gone, but its server still answers at {loser.Host}."
-            ),
-            ServerCheck.Mismatch => new FenceResult.Fenced(
-                $"The pod {pod} with UID {deleted.Metadata.Uid} is gone, and another server answers at {loser.Host}."
-            ),
-            _ => new FenceResult.Fenced(
-                $"The pod {pod} with UID {deleted.Metadata.Uid} is gone, and no server answers at {loser.Host}."
-            ),
-        };
+        var check = await _server.CheckAsync(loser, settings, cancellation);
+        if (check is ServerCheck.Match)
+            return new FenceResult.Unknown($"The pod {pod} is gone, but its server still answers at {loser.Host}.");
+        var which = check is ServerCheck.Mismatch ? "another" : "no";
+        return new FenceResult.Fenced(
+            $"The pod {pod} with UID {deleted.Metadata.Uid} is gone, and {which} server answers at {loser.Host}."
+        );
     }
 
     /// <summary>

@@ -4,7 +4,7 @@ using Primacy.Topology;
 namespace Primacy.Repair.Fencing;
 
 /// <summary>Identifies a server before and after a fence that stops it from the outside.</summary>
-internal sealed class ServerStopCheck(TimeProvider time)
+internal sealed class ServerStopCheck(ServerLookup lookup, TimeProvider time)
 {
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -36,23 +36,24 @@ internal sealed class ServerStopCheck(TimeProvider time)
     }
 
     /// <summary>Makes a possible action impossible unless the server is the one in the plan.</summary>
-    public async Task<ActionAvailability> ConfirmAsync(
+    public async ValueTask<ActionAvailability> ConfirmAsync(
         ActionAvailability availability,
         RepairTarget loser,
-        ConnectionSettings? settings,
         CancellationToken cancellation
-    ) =>
-        availability is not ActionAvailability.Possible
-            ? availability
-            : await CheckAsync(loser, settings, cancellation) switch
-            {
-                ServerCheck.Mismatch other => new ActionAvailability.Impossible(
-                    other.Why,
-                    "Check the current state of the cluster."
-                ),
-                ServerCheck.Unavailable silent => new ActionAvailability.Impossible(silent.Why, "Check its log."),
-                _ => availability,
-            };
+    )
+    {
+        if (availability is not ActionAvailability.Possible)
+            return availability;
+        return await CheckAsync(loser, lookup.FindConnection(loser), cancellation) switch
+        {
+            ServerCheck.Mismatch other => new ActionAvailability.Impossible(
+                other.Why,
+                "Check the current state of the cluster."
+            ),
+            ServerCheck.Unavailable silent => new ActionAvailability.Impossible(silent.Why, "Check its log."),
+            _ => availability,
+        };
+    }
 
     /// <summary>Makes the last check before the action. Returns the result of the fence if it must not act.</summary>
     public async Task<FenceResult?> FindObstacleAsync(
@@ -68,11 +69,7 @@ internal sealed class ServerStopCheck(TimeProvider time)
         };
 
     /// <summary>Waits until the server has ended. One that is shutting down has not: its sessions can commit.</summary>
-    /// <param name="loser">The server.</param>
-    /// <param name="settings">Its connection settings.</param>
-    /// <param name="timeout">The longest wait.</param>
     /// <param name="mayBeSilent">True if the fence may have switched off the host, which then refuses nothing.</param>
-    /// <param name="cancellation">Ends the wait.</param>
     public async Task<bool> WaitForEndAsync(
         RepairTarget loser,
         ConnectionSettings? settings,

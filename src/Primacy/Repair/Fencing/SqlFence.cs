@@ -8,9 +8,8 @@ namespace Primacy.Repair.Fencing;
 /// otherwise by closing its databases. That is replicated and cannot cover the databases of Primacy and of managers,
 /// but no client can override it.
 /// </summary>
-/// <param name="reach">Returns the connection settings of a server; null if there are none.</param>
-/// <param name="time">The clock.</param>
-internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, TimeProvider time) : IFence
+/// <param name="readers">The sessions that read rows after the fence; null to reserve none.</param>
+internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedSessions? readers = null) : IFence
 {
     public const string Slug = "sql";
 
@@ -29,17 +28,11 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
 
     public FenceEffect Effect => FenceEffect.BlocksWrites;
 
-    /// <summary>Returns the databases to which the configured HA managers of a server connect.</summary>
-    public Func<RepairTarget, IReadOnlyList<string>> FindManagedDatabases { get; init; } = _ => [];
-
-    /// <summary>The sessions that read rows after the fence, and their settings; null to reserve none.</summary>
-    public (ReservedSessions Sessions, Func<RepairTarget, ConnectionSettings?> Reach)? Readers { get; init; }
-
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
     ) =>
-        reach(loser) is null
+        lookup.FindConnectionForChanges(loser) is null
             ? ActionAvailability.NotApplicable
             : await RunAsync(
                 loser,
@@ -59,7 +52,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
 
     public async ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation)
     {
-        if (reach(member) is not { } settings)
+        if (lookup.FindConnectionForChanges(member) is not { } settings)
             return ActionAvailability.NotApplicable;
         await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
         return await DescribeAsync(member, await ReadAccessAsync(session, member), "the primary", cancellation);
@@ -103,10 +96,8 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         );
 
     /// <summary>Lifts the fence of a server of any role. Returns null on success, and otherwise the error.</summary>
-    /// <param name="server">The server.</param>
     /// <param name="opensAll">True to open all closed databases if none has Primacy's mark.</param>
     /// <param name="objection">Returns why nothing may be done at the moment.</param>
-    /// <param name="cancellation">Ends the attempt.</param>
     public Task<string?> LiftAsync(
         RepairTarget server,
         bool opensAll,
@@ -153,7 +144,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         );
 
     Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, RepairTarget server) =>
-        DatabaseAccess.ReadAsync(session, FindManagedDatabases(server));
+        DatabaseAccess.ReadAsync(session, lookup.FindManagedDatabases(server));
 
     static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
 
@@ -202,7 +193,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         {
             try
             {
-                var settings = reach(loser)! with { Database = database.Name };
+                var settings = lookup.FindConnectionForChanges(loser)! with { Database = database.Name };
                 await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
                 if ((await session.QueryRowAsync($"SELECT {DatabaseQueries.HasTables}::text"))[0] == "true")
                     return database;
@@ -286,15 +277,15 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         CancellationToken cancellation
     )
     {
-        var reader = Readers?.Reach(loser);
+        var reader = readers is null ? null : lookup.FindConnection(loser);
         if (reader is not null)
-            await Readers!.Value.Sessions.ReserveAsync(reader, access.Open.Select(database => database.Name), time);
+            await readers!.ReserveAsync(reader, access.Open.Select(database => database.Name), time);
         if (await DatabaseClosure.CloseAsync(session, access, objection) is { } refusal)
             return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
         var undo = access.Open.Any() ? $"{Undo(loser)}, or: {access.ReopenScript}" : Undo(loser);
-        var terminator = new SessionTerminator(access, reach(loser)!, time)
+        var terminator = new SessionTerminator(access, lookup.FindConnectionForChanges(loser)!, time)
         {
-            Spared = reader is null ? [] : [.. Readers!.Value.Sessions.ProcessesOn(reader)],
+            Spared = reader is null ? [] : [.. readers!.ProcessesOn(reader)],
         };
         var leak =
             await terminator.TerminateAsync(session, objection, cancellation)
@@ -334,7 +325,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         Func<PostgresConnection, DatabaseAccess, CancellationToken, Task<FenceResult>> change,
         CancellationToken cancellation
     ) =>
-        reach(loser) is null
+        lookup.FindConnectionForChanges(loser) is null
             ? Task.FromResult<FenceResult>(new FenceResult.Refused(NoSettings(loser)))
             : RunAsync(
                 loser,
@@ -358,7 +349,7 @@ internal sealed class SqlFence(Func<RepairTarget, ConnectionSettings?> reach, Ti
         CancellationToken cancellation
     )
     {
-        if (reach(server) is not { } settings)
+        if (lookup.FindConnectionForChanges(server) is not { } settings)
             return fail(NoSettings(server));
         using var deadline = new Deadline(timeout, time, cancellation);
         try

@@ -5,7 +5,7 @@ using Primacy.Topology;
 namespace Primacy.Repair.Readiness;
 
 /// <summary>Runs <c>rejoinCommand</c> as a dry run, and reuses the result: every reader may request a check.</summary>
-internal sealed class RejoinDryRun(RepairDirectory directory, TimeProvider time)
+internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
 {
     const string Name = "dry-run";
 
@@ -20,10 +20,7 @@ internal sealed class RejoinDryRun(RepairDirectory directory, TimeProvider time)
     readonly ConcurrentDictionary<(string Cluster, InstanceId), CachedResult> _results = new();
 
     /// <summary>Returns no requirement if there is no command that could run.</summary>
-    /// <param name="view">The cluster.</param>
-    /// <param name="member">The server to rejoin.</param>
     /// <param name="keep">The primary, or a standby if the member is the primary.</param>
-    /// <param name="cancellation">Cancels it.</param>
     public async Task<RepairRequirement[]> CheckAsync(
         ClusterView view,
         RepairTarget member,
@@ -31,7 +28,7 @@ internal sealed class RejoinDryRun(RepairDirectory directory, TimeProvider time)
         CancellationToken cancellation
     )
     {
-        var real = directory.GetCommand(one => one.RejoinCommand, view.Cluster, member.ToInstance(), keep.ToInstance());
+        var real = lookup.GetCommand(one => one.RejoinCommand, view.Cluster, member.ToInstance(), keep.ToInstance());
         if (real.Availability is not ActionAvailability.Possible { Description: var line })
             return [];
         if (real.ToDryRun() is not { } command)

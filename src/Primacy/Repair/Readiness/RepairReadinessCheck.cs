@@ -6,7 +6,7 @@ namespace Primacy.Repair.Readiness;
 
 /// <summary>Checks for each member whether it could be repaired if it lost a split. It changes nothing.</summary>
 internal sealed class RepairReadinessCheck(
-    RepairDirectory directory,
+    ServerLookup lookup,
     AvailableActionsProvider actions,
     PgpoolRouter router,
     RepairTimeouts timeouts,
@@ -18,18 +18,15 @@ internal sealed class RepairReadinessCheck(
                current_setting('wal_keep_size')
         """;
 
-    readonly RejoinDryRun _dryRun = new(directory, time);
+    readonly RejoinDryRun _dryRun = new(lookup, time);
 
     public async Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation)
     {
         var routing = CheckRouterAsync(view.Cluster, cancellation);
         var members = await Task.WhenAll(view.Members.Select(one => CheckAsync(view, one, routing, cancellation)));
-        var context = new AutomationContext(
-            directory.FindCluster(view.Cluster)?.Repair ?? RepairMode.Observe,
-            directory.OptionsOf(view.Cluster)
-        )
+        var context = new AutomationContext(lookup.ModeOf(view.Cluster), lookup.OptionsOf(view.Cluster))
         {
-            Managers = directory.ManagersOf(view.Cluster),
+            Managers = lookup.ManagersOf(view.Cluster),
         };
         return new(view.Cluster, time.GetUtcNow(), [.. members])
         {
@@ -45,29 +42,19 @@ internal sealed class RepairReadinessCheck(
     )
     {
         if (RepairCaseFinder.Target(view, member) is not { } target)
-            return new(
-                member.Id,
-                [
-                    new(
-                        "server",
-                        false,
-                        $"{member.Id} {(member.State is null ? member.NoAnswerReason : "does not stream")}."
-                    ),
-                ]
-            );
+        {
+            var reason = member.State is null ? member.NoAnswerReason : "does not stream";
+            return new(member.Id, [new("server", false, $"{member.Id} {reason}.")]);
+        }
         var others = view.Primaries.Concat(view.Standbys).Where(one => one.Id != member.Id);
         var keep =
             others.Select(one => RepairCaseFinder.Target(view, one)).FirstOrDefault(one => one is not null) ?? target;
-        var mode = directory.FindCluster(view.Cluster)?.Repair ?? RepairMode.Observe;
-        var (available, settings, host) = (
-            actions.QueryReadinessAsync(target, keep, cancellation),
-            CheckSettingsAsync(target, cancellation),
-            CheckHostAsync(target, cancellation)
-        );
-        var (dryRun, rows) = (
-            _dryRun.CheckAsync(view, target, keep, cancellation),
-            RowAccessCheck.RunAsync(directory.FindConnection(target), timeouts.Observation, time, cancellation)
-        );
+        var mode = lookup.ModeOf(view.Cluster);
+        var available = actions.QueryReadinessAsync(target, keep, cancellation);
+        var settings = CheckSettingsAsync(target, cancellation);
+        var host = CheckHostAsync(target, cancellation);
+        var dryRun = _dryRun.CheckAsync(view, target, keep, cancellation);
+        var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
         var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         var exportsRows = mode is RepairMode.Protect;
@@ -89,13 +76,13 @@ internal sealed class RepairReadinessCheck(
     }
 
     RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>
-        mode >= RepairMode.Fence && directory.ManagersOf(view.Cluster).Check(view, mode) is { } objection
+        mode >= RepairMode.Fence && lookup.ManagersOf(view.Cluster).Check(view, mode) is { } objection
             ? [new("manager", false, objection.Reason)]
             : [];
 
     async Task<RepairRequirement[]> CheckRouterAsync(string name, CancellationToken cancellation)
     {
-        if (directory.FindCluster(name) is not { Managers.Pgpools.Count: > 0 } cluster)
+        if (lookup.FindCluster(name) is not { Managers.Pgpools.Count: > 0 } cluster)
             return [];
         // Only discovered clusters have a feed, and they have no setting for pcp.
         if (cluster.Managers is { Pcp: null, ReportFeed: not null })
@@ -113,7 +100,7 @@ internal sealed class RepairReadinessCheck(
 
     async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, CancellationToken cancellation)
     {
-        if (directory.FindConnection(member) is not { } settings)
+        if (lookup.FindConnection(member) is not { } settings)
             return [];
         using var deadline = new Deadline(timeouts.Availability, time, cancellation);
         try
@@ -149,20 +136,14 @@ internal sealed class RepairReadinessCheck(
     /// <summary>SQL shows neither the free space on a host nor whether the configured commands can reach it.</summary>
     async Task<RepairRequirement[]> CheckHostAsync(RepairTarget member, CancellationToken cancellation)
     {
-        var options = directory.OptionsOf(member.Cluster);
+        var options = lookup.OptionsOf(member.Cluster);
         if (options.CheckCommand.Count == 0)
         {
-            return options.StopCommand.Count + options.RejoinCommand.Count > 0
-                ?
-                [
-                    Advice(
-                        "host",
-                        "Only 'checkCommand' under 'repair' can test what a dry run leaves out, such as room for a copy."
-                    ),
-                ]
-                : [];
+            const string Untested =
+                "Only 'checkCommand' under 'repair' can test what a dry run leaves out, such as room for a copy.";
+            return options.StopCommand.Count + options.RejoinCommand.Count > 0 ? [Advice("host", Untested)] : [];
         }
-        var command = directory.GetCommand(one => one.CheckCommand, member.Cluster, member.ToInstance());
+        var command = lookup.GetCommand(one => one.CheckCommand, member.Cluster, member.ToInstance());
         var result = await command.RunAsync(timeouts.Observation, time, cancellation);
         return [new("host", result.IsDone, result.Outcome)];
     }

@@ -7,7 +7,7 @@ namespace Primacy.Repair.Readiness;
 /// <summary>Keeps the readiness of the clusters that may be repaired up to date.</summary>
 internal sealed class RepairReadinessMonitor(
     SnapshotFeed feed,
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairReadinessCheck check,
     TimeProvider time
 )
@@ -48,7 +48,7 @@ internal sealed class RepairReadinessMonitor(
     /// <summary>Checks the clusters that are due, one at a time. Those in trouble get no additional load.</summary>
     public async Task RefreshAsync(CancellationToken cancellation)
     {
-        foreach (var cluster in directory.Clusters.Where(one => one.Repair is not RepairMode.Observe))
+        foreach (var cluster in lookup.Clusters.Where(one => one.Repair is not RepairMode.Observe))
         {
             if (
                 IsOlder(cluster.Name, Interval)

@@ -14,10 +14,8 @@ internal sealed class DirectoryCopy(CopyProgress progress)
     /// Copies a data directory. Directories outside of it, which are linked from it, are copied to new ones beside
     /// them, so that neither copy changes the other.
     /// </summary>
-    /// <param name="from">The data directory.</param>
     /// <param name="to">The new directory, which must not exist.</param>
     /// <param name="nameCopy">Returns the name of the copy of a linked directory.</param>
-    /// <param name="cancellation">Cancels the copy.</param>
     public void CopyServer(string from, string to, Func<string, string> nameCopy, CancellationToken cancellation)
     {
         progress.Start(GetSize(from) + LinkedDirectories(from).Sum(link => GetSize(link.Target)));
@@ -89,8 +87,8 @@ internal sealed class CopyProgress(Action<string> report, TimeProvider time)
 
     long _total;
     long _copied;
-    long _startedAt;
-    long _reportedAt;
+    long _startedAt = time.GetTimestamp();
+    long _reportedAt = time.GetTimestamp();
 
     public void Start(long total)
     {
@@ -118,20 +116,12 @@ internal sealed class CopyProgress(Action<string> report, TimeProvider time)
 }
 
 /// <summary>Reads the progress that pg_basebackup prints: "123/456 kB (26%), 0/1 tablespace".</summary>
-internal sealed partial class BackupProgress
+internal sealed partial class BackupProgress(CopyProgress progress)
 {
-    readonly CopyProgress _progress;
-
-    public BackupProgress(CopyProgress progress)
-    {
-        _progress = progress;
-        progress.Start(0);
-    }
-
     public void Read(string line)
     {
         if (Sizes().Match(line) is { Success: true } match)
-            _progress.Set(Kilobytes(match.Groups[1]), Kilobytes(match.Groups[2]));
+            progress.Set(Kilobytes(match.Groups[1]), Kilobytes(match.Groups[2]));
     }
 
     static long Kilobytes(Group digits) => long.Parse(digits.ValueSpan, CultureInfo.InvariantCulture) * 1024;

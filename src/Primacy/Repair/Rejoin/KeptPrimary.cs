@@ -31,7 +31,6 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
     /// Checks that it is a primary to which this host can connect, and reads its identity and timelines.
     /// </summary>
     /// <param name="local">The server on this host, which must be another one.</param>
-    /// <param name="cancellation">Cancels it.</param>
     /// <exception cref="RejoinException">It is not a primary, or the server on this host itself.</exception>
     public async Task IdentifyAsync(LocalServer local, CancellationToken cancellation)
     {

@@ -99,7 +99,6 @@ internal sealed partial class LocalServer
     static bool IsProcessGone(Exception e, string path) =>
         e is IOException or UnauthorizedAccessException && path.StartsWith("/proc/", StringComparison.Ordinal);
 
-    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="programs">The directory of PostgreSQL's programs; null to find it.</param>
     /// <param name="configFile">The configuration file; null for that of the last start.</param>
     /// <exception cref="RejoinException">It is not a data directory, or the programs are missing.</exception>
@@ -206,11 +205,9 @@ internal sealed partial class LocalServer
 }
 
 /// <summary>The control data of a server. See https://www.postgresql.org/docs/current/app-pgcontroldata.html.</summary>
-/// <param name="System">The system identifier.</param>
 /// <param name="State">The state, such as "shut down".</param>
 /// <param name="Checkpoint">Start of the latest checkpoint's record, the last one after a clean shutdown.</param>
 /// <param name="Timeline">The newest timeline that the server has reached.</param>
-/// <param name="SegmentBytes">The size of a WAL segment.</param>
 /// <param name="HasHints">Whether pg_rewind finds all changed pages: with checksums or wal_log_hints.</param>
 internal sealed record ControlData(
     string System,

@@ -15,7 +15,6 @@ internal sealed class PostgresPrograms(string directory, ConnectionSettings prim
     /// Runs a program of PostgreSQL. Its password is in the environment, which other users cannot read.
     /// </summary>
     /// <param name="name">The program, such as pg_rewind.</param>
-    /// <param name="arguments">Its arguments.</param>
     /// <param name="cancellation">Ends the program.</param>
     /// <param name="report">Receives each line of the standard error.</param>
     public Task<ProgramResult> RunAsync(

@@ -122,7 +122,7 @@ internal sealed partial class RejoinDirectories : IDisposable
     /// <summary>Checks whether the data directory can be replaced by another one.</summary>
     public void CheckReplaceable()
     {
-        if (Volume.Of(Data).Path == Data)
+        if (MountPointOf(Data) == Data)
             throw new RejoinException(
                 $"{Data} is a mount point and cannot be replaced: move the data to a subdirectory first"
             );
@@ -132,7 +132,7 @@ internal sealed partial class RejoinDirectories : IDisposable
     /// <param name="needed">The bytes needed beside each directory.</param>
     public static void CheckRoom(IEnumerable<(string Directory, long Bytes)> needed)
     {
-        foreach (var volume in needed.GroupBy(one => Volume.Of(Path.GetDirectoryName(one.Directory)!).Path))
+        foreach (var volume in needed.GroupBy(one => MountPointOf(Path.GetDirectoryName(one.Directory)!)))
         {
             var bytes = volume.Sum(one => one.Bytes);
             var free = new DriveInfo(volume.Key).AvailableFreeSpace;
@@ -157,6 +157,13 @@ internal sealed partial class RejoinDirectories : IDisposable
     }
 
     public void Dispose() => _lock?.Dispose();
+
+    static string MountPointOf(string path) =>
+        File.ReadLines("/proc/self/mounts")
+            .Select(line => line.Split(' ')[1].Replace(@"\040", " ", StringComparison.Ordinal))
+            .Where(mount => path == mount || path.StartsWith($"{mount}/", StringComparison.Ordinal))
+            .MaxBy(mount => mount.Length)
+        ?? "/";
 
     /// <summary>Returns a path as /proc shows it, without links in any part. It need not exist.</summary>
     static string ResolveLinks(string path)
@@ -194,19 +201,4 @@ internal sealed partial class RejoinDirectories : IDisposable
 
     [GeneratedRegex(@"\.rejoin-\d{8}-\d{6}$")]
     private static partial Regex FormerSuffix();
-}
-
-/// <summary>A mounted file system.</summary>
-/// <param name="Path">The mount point.</param>
-internal sealed record Volume(string Path)
-{
-    /// <summary>Returns the file system that contains a path.</summary>
-    public static Volume Of(string path) =>
-        new(
-            File.ReadLines("/proc/self/mounts")
-                .Select(line => line.Split(' ')[1].Replace(@"\040", " ", StringComparison.Ordinal))
-                .Where(mount => mount == "/" || path == mount || path.StartsWith($"{mount}/", StringComparison.Ordinal))
-                .MaxBy(mount => mount.Length)
-                ?? "/"
-        );
 }

@@ -411,19 +411,11 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         var runningAt = started;
         var (_, position) = await _primary.ReadPositionAsync(cancellation);
         // One that cannot stream ends at once, and another process takes its place.
-        for (
-            string? receiver = null, former = null;
-            receiver is null
-                || receiver != former
-                || !await _primary.IsFollowedByAsync(
-                    _primary.Settings.ApplicationName,
-                    _startedAt,
-                    position,
-                    cancellation
-                );
-            (former, receiver) = (receiver, _local.FindWalReceiver())
-        )
+        for (string? former = null, receiver = null; ; (former, receiver) = (receiver, _local.FindWalReceiver()))
         {
+            var (isSteady, name) = (receiver is not null && receiver == former, _primary.Settings.ApplicationName);
+            if (isSteady && await _primary.IsFollowedByAsync(name, _startedAt, position, cancellation))
+                return true;
             if (_local.IsRunning)
                 runningAt = time.GetTimestamp();
             else if (time.GetElapsedTime(runningAt) > ProcessTimeout)
@@ -432,7 +424,6 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
                 return false;
             await Task.Delay(TimeSpan.FromMilliseconds(500), time, cancellation);
         }
-        return true;
     }
 
     /// <summary>Reports slots from the time as a primary: without a consumer, they fill the volume with WAL.</summary>

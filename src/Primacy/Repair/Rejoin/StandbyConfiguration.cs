@@ -81,7 +81,6 @@ internal static class StandbyConfiguration
         File.ReadLines(Path.Combine(directory, AutomaticFile)).Contains(ConninfoLine(primary));
 
     /// <summary>Makes the server start as a standby of the primary, whatever its other files contain.</summary>
-    /// <param name="directory">The data directory.</param>
     /// <param name="primary">The primary, and the name under which the standby appears there.</param>
     /// <param name="slot">The replication slot; null for none.</param>
     public static void Write(string directory, ConnectionSettings primary, string? slot)

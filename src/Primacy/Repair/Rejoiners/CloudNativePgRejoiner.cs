@@ -1,4 +1,3 @@
-using Primacy.Kubernetes;
 using Primacy.Repair.Fencing;
 
 namespace Primacy.Repair.Rejoiners;
@@ -7,27 +6,23 @@ namespace Primacy.Repair.Rejoiners;
 /// Replaces a fenced pod of CloudNativePG and then lifts the fence. A former primary is rewound when its pod starts,
 /// fenced or not, so the deletion is the last moment at which an objection saves its data.
 /// </summary>
-internal sealed class CloudNativePgRejoiner(
-    RepairDirectory directory,
-    Func<KubernetesConnection?> connect,
-    TimeProvider time
-) : IRejoiner
+internal sealed class CloudNativePgRejoiner(ServerLookup lookup, TimeProvider time) : IRejoiner
 {
     public string Name => CloudNativePgFence.Slug;
 
     public string Fence => CloudNativePgFence.Slug;
 
-    public bool IsLosslessOnly(string cluster) => !directory.OptionsOf(cluster).RejoinsWithoutCopy;
+    public bool IsLosslessOnly(string cluster) => !lookup.OptionsOf(cluster).RejoinsWithoutCopy;
 
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         RepairTarget keep,
         CancellationToken cancellation
-    ) => Describe(await CloudNativePgInstance.FindAsync(connect(), directory.FindPod(loser), cancellation));
+    ) => Describe(await CloudNativePgInstance.FindAsync(lookup, loser, cancellation));
 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation)
     {
-        var instance = await CloudNativePgInstance.FindAsync(connect(), directory.FindPod(request.Loser), cancellation);
+        var instance = await CloudNativePgInstance.FindAsync(lookup, request.Loser, cancellation);
         if (request.FindRefusal(Describe(instance)) is { } refusal)
             return refusal;
         if (await instance!.Api.DeleteAsync(instance.Uid, cancellation) is { } rejection)

@@ -1,7 +1,7 @@
 namespace Primacy.Repair.Rejoiners;
 
 /// <summary>Runs the configured command, such as <c>primacy rejoin</c> or <c>repmgr node rejoin</c> over ssh.</summary>
-internal sealed class CommandRejoiner(RepairDirectory directory, TimeProvider time) : IRejoiner
+internal sealed class CommandRejoiner(ServerLookup lookup, TimeProvider time) : IRejoiner
 {
     public string Name => "command";
 
@@ -15,9 +15,9 @@ internal sealed class CommandRejoiner(RepairDirectory directory, TimeProvider ti
     {
         var command = CommandFor(request.Loser, request.Keep);
         return request.FindRefusal(command.Availability)
-            ?? await command.RunAsync(directory.OptionsOf(request.Loser.Cluster).RejoinTimeout, time, cancellation);
+            ?? await command.RunAsync(lookup.OptionsOf(request.Loser.Cluster).RejoinTimeout, time, cancellation);
     }
 
     RepairCommand CommandFor(RepairTarget loser, RepairTarget keep) =>
-        directory.GetCommand(options => options.RejoinCommand, loser.Cluster, loser.ToInstance(), keep.ToInstance());
+        lookup.GetCommand(options => options.RejoinCommand, loser.Cluster, loser.ToInstance(), keep.ToInstance());
 }

@@ -11,7 +11,7 @@ namespace Primacy.Repair.Rejoiners;
 /// Has Patroni replace the data of a member by a new copy. See
 /// https://patroni.readthedocs.io/en/latest/rest_api.html#reinitialize-endpoint.
 /// </summary>
-internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider time) : IRejoiner
+internal sealed class PatroniRejoiner(ServerLookup lookup, TimeProvider time) : IRejoiner
 {
     /// <summary>A member that does not answer must not use up the time for the whole check.</summary>
     static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(4);
@@ -28,7 +28,7 @@ internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider ti
 
     public bool IsManagersOwn => true;
 
-    public bool IsLosslessOnly(string cluster) => !directory.OptionsOf(cluster).RejoinsWithoutCopy;
+    public bool IsLosslessOnly(string cluster) => !lookup.OptionsOf(cluster).RejoinsWithoutCopy;
 
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
@@ -56,7 +56,7 @@ internal sealed class PatroniRejoiner(RepairDirectory directory, TimeProvider ti
         return new StepResult(status == 200, $"Patroni returned HTTP {status}: {message}.");
     }
 
-    PatroniOptions? OptionsOf(RepairTarget server) => directory.FindCluster(server.Cluster)?.Managers.Patroni;
+    PatroniOptions? OptionsOf(RepairTarget server) => lookup.FindCluster(server.Cluster)?.Managers.Patroni;
 
     /// <summary>
     /// Tries the right to request changes, which is the same for all of them. Patroni checks it first, and then rejects

@@ -1,6 +1,5 @@
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
-using Primacy.Kubernetes.Presets;
 using Primacy.Repair.Fencing;
 
 namespace Primacy.Repair.Rejoiners;
@@ -9,8 +8,7 @@ namespace Primacy.Repair.Rejoiners;
 /// Waits for the successor of a deleted pod. Bitnami's images, Patroni and CloudNativePG make a former primary a
 /// standby when its pod starts.
 /// </summary>
-internal sealed class PodRejoiner(RepairDirectory directory, Func<KubernetesConnection?> connect, TimeProvider time)
-    : IRejoiner
+internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRejoiner
 {
     static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
@@ -28,14 +26,10 @@ internal sealed class PodRejoiner(RepairDirectory directory, Func<KubernetesConn
         CancellationToken cancellation
     )
     {
-        if (directory.FindPod(loser) is not { } pod || connect() is not { } connection)
+        if (lookup.FindPod(loser) is not { } pod || lookup.Kubernetes is not { } connection)
             return ActionAvailability.NotApplicable;
-        var preset = directory
-            .FindCluster(loser.Cluster)
-            ?.Labels.FirstOrDefault(label => label.Name == "preset")
-            ?.Value;
         return
-            BuiltInPresets.All.FirstOrDefault(one => one.Name == preset) is { Manager: var manager }
+            lookup.FindPreset(loser.Cluster) is { Manager: var manager }
             && await new PodClient(connection, pod).FindAsync(cancellation) is { Metadata.OwnerReferences: not null }
             ? new ActionAvailability.Possible(
                 $"Waits for the new pod {pod}, in which {manager} rewinds or replaces the data without keeping a copy.",
@@ -48,7 +42,7 @@ internal sealed class PodRejoiner(RepairDirectory directory, Func<KubernetesConn
     }
 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
-        directory.FindPod(request.Loser) is { } pod && connect() is { } connection
+        lookup.FindPod(request.Loser) is { } pod && lookup.Kubernetes is { } connection
             ? await WaitForNewPodAsync(connection, pod, time, cancellation)
             : StepResult.Failed($"The pod of {request.Loser.Instance} is no longer discovered.");
 

@@ -10,7 +10,7 @@ namespace Primacy.Repair.Routers;
 /// The primary is changed by a promotion in pgpool's state, not by detaching the former one. That would run
 /// failover_command, which usually promotes the attached backend with the lowest number, even if it is a standby.
 /// </remarks>
-internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
+internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
 {
     const string NoLogin =
         "Primacy cannot move pgpool without a login: set 'user' and 'passwordFile' under 'managers: pcp'.";
@@ -24,7 +24,7 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
     /// <summary>Logs in at every pgpool, and returns why that fails, as a sentence; null if it works.</summary>
     public async Task<string?> FindObstacleAsync(string cluster, CancellationToken cancellation)
     {
-        if (directory.FindCluster(cluster) is not { Managers.Pgpools.Count: > 0 } options)
+        if (lookup.FindCluster(cluster) is not { Managers.Pgpools.Count: > 0 } options)
             return null;
         if (options.Managers.Pcp is null)
             return NoLogin;
@@ -39,7 +39,7 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
         RepairTarget keep,
         CancellationToken cancellation
     ) =>
-        directory.FindCluster(keep.Cluster)?.Managers.Pcp is null ? ActionAvailability.NotApplicable
+        lookup.FindCluster(keep.Cluster)?.Managers.Pcp is null ? ActionAvailability.NotApplicable
         : await FindObstacleAsync(keep.Cluster, cancellation) is { } obstacle
             ? new ActionAvailability.Impossible(
                 obstacle,
@@ -82,7 +82,7 @@ internal sealed class PgpoolRouter(RepairDirectory directory, TimeProvider time)
         CancellationToken cancellation
     )
     {
-        if (directory.FindCluster(view.Cluster) is not { Managers.Pgpools.Count: > 0 } cluster)
+        if (lookup.FindCluster(view.Cluster) is not { Managers.Pgpools.Count: > 0 } cluster)
             return StepResult.Done("No pgpool is configured.");
         if (cluster.Managers.Pcp is null)
             return StepResult.Failed(NoLogin);

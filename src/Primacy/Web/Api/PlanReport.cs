@@ -148,7 +148,7 @@ internal sealed record PlanApprovalBody
 internal sealed record PlanStepReport(string Kind, string? Means, string Precondition, string Action, string Effect)
 {
     public static PlanStepReport From(PlanStep step) =>
-        new(step.Slug, step.Means, step.Precondition, step.Action, step.Effect);
+        new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect);
 }
 
 /// <summary>A reason why there is no plan, as the API returns it.</summary>
@@ -245,7 +245,7 @@ internal sealed record RunStepReport(
 )
 {
     public static RunStepReport From(RepairRunStep step) =>
-        new(step.Slug, step.Means, step.Action, Word(step.State), step.BegunAt, step.EndedAt, step.Outcome);
+        new(step.Slug, step.Method, step.Action, Word(step.State), step.BegunAt, step.EndedAt, step.Outcome);
 
     static string Word(RepairStepState state) =>
         state switch

@@ -9,7 +9,7 @@ internal sealed class PlanRoutes(
     ClusterLookup clusters,
     RepairCoordinator repairs,
     DivergenceMonitor divergences,
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairAutomation automation,
     RepairLog log
 )
@@ -53,7 +53,7 @@ internal sealed class PlanRoutes(
         var name = request.Cluster;
         var status =
             await repairs.GetStatusAsync(name, request.Query("keep"), request.Aborted) ?? throw clusters.NotFound(name);
-        var cluster = directory.FindCluster(name);
+        var cluster = lookup.FindCluster(name);
         return PlanReport.From(status, divergences.GetLatest(name)) with
         {
             Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),

@@ -9,7 +9,7 @@ namespace Primacy.Web.Live;
 
 /// <summary>Creates the fragment with fences, automation, the standing order and the readiness for repairs.</summary>
 internal sealed class RepairControlFragment(
-    RepairDirectory directory,
+    ServerLookup lookup,
     RepairAutomation automation,
     RepairLog log,
     RepairReadinessMonitor readiness
@@ -19,7 +19,7 @@ internal sealed class RepairControlFragment(
 
     public IEnumerable<PageFragment> Of(ClusterSnapshot snapshot)
     {
-        if (directory.FindCluster(snapshot.Cluster) is not { Repair: not RepairMode.Observe } cluster)
+        if (lookup.FindCluster(snapshot.Cluster) is not { Repair: not RepairMode.Observe } cluster)
             return [];
         var lines = FenceLines(snapshot)
             .Concat(AutomationLines(cluster))

@@ -82,7 +82,7 @@ internal sealed record PlanSection
                 Run = run,
                 Refusals = [.. refused.Refusals.Take(LinesMax).Select(Shortened)],
                 Choices = refused.Refusals.Any(one =>
-                    one.Code is RefusalCode.Undecidable or RefusalCode.PartnersDisagree
+                    one.Code is RefusalCode.Undecidable or RefusalCode.MembersDisagree
                 )
                     // A link needs the full name; primaries with a longer one can be chosen on the command line.
                     ? [.. primaries.Where(name => name.Length <= PageText.NameMax).Take(LinesMax)]

@@ -60,14 +60,14 @@ public sealed class DivergenceReaderTests
         // Of 100 rows with the same keys, each side has deleted two others; one more is from ON CONFLICT.
         Assert.Equal(97, Find(result, "accounts").ClashingKeys);
         Assert.Equal(
-            (TableFate.Truncated, 1),
-            (Find(result, "emptied").Sides[0].Fate, Find(result, "emptied").Conflicts)
+            (TableChangeKind.Truncated, 1),
+            (Find(result, "emptied").Sides[0].Kind, Find(result, "emptied").Conflicts)
         );
-        Assert.Equal(TableFate.Rewritten, Find(result, "rewritten").Sides[0].Fate);
-        Assert.Equal(TableFate.Dropped, Find(result, "dropped").Sides[0].Fate);
+        Assert.Equal(TableChangeKind.Rewritten, Find(result, "rewritten").Sides[0].Kind);
+        Assert.Equal(TableChangeKind.Dropped, Find(result, "dropped").Sides[0].Kind);
         Assert.Equal(
-            (TableFate.Created, 1),
-            (Find(result, "created").Sides[1].Fate, Find(result, "created").Sides[1].Inserted)
+            (TableChangeKind.Created, 1),
+            (Find(result, "created").Sides[1].Kind, Find(result, "created").Sides[1].Inserted)
         );
         Assert.Contains(result.Sequences, sequence => sequence.Name == "accounts_serial_seq");
     }

@@ -57,9 +57,9 @@ public sealed class CloudNativePgFenceTests(ControlPlaneFixture kube)
         await Eventually.Holds(async () => await ReadAsync(clusters) is not null, "the resource is served");
         await plane.SendAsync(HttpMethod.Post, clusters, Parse(Cluster));
         await plane.CreateAsync(space, Parse(Pod));
-        var directory = lab.Configure(RepairOptions.Default, pod);
-        var fence = new CloudNativePgFence(directory, () => plane.Admin, TimeProvider.System);
-        var rejoiner = new CloudNativePgRejoiner(directory, () => plane.Admin, TimeProvider.System);
+        var lookup = lab.Configure(RepairOptions.Default, new(pod, plane.Admin));
+        var fence = new CloudNativePgFence(lookup, TimeProvider.System);
+        var rejoiner = new CloudNativePgRejoiner(lookup, TimeProvider.System);
         var order = await FenceLab.OrderAsync(fence, await lab.GetTargetAsync());
         var approved = (ActionAvailability.Possible)
             await rejoiner.CheckAvailabilityAsync(order.Loser, order.Loser, Cancellation);

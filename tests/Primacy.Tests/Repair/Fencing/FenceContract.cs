@@ -1,4 +1,6 @@
 using Npgsql;
+using Primacy.Evidence;
+using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Primacy.Lab;
 using Primacy.Monitoring;
@@ -153,21 +155,16 @@ internal sealed class FenceLab : IAsyncDisposable
     }
 
     /// <summary>Returns a configuration that contains only this server.</summary>
-    public RepairDirectory Configure(RepairOptions options, PodName? pod = null)
+    public ServerLookup Configure(RepairOptions options, FixedPod? pod = null, ManagerOptions? managers = null)
     {
         var server = new InstanceOptions(new(WalEvidenceLab.Id(1), Loser.Host, Loser.RealPort), Settings);
-        return new(
-            () =>
-                [
-                    new()
-                    {
-                        Name = "orders",
-                        Instances = [server],
-                        RepairOptions = options,
-                    },
-                ],
-            (_, _) => pod
-        );
+        var cluster = new ClusterOptions
+        {
+            Name = "orders",
+            Instances = [server],
+            RepairOptions = options,
+        };
+        return new(() => [cluster with { Managers = managers ?? cluster.Managers }], pod);
     }
 
     /// <summary>Requests the action that is available now.</summary>
@@ -196,4 +193,10 @@ internal sealed class FenceLab : IAsyncDisposable
         );
 
     public ValueTask DisposeAsync() => Servers.DisposeAsync();
+}
+
+/// <summary>A discovery that finds the same pod for every server.</summary>
+sealed record FixedPod(PodName Pod, KubernetesConnection Connection) : IPodDiscovery
+{
+    public PodName? FindPod(string cluster, InstanceId instance) => Pod;
 }

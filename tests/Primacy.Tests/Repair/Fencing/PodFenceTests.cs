@@ -141,7 +141,10 @@ public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContr
     public async Task CheckAvailability_TokenUnreadable_ReturnsError()
     {
         using var connection = UnreadableTokenFile.Connect(_directory);
-        var fence = new PodFence(_ => new PodName("shop", Pod), () => connection, _ => null, TimeProvider.System);
+        var fence = new PodFence(
+            new ServerLookup(() => [], new FixedPod(new("shop", Pod), connection)),
+            TimeProvider.System
+        );
 
         var availability = await fence.CheckAvailabilityAsync(
             new RepairTarget("c", new("db-0"), "10.0.0.1", 5432, new(1), new(1), DateTimeOffset.UnixEpoch),
@@ -159,7 +162,7 @@ public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContr
     public async Task CheckAvailability_NoPod_IsNotApplicable()
     {
         await using var fixture = await FenceLab.StartAsync();
-        var fence = new PodFence(_ => null, () => null, _ => fixture.Settings, TimeProvider.System);
+        var fence = new PodFence(fixture.Configure(RepairOptions.Default), TimeProvider.System);
 
         Assert.Equal(
             ActionAvailability.NotApplicable,
@@ -187,7 +190,7 @@ public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContr
     }
 
     PodFence Deletion(FenceLab fixture, KubernetesConnection connection) =>
-        new(_ => new PodName(_space, Pod), () => connection, _ => fixture.Settings, TimeProvider.System);
+        new(fixture.Configure(RepairOptions.Default, new(new(_space, Pod), connection)), TimeProvider.System);
 
     /// <summary>
     /// Creates a pod that is assigned to a node, so that it only disappears when the kubelet confirms its end.

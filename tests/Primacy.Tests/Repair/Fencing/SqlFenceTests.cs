@@ -36,7 +36,7 @@ public sealed class SqlFenceTests : FenceContract
             Assert.Equal(PostgresErrorCodes.ObjectNotInPrerequisiteState, refused.SqlState);
         }
         var stands = await fixture.Servers.QueryAsync(1, "SELECT pg_current_wal_flush_lsn()::text");
-        Assert.True(outcome.StandsAt <= Lsn.Parse(stands));
+        Assert.True(outcome.StoppedAt <= Lsn.Parse(stands));
         Assert.Contains("Connections to \"bil ling\", orders are rejected", outcome.Evidence, StringComparison.Ordinal);
         Assert.Contains("ALTER DATABASE orders ALLOW_CONNECTIONS true;", outcome.Evidence, StringComparison.Ordinal);
     }
@@ -121,10 +121,8 @@ public sealed class SqlFenceTests : FenceContract
     public async Task Fence_LeavesTheDatabaseOfAManagerOpen()
     {
         await using var fixture = await FenceLab.StartAsync();
-        var block = new SqlFence(_ => fixture.Settings, TimeProvider.System)
-        {
-            FindManagedDatabases = _ => ["bil ling"],
-        };
+        var lookup = fixture.Configure(RepairOptions.Default, managers: new() { Repmgr = new("bil ling") });
+        var block = new SqlFence(lookup, TimeProvider.System);
 
         Assert.IsType<FenceResult.Fenced>(
             await block.FenceNowAsync(await fixture.GetTargetAsync(), () => null, Cancellation)
@@ -206,5 +204,5 @@ public sealed class SqlFenceTests : FenceContract
         Assert.Contains("--reopen, or: ALTER DATABASE", why, StringComparison.Ordinal);
     }
 
-    static SqlFence Block(FenceLab fixture) => new(_ => fixture.Settings, TimeProvider.System);
+    static SqlFence Block(FenceLab fixture) => new(fixture.Configure(RepairOptions.Default), TimeProvider.System);
 }

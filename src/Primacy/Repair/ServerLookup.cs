@@ -1,3 +1,4 @@
+using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
@@ -7,16 +8,16 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>Finds the current configuration of the servers in a plan, which a reload may have changed.</summary>
-/// <param name="clusters">Returns the monitored clusters.</param>
-/// <param name="findPod">Returns the pod of an instance; null if it was not discovered in Kubernetes.</param>
-internal sealed class RepairDirectory(
-    Func<IReadOnlyList<ClusterOptions>> clusters,
-    Func<string, InstanceId, PodName?> findPod
-)
+internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null)
 {
+    /// <inheritdoc cref="IPodDiscovery.Connection"/>
+    public KubernetesConnection? Kubernetes => discovery?.Connection;
+
     public IReadOnlyList<ClusterOptions> Clusters => clusters();
 
     public ClusterOptions? FindCluster(string name) => clusters().FirstOrDefault(one => one.Name == name);
+
+    public RepairMode ModeOf(string cluster) => FindCluster(cluster)?.Repair ?? RepairMode.Observe;
 
     public RepairOptions OptionsOf(string cluster) => FindCluster(cluster)?.RepairOptions ?? RepairOptions.Default;
 
@@ -57,7 +58,7 @@ internal sealed class RepairDirectory(
     public InstanceOptions? FindInstance(string cluster, InstanceId instance) =>
         FindCluster(cluster)?.Instances.FirstOrDefault(one => one.Instance.Id == instance);
 
-    public PodName? FindPod(RepairTarget target) => findPod(target.Cluster, target.Instance);
+    public PodName? FindPod(RepairTarget target) => discovery?.FindPod(target.Cluster, target.Instance);
 
     /// <summary>
     /// Returns the connection settings of a server; null if it is no longer monitored at its address.
@@ -79,5 +80,15 @@ internal sealed class RepairDirectory(
         string cluster,
         Instance server,
         Instance? primary = null
-    ) => new(select(OptionsOf(cluster)), cluster, findPod(cluster, server.Id)?.Namespace, server, primary);
+    ) => new(select(OptionsOf(cluster)), cluster, discovery?.FindPod(cluster, server.Id)?.Namespace, server, primary);
+}
+
+/// <summary>Finds the pods of the servers that were discovered in Kubernetes.</summary>
+internal interface IPodDiscovery
+{
+    /// <summary>The connection to the API server; null if it is unreachable or not configured.</summary>
+    KubernetesConnection? Connection { get; }
+
+    /// <summary>Returns the pod of an instance; null if the instance was not discovered in Kubernetes.</summary>
+    PodName? FindPod(string cluster, InstanceId instance);
 }

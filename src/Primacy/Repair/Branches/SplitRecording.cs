@@ -9,18 +9,10 @@ namespace Primacy.Repair.Branches;
 /// Copies the WAL of one primary of a split. No fence waits for it, so unlike a <see cref="BranchRecording"/> it takes
 /// whatever the server still has, rarely flushes, and can continue after a lost connection.
 /// </summary>
-/// <param name="target">The server.</param>
 /// <param name="fork">The fork; null if it is unknown.</param>
 /// <param name="bytesMax">This server's share of the store.</param>
-/// <param name="store">The place of the files.</param>
-/// <param name="time">The clock.</param>
-internal sealed class ClaimantRecording(
-    RepairTarget target,
-    Lsn? fork,
-    long bytesMax,
-    SplitStore store,
-    TimeProvider time
-) : IDisposable
+internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesMax, SplitStore store, TimeProvider time)
+    : IDisposable
 {
     /// <summary>Transactions that commit after the fork may have changed rows before it.</summary>
     const ulong SegmentsBeforeFork = 2;
