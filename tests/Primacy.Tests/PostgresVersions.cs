@@ -1,21 +1,47 @@
+using Primacy.Lab;
 using Primacy.Lab.Binaries;
+using Primacy.Lab.Servers;
 using Xunit;
+
+[assembly: AssemblyFixture(typeof(Primacy.Tests.PostgresVersions))]
 
 namespace Primacy.Tests;
 
-/// <summary>The PostgreSQL versions for tests with real servers.</summary>
-public static class PostgresVersions
+/// <summary>
+/// The PostgreSQL versions for tests with real servers. They are installed before the first test, so that tests
+/// without a version all get the same one: the newest that has every program.
+/// </summary>
+public sealed class PostgresVersions : IAsyncLifetime
 {
-    /// <summary>True to test all supported versions, which takes longer and may require downloads.</summary>
-    public static bool AreAllWanted { get; } = Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1";
+    /// <summary>True to test every supported version, not only the oldest and the newest.</summary>
+    public static bool AreAllWanted { get; } = Environment.GetEnvironmentVariable("PRIMACY_TEST_VERSIONS") == "all";
 
-    /// <summary>Major versions; null is the newest installed one.</summary>
-    public static TheoryData<int?> Tested { get; } =
+    public static TheoryData<int?> Tested { get; } = UpTo(PostgresSource.MajorMax);
+
+    /// <summary>The only build of the newest version has no pg_rewind.</summary>
+    public static TheoryData<int?> WithRewind { get; } = UpTo(PostgresSource.DownloadedMajor);
+
+    public async ValueTask InitializeAsync()
+    {
+        foreach (var major in Majors(PostgresSource.MajorMax).Append(PostgresSource.DownloadedMajor).Distinct())
+        {
+            try
+            {
+                await PostgresSource.GetAsync(major, ServerAccount.Choose(), null, CancellationToken.None);
+            }
+            catch (LabException)
+            {
+                // The tests that need this version report the reason; the others can run.
+            }
+        }
+    }
+
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    static TheoryData<int?> UpTo(int newest) => [.. Majors(newest).Select(major => (int?)major)];
+
+    static IEnumerable<int> Majors(int newest) =>
         AreAllWanted
-            ? new(
-                Enumerable
-                    .Range(PostgresSource.MajorMin, PostgresSource.MajorMax - PostgresSource.MajorMin + 1)
-                    .Select(major => (int?)major)
-            )
-            : new() { (int?)null };
+            ? Enumerable.Range(PostgresSource.MajorMin, newest - PostgresSource.MajorMin + 1)
+            : [PostgresSource.MajorMin, newest];
 }

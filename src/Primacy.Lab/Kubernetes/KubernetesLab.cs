@@ -151,8 +151,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
 
     string VolumeOf(string pod) => Path.Combine(_directory, "volumes", $"{Release.Namespace}.data-{pod}");
 
-    const int StartAttemptsMost = 3;
-
     /// <summary>Starts the control plane and the pods, and returns when all pods are ready.</summary>
     public static async Task<KubernetesLab> StartAsync(
         KubernetesLabOptions options,
@@ -168,7 +166,7 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         try
         {
             progress?.Report($"Starting a Kubernetes {plane.Version} control plane");
-            lab._plane = await lab.StartPlaneAsync(plane, cancellation);
+            lab._plane = await LabControlPlane.StartAsync(lab._directory, plane, lab._time, cancellation);
             progress?.Report($"Starting {options.Replicas} pods of Bitnami's postgresql-ha chart");
             await lab.BeginAsync(repmgr, progress, cancellation);
             return lab;
@@ -177,22 +175,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         {
             await lab.DisposeAsync();
             throw;
-        }
-    }
-
-    async Task<LabControlPlane> StartPlaneAsync(ControlPlanePrograms programs, CancellationToken cancellation)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                var directory = Directory.CreateDirectory(Path.Combine(_directory, $"plane-{attempt}")).FullName;
-                return await LabControlPlane.StartAsync(directory, programs, _time, cancellation);
-            }
-            catch (LabException failure) when (failure.IsPortTaken && attempt < StartAttemptsMost)
-            {
-                // Another process took a port in the meantime; the next attempt uses others.
-            }
         }
     }
 

@@ -14,6 +14,8 @@ internal sealed class LabControlPlane : IAsyncDisposable
 {
     const string Administrator = "CN=kubernetes-admin, O=system:masters";
 
+    const int StartAttemptsMax = 3;
+
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     readonly string _directory;
@@ -51,7 +53,7 @@ internal sealed class LabControlPlane : IAsyncDisposable
 
     string EtcdServer => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_etcdPort}");
 
-    /// <summary>Starts the control plane, and returns when it is ready to run pods.</summary>
+    /// <summary>Starts the control plane below a directory, and returns when it accepts pods.</summary>
     public static async Task<LabControlPlane> StartAsync(
         string directory,
         ControlPlanePrograms programs,
@@ -59,20 +61,22 @@ internal sealed class LabControlPlane : IAsyncDisposable
         CancellationToken cancellation
     )
     {
-        var plane = new LabControlPlane(directory, programs, time);
-        try
+        for (var attempt = 1; ; attempt++)
         {
-            plane._etcd = plane.StartEtcd();
-            await plane.StartApiServerAsync(cancellation);
-            plane._controllers = plane.StartControllers();
-            // Pods are rejected until the namespace has its default service account.
-            await plane.UntilAsync(plane._controllers, plane.HasAccountAsync, cancellation);
-            return plane;
-        }
-        catch (Exception)
-        {
-            await plane.DisposeAsync();
-            throw;
+            var own = Directory.CreateDirectory(Path.Combine(directory, $"plane-{attempt}")).FullName;
+            var plane = new LabControlPlane(own, programs, time);
+            try
+            {
+                await plane.StartProcessesAsync(cancellation);
+                return plane;
+            }
+            catch (Exception failure)
+            {
+                await plane.DisposeAsync();
+                // If another process took a port in the meantime, the next attempt uses others.
+                if (failure is not LabException { IsPortTaken: true } || attempt == StartAttemptsMax)
+                    throw;
+            }
         }
     }
 
@@ -80,7 +84,7 @@ internal sealed class LabControlPlane : IAsyncDisposable
     public async Task StartApiServerAsync(CancellationToken cancellation)
     {
         _apiServer = StartApiServer();
-        await UntilAsync(_apiServer, IsReadyAsync, cancellation);
+        await UntilAsync(_apiServer, token => AnswersAsync("readyz", token), cancellation);
     }
 
     /// <summary>Kills the API server with SIGKILL, which interrupts watches in the middle of a line.</summary>
@@ -94,6 +98,18 @@ internal sealed class LabControlPlane : IAsyncDisposable
             if (process is not null)
                 await process.KillAsync();
         }
+    }
+
+    async Task StartProcessesAsync(CancellationToken cancellation)
+    {
+        _etcd = StartEtcd();
+        await StartApiServerAsync(cancellation);
+        await UntilAsync(_apiServer!, token => AnswersAsync("api/v1/namespaces/default", token), cancellation);
+        if (!_programs.RunsControllers)
+            return;
+        _controllers = StartControllers();
+        // Pods are rejected until the namespace has its default service account.
+        await UntilAsync(_controllers, token => Client.HasAccountAsync("default", token), cancellation);
     }
 
     LabProcess StartEtcd() =>
@@ -123,6 +139,8 @@ internal sealed class LabControlPlane : IAsyncDisposable
             $"--client-ca-file={At("ca.crt")}",
             $"--cert-dir={_directory}",
             "--authorization-mode=RBAC",
+            // This plugin requires the default service accounts, which the controllers create.
+            $"--{(_programs.RunsControllers ? "enable" : "disable")}-admission-plugins=ServiceAccount",
             "--service-account-issuer=https://kubernetes.default.svc",
             $"--service-account-signing-key-file={At("accounts.key")}",
             $"--service-account-key-file={At("accounts.key")}",
@@ -180,11 +198,11 @@ internal sealed class LabControlPlane : IAsyncDisposable
         };
     }
 
-    async Task<bool> IsReadyAsync(CancellationToken cancellation)
+    async Task<bool> AnswersAsync(string path, CancellationToken cancellation)
     {
         try
         {
-            using var response = await Client.Http.GetAsync(new Uri($"{Server}/readyz"), cancellation);
+            using var response = await Client.Http.GetAsync(new Uri($"{Server}/{path}"), cancellation);
             return response.IsSuccessStatusCode;
         }
         catch (HttpRequestException)
@@ -193,8 +211,6 @@ internal sealed class LabControlPlane : IAsyncDisposable
             return false;
         }
     }
-
-    Task<bool> HasAccountAsync(CancellationToken cancellation) => Client.HasAccountAsync("default", cancellation);
 
     string At(string name) => Path.Combine(_directory, name);
 
@@ -211,6 +227,9 @@ internal sealed class LabControlPlane : IAsyncDisposable
 internal sealed partial record ControlPlanePrograms(string Folder, Version Version)
 {
     public const string Variable = "KUBEBUILDER_ASSETS";
+
+    /// <summary>False for etcd and the API server alone, where objects change only by request.</summary>
+    public bool RunsControllers { get; init; } = true;
 
     public string Etcd => Path.Combine(Folder, "etcd");
 

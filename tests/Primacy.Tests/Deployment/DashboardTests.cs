@@ -12,8 +12,6 @@ public sealed class DashboardTests
     const string DataSource = "${datasource}";
     const int CannotFetch = 3;
 
-    static bool MustRun => Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1";
-
     public static TheoryData<string> Names => [.. Dashboard.All.Select(dashboard => dashboard.Name)];
 
     [Theory]
@@ -89,7 +87,7 @@ public sealed class DashboardTests
     [Fact]
     public async Task Dashboards_match_Grafanas_schema()
     {
-        Assert.SkipUnless(MustRun || OnPath("npm"), "npm is not installed, which fetches Grafana's schema");
+        Assert.SkipUnless(OnPath("npm"), "npm is not installed, which fetches Grafana's schema");
 
         using var check = Process.Start(
             new ProcessStartInfo(Path.Combine(Repository.Root, "eng", "dashboards"))
@@ -102,7 +100,7 @@ public sealed class DashboardTests
         var output = await check.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
         await check.WaitForExitAsync(TestContext.Current.CancellationToken);
 
-        Assert.SkipWhen(check.ExitCode == CannotFetch && !MustRun, "Grafana's schema cannot be fetched");
+        Assert.SkipWhen(check.ExitCode == CannotFetch, "Grafana's schema cannot be fetched");
         Assert.True(check.ExitCode == 0, output + await errors);
         Assert.StartsWith($"{Dashboard.All.Count} dashboards", output, StringComparison.Ordinal);
     }

@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using k8s;
 using k8s.Models;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -15,7 +14,7 @@ namespace Primacy.Tests.Deployment;
 
 /// <summary>Installs the chart on a real API server with the real helm.</summary>
 [Trait("Category", "Slow")]
-public sealed partial class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDisposable
+public sealed class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDisposable
 {
     /// <summary>Minimal definitions of the Prometheus operator's custom resources.</summary>
     const string Operator = """
@@ -225,22 +224,8 @@ public sealed partial class InstalledChartTests(ControlPlaneFixture kube) : IAsy
     }
 
     /// <summary>Writes a kubeconfig with a token of the chart's service account.</summary>
-    async Task<string> KubeconfigOfAccountAsync()
-    {
-        var token = await _plane.Client.CoreV1.CreateNamespacedServiceAccountTokenAsync(
-            new Authenticationv1TokenRequest { Spec = new V1TokenRequestSpec { Audiences = [] } },
-            "primacy",
-            _ns,
-            cancellationToken: Cancellation
-        );
-        var file = _directory["kubeconfig"];
-        var text = await File.ReadAllTextAsync(_plane.Kubeconfig + ".token", Cancellation);
-        await File.WriteAllTextAsync(file, Token().Replace(text, $"token: {token.Status.Token}"), Cancellation);
-        return file;
-    }
+    async Task<string> KubeconfigOfAccountAsync() =>
+        _plane.WriteKubeconfig(_directory["kubeconfig"], await _plane.CreateTokenAsync(_ns, "primacy"));
 
     static string Kind(string name) => name.Split('/')[0];
-
-    [GeneratedRegex("token: [0-9a-f]+")]
-    private static partial Regex Token();
 }

@@ -109,10 +109,10 @@ internal static class Promtool
 {
     const string Program = "/usr/bin/promtool";
 
-    /// <summary>Skips the test if promtool is not installed, unless all tests are required.</summary>
+    /// <summary>Skips the test if promtool is not installed.</summary>
     public static void Need() =>
         Assert.SkipUnless(
-            Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1" || File.Exists(Program),
+            File.Exists(Program),
             $"{Program} is not installed (Debian: prometheus)"
         );
 

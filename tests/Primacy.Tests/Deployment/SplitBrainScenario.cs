@@ -107,7 +107,7 @@ public sealed class SplitBrainScenario : IAsyncLifetime
 
     internal void Need() =>
         Assert.SkipUnless(
-            Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1" || Servers.Count > 0,
+            Servers.Count > 0,
             "Prometheus is not installed (Debian: prometheus), and bench/peers has not fetched it"
         );
 

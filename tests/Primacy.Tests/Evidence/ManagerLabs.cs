@@ -9,9 +9,7 @@ static class ManagerLabs
 {
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Returns whether programs are missing and may be skipped. In a full run they are required.</summary>
-    public static bool AreMissing(PeerKind kind) =>
-        !PostgresVersions.AreAllWanted && PeerPrograms.MissingFor(kind).Count > 0;
+    public static bool AreMissing(PeerKind kind) => PeerPrograms.MissingFor(kind).Count > 0;
 
     public static void SkipIfMissing(PeerKind kind) =>
         Assert.SkipWhen(

@@ -14,9 +14,8 @@ public sealed class ApiServerRestartTests
     [Fact]
     public async Task Watches_resume_after_a_restart_of_the_API_server()
     {
-        ControlPlaneAssets.SkipIfMissing();
         var cancellation = TestContext.Current.CancellationToken;
-        await using var plane = await ControlPlane.StartAsync(withControllers: false, cancellation);
+        await using var plane = await ControlPlane.StartAsync();
         await plane.CreateNamespaceAsync("shop");
         await plane.CreateNamespaceAsync("elsewhere");
         await plane.CreateAsync("shop", Manifest.Pod("demo-0", Labels, "10.0.0.1"));
@@ -27,7 +26,7 @@ public sealed class ApiServerRestartTests
         for (var i = 0; i < 20; i++)
             await plane.CreateAsync("elsewhere", Manifest.Pod($"other-{i}", "app=other", "10.7.0.1"));
 
-        await plane.KillApiServerAsync(cancellation);
+        await plane.KillApiServerAsync();
         await Eventually.Holds(
             () =>
                 discovery.Logs.All.Any(line => line.Contains("keeping the last known state", StringComparison.Ordinal)),
@@ -50,9 +49,8 @@ public sealed class ApiServerRestartTests
     [Fact]
     public async Task Known_clusters_are_monitored_while_the_API_server_is_down_at_startup()
     {
-        ControlPlaneAssets.SkipIfMissing();
         var cancellation = TestContext.Current.CancellationToken;
-        await using var plane = await ControlPlane.StartAsync(withControllers: false, cancellation);
+        await using var plane = await ControlPlane.StartAsync();
         await plane.CreateNamespaceAsync("shop");
         await plane.CreateAsync("shop", Manifest.Pod("demo-0", Labels, "10.0.0.1"));
         EquatableArray<Primacy.Kubernetes.Discovery.ExpectedCluster> known;
@@ -62,7 +60,7 @@ public sealed class ApiServerRestartTests
             known = before.Load();
         }
 
-        await plane.KillApiServerAsync(cancellation);
+        await plane.KillApiServerAsync();
         await using var after = RunningDiscovery.Start(plane, "shop", known: known);
 
         await after.ShowsAsync("demo-0=10.0.0.1");

@@ -1,14 +1,12 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using CliWrap;
-using CliWrap.Buffered;
-using CliWrap.Exceptions;
 using k8s;
 using k8s.Models;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
-using Primacy.Tests.Tidy;
+using Primacy.Lab.Kubernetes;
+using Primacy.Lab.Servers;
 using Xunit;
 
 namespace Primacy.Tests.Kubernetes;
@@ -16,80 +14,76 @@ namespace Primacy.Tests.Kubernetes;
 /// <summary>A real etcd and kube-apiserver on free ports, with a temporary data directory.</summary>
 sealed class ControlPlane : IAsyncDisposable
 {
-    readonly string _directory;
+    /// <summary>The variable with the programs of the current version.</summary>
+    public const string Current = "PRIMACY_KUBERNETES";
 
-    ControlPlane(string directory)
+    readonly CleanupProcess _cleanup;
+    readonly LabControlPlane _plane;
+
+    ControlPlane(CleanupProcess cleanup, LabControlPlane plane)
     {
-        _directory = directory;
+        (_cleanup, _plane) = (cleanup, plane);
         Admin = KubernetesConnection.Open(new KubernetesOptions { Kubeconfig = Kubeconfig });
         Client = new k8s.Kubernetes(KubernetesClientConfiguration.BuildConfigFromConfigFile(Kubeconfig));
     }
 
     /// <summary>The kubeconfig of an administrator with a client certificate.</summary>
-    public string Kubeconfig => Path.Combine(_directory, "kubeconfig");
+    public string Kubeconfig => _plane.Kubeconfig;
 
     /// <summary>A connection with all permissions, used to act as operator and kubelet.</summary>
     public KubernetesConnection Admin { get; }
 
     public k8s.Kubernetes Client { get; }
 
-    /// <param name="withControllers">Whether to run the controllers, which create pods and Endpoints.</param>
-    /// <param name="cancellation">Cancels the start.</param>
-    public static Task<ControlPlane> StartAsync(bool withControllers, CancellationToken cancellation) =>
-        StartAsync(ControlPlaneAssets.Assets!, withControllers, cancellation);
-
-    /// <summary>Starts the programs in the given folder.</summary>
-    public static async Task<ControlPlane> StartAsync(
-        string programs,
-        bool withControllers,
-        CancellationToken cancellation
-    )
+    /// <summary>
+    /// Starts the programs that a variable names, by default those of the oldest supported version. Skips the test if
+    /// it is not set.
+    /// </summary>
+    public static async Task<ControlPlane> StartAsync(string variable = ControlPlanePrograms.Variable)
     {
-        // On a busy machine, the script sometimes gives up on a server that is still starting.
-        for (var attempt = 1; ; attempt++)
+        var folder = Environment.GetEnvironmentVariable(variable);
+        Assert.SkipWhen(string.IsNullOrEmpty(folder), $"{variable} names no control plane (see eng/kubernetes)");
+        var programs = new ControlPlanePrograms(folder, new Version()) { RunsControllers = false };
+        var directory = Directory.CreateTempSubdirectory("primacy-kube-").FullName;
+        var cleanup = CleanupProcess.Start(directory);
+        try
         {
-            var directory = Directory.CreateTempSubdirectory("primacy-kube-").FullName;
-            try
-            {
-                await RunScriptAsync(programs, directory, withControllers, cancellation);
-                return new ControlPlane(directory);
-            }
-            catch (CommandExecutionException) when (attempt < 3)
-            {
-                Directory.Delete(directory, recursive: true);
-            }
+            var cancellation = TestContext.Current.CancellationToken;
+            return new(cleanup, await LabControlPlane.StartAsync(directory, programs, TimeProvider.System, cancellation));
+        }
+        catch (Exception)
+        {
+            await cleanup.DisposeAsync();
+            throw;
         }
     }
 
-    static Task RunScriptAsync(
-        string programs,
-        string directory,
-        bool withControllers,
-        CancellationToken cancellation
-    ) =>
-        CliWrap
-            .Cli.Wrap(Path.Combine(ControlPlaneAssets.Folder!, "start-kube.sh"))
-            .WithArguments(withControllers ? [directory, "--controller-manager"] : [directory])
-            .WithEnvironmentVariables(around => around.Set("KUBE_BIN", programs))
-            .ExecuteBufferedAsync(cancellation);
-
-    /// <summary>Kills the API server with SIGKILL, which interrupts its watch streams.</summary>
-    public async Task KillApiServerAsync(CancellationToken cancellation)
+    /// <summary>Writes a kubeconfig that authenticates with a token, and returns its path.</summary>
+    public string WriteKubeconfig(string file, string token)
     {
-        var pid = int.Parse(
-            await File.ReadAllTextAsync(Path.Combine(_directory, "apiserver.pid"), cancellation),
-            CultureInfo.InvariantCulture
-        );
-        await CliWrap.Cli.Wrap("kill").WithArguments(["-9", $"{pid}"]).ExecuteAsync(cancellation);
-        await Eventually.Holds(async () => !await AnswersAsync(cancellation), "the API server is gone");
+        var text = File.ReadAllText(Kubeconfig);
+        var users = text.IndexOf("users:", StringComparison.Ordinal);
+        File.WriteAllText(file, $"{text[..users]}users: [{{ name: me, user: {{ token: {token} }} }}]\n");
+        return file;
     }
+
+    /// <summary>Returns a token of a service account, valid for ten minutes.</summary>
+    public async Task<string> CreateTokenAsync(string ns, string account)
+    {
+        var request = await Client.CoreV1.CreateNamespacedServiceAccountTokenAsync(
+            new Authenticationv1TokenRequest { Spec = new V1TokenRequestSpec { ExpirationSeconds = 600 } },
+            account,
+            ns,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+        return request.Status.Token;
+    }
+
+    /// <inheritdoc cref="LabControlPlane.KillApiServerAsync"/>
+    public Task KillApiServerAsync() => _plane.KillApiServerAsync();
 
     /// <summary>Starts the API server again with the same port and data, and waits until it responds.</summary>
-    public async Task StartApiServerAsync(CancellationToken cancellation)
-    {
-        await CliWrap.Cli.Wrap(Path.Combine(_directory, "run-apiserver")).ExecuteAsync(cancellation);
-        await Eventually.Holds(() => AnswersAsync(cancellation), "the API server answers");
-    }
+    public Task StartApiServerAsync(CancellationToken cancellation) => _plane.StartApiServerAsync(cancellation);
 
     /// <summary>
     /// Returns the number of list requests for the pods of a namespace, from the API server's metrics.
@@ -111,56 +105,8 @@ sealed class ControlPlane : IAsyncDisposable
     {
         Admin.Dispose();
         Client.Dispose();
-        await CliWrap
-            .Cli.Wrap(Path.Combine(ControlPlaneAssets.Folder!, "stop-kube.sh"))
-            .WithArguments([_directory, "--rm"])
-            .ExecuteAsync();
-    }
-
-    async Task<bool> AnswersAsync(CancellationToken cancellation)
-    {
-        try
-        {
-            using var answer = await Admin.GetAsync("/readyz", cancellation);
-            return answer.IsSuccessStatusCode;
-        }
-        catch (Exception e)
-            when (e is HttpRequestException
-                || (e is OperationCanceledException && !cancellation.IsCancellationRequested)
-            )
-        {
-            return false;
-        }
-    }
-}
-
-/// <summary>Finds the programs and scripts that run a real control plane.</summary>
-static class ControlPlaneAssets
-{
-    /// <summary>The folder with the binaries of etcd and kube-apiserver, as used by envtest.</summary>
-    public static string? Assets { get; } =
-        Environment.GetEnvironmentVariable("KUBEBUILDER_ASSETS") is { Length: > 0 } folder ? folder : null;
-
-    /// <summary>The folder with the scripts, next to the repository or one of its parent directories.</summary>
-    public static string? Folder { get; } = Find();
-
-    public static bool AreMissing => Assets is null || Folder is null;
-
-    public static void SkipIfMissing() =>
-        Assert.SkipWhen(
-            AreMissing,
-            "no Kubernetes control plane: KUBEBUILDER_ASSETS names none, or ../shared/kube/start-kube.sh is not there"
-        );
-
-    static string? Find()
-    {
-        for (var at = new DirectoryInfo(Repository.Root).Parent; at is not null; at = at.Parent)
-        {
-            var folder = Path.Combine(at.FullName, "shared", "kube");
-            if (File.Exists(Path.Combine(folder, "start-kube.sh")))
-                return folder;
-        }
-        return null;
+        await _plane.DisposeAsync();
+        await _cleanup.DisposeAsync();
     }
 }
 

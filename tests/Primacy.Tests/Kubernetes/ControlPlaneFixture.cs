@@ -17,12 +17,11 @@ public sealed class ControlPlaneFixture : IAsyncDisposable
     /// <summary>Returns the control plane; skips the test if the programs are not available.</summary>
     internal async Task<ControlPlane> StartedAsync()
     {
-        ControlPlaneAssets.SkipIfMissing();
         var cancellation = TestContext.Current.CancellationToken;
         await _gate.WaitAsync(cancellation);
         try
         {
-            return _plane ??= await ControlPlane.StartAsync(withControllers: false, cancellation);
+            return _plane ??= await ControlPlane.StartAsync();
         }
         finally
         {

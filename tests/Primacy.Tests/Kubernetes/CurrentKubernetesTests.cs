@@ -177,18 +177,15 @@ public sealed class CurrentControlPlane : IAsyncLifetime
     {
         get
         {
-            Assert.SkipWhen(_plane is null, "no current Kubernetes: PRIMACY_KUBERNETES is set by ./test --all");
+            Assert.SkipWhen(_plane is null, $"{ControlPlane.Current} names no control plane (see eng/kubernetes)");
             return _plane;
         }
     }
 
     public async ValueTask InitializeAsync()
     {
-        if (
-            ControlPlaneAssets.Folder is { }
-            && Environment.GetEnvironmentVariable("PRIMACY_KUBERNETES") is { Length: > 0 } programs
-        )
-            _plane = await ControlPlane.StartAsync(programs, withControllers: false, CancellationToken.None);
+        if (Environment.GetEnvironmentVariable(ControlPlane.Current) is { Length: > 0 })
+            _plane = await ControlPlane.StartAsync(ControlPlane.Current);
     }
 
     public ValueTask DisposeAsync() => _plane?.DisposeAsync() ?? ValueTask.CompletedTask;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Xunit;
@@ -27,11 +28,18 @@ public sealed class KubernetesConnectionTests(ControlPlaneFixture kube)
     public async Task A_raw_request_is_authenticated()
     {
         var plane = await kube.StartedAsync();
-        using var connection = KubernetesConnection.Open(
-            new KubernetesOptions { Kubeconfig = plane.Kubeconfig + ".token" }
+        var ns = await kube.NamespaceAsync();
+        await plane.SendAsync(
+            HttpMethod.Post,
+            $"/api/v1/namespaces/{ns}/serviceaccounts",
+            new JsonObject { ["metadata"] = new JsonObject { ["name"] = "reader" } }
         );
+        using var directory = new TemporaryDirectory();
+        var kubeconfig = plane.WriteKubeconfig(directory["kubeconfig"], await plane.CreateTokenAsync(ns, "reader"));
+        using var connection = KubernetesConnection.Open(new KubernetesOptions { Kubeconfig = kubeconfig });
 
-        using var answer = await connection.GetAsync("/api/v1/secrets", TestContext.Current.CancellationToken);
+        // Only authenticated users may read this.
+        using var answer = await connection.GetAsync("/api/v1", TestContext.Current.CancellationToken);
 
         Assert.True(answer.IsSuccessStatusCode, answer.StatusCode.ToString());
     }

@@ -13,6 +13,16 @@ public sealed class PresetTests
 {
     public static TheoryData<string> Presets => [.. OperatorClusters.All.Select(example => example.Preset)];
 
+    public static TheoryData<string> WithReadOnlyService =>
+        [.. from example in OperatorClusters.All where example.Reading is not null select example.Preset];
+
+    public static TheoryData<string> WithStatefulSet =>
+        [
+            .. from example in OperatorClusters.All
+            where Array.Exists(example.Manifests, manifest => IsKind(manifest, "StatefulSet"))
+            select example.Preset,
+        ];
+
     [Fact]
     public void Every_preset_has_an_example_cluster() =>
         Assert.Equal(
@@ -100,11 +110,10 @@ public sealed class PresetTests
     }
 
     [Theory]
-    [MemberData(nameof(Presets))]
+    [MemberData(nameof(WithReadOnlyService))]
     public void Pods_behind_the_read_only_Service_are_reported_as_standbys(string preset)
     {
         var example = Of(preset);
-        Assert.SkipWhen(example.Reading is null, "it has no such Service");
 
         var claim = Cluster(example, example.Manifests)
             .Reports.Select(stated => stated.Report)
@@ -130,11 +139,10 @@ public sealed class PresetTests
     }
 
     [Theory]
-    [MemberData(nameof(Presets))]
+    [MemberData(nameof(WithStatefulSet))]
     public void A_pod_declared_by_a_StatefulSet_is_expected_before_it_exists(string preset)
     {
         var example = Of(preset);
-        Assert.SkipUnless(Array.Exists(example.Manifests, m => IsKind(m, "StatefulSet")), "it has no StatefulSets");
         var missing = Pod(example.Manifests, example.Instances[^1]);
 
         var cluster = Cluster(example, [.. example.Manifests.Except([missing])]);

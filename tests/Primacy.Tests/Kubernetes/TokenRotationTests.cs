@@ -28,13 +28,12 @@ public sealed class TokenRotationTests : IDisposable
     [Fact]
     public async Task Leader_election_and_watches_continue_with_a_rotated_token()
     {
-        ControlPlaneAssets.SkipIfMissing();
-        await using var plane = await ControlPlane.StartAsync(withControllers: false, Cancellation);
+        await using var plane = await ControlPlane.StartAsync();
         await plane.CreateNamespaceAsync(Namespace);
         var first = await TokenAsync(plane, "first");
         await File.WriteAllTextAsync(TokenFile, first + "\n", Cancellation);
         await plane.CreateAsync(Namespace, Manifest.Pod("demo-0", Labels, "10.0.0.1"));
-        var kubeconfig = await KubeconfigAsync(plane);
+        var kubeconfig = WriteKubeconfig(plane);
         await using var discovery = RunningDiscovery.Start(
             plane,
             Namespace,
@@ -75,7 +74,7 @@ public sealed class TokenRotationTests : IDisposable
         Assert.True(elector.IsLeader);
 
         // Open watches keep their connection, so restart the server to force new requests.
-        await plane.KillApiServerAsync(Cancellation);
+        await plane.KillApiServerAsync();
         await plane.StartApiServerAsync(Cancellation);
         await plane.SetAddressAsync(Namespace, "demo-0", "10.0.0.2");
         await discovery.ShowsAsync("demo-0=10.0.0.2");
@@ -88,14 +87,13 @@ public sealed class TokenRotationTests : IDisposable
     [Fact]
     public async Task A_missing_or_invalid_token_is_retried()
     {
-        ControlPlaneAssets.SkipIfMissing();
-        await using var plane = await ControlPlane.StartAsync(withControllers: false, Cancellation);
+        await using var plane = await ControlPlane.StartAsync();
         await plane.CreateNamespaceAsync(Namespace);
         var token = await TokenAsync(plane, "only");
         using var logs = new LogLines();
         using var stop = new CancellationTokenSource();
         using var connection = KubernetesConnection.Open(
-            new KubernetesOptions { Kubeconfig = await KubeconfigAsync(plane), TokenFile = TokenFile }
+            new KubernetesOptions { Kubeconfig = WriteKubeconfig(plane), TokenFile = TokenFile }
         );
         var elector = CreateElector(connection, logs);
         var running = elector.RunAsync(stop.Token);
@@ -152,30 +150,11 @@ public sealed class TokenRotationTests : IDisposable
             },
             cancellationToken: Cancellation
         );
-        var token = await plane.Client.CoreV1.CreateNamespacedServiceAccountTokenAsync(
-            new Authenticationv1TokenRequest { Spec = new V1TokenRequestSpec { ExpirationSeconds = 600 } },
-            account,
-            Namespace,
-            cancellationToken: Cancellation
-        );
-        return token.Status.Token;
+        return await plane.CreateTokenAsync(Namespace, account);
     }
 
     /// <summary>Writes a kubeconfig whose own token is invalid.</summary>
-    async Task<string> KubeconfigAsync(ControlPlane plane)
-    {
-        var lines = await File.ReadAllLinesAsync(plane.Kubeconfig, Cancellation);
-        await File.WriteAllLinesAsync(
-            _directory["kubeconfig"],
-            lines.Select(line =>
-                line.StartsWith("users:", StringComparison.Ordinal)
-                    ? "users: [{name: user, user: {token: replaced}}]"
-                    : line
-            ),
-            Cancellation
-        );
-        return _directory["kubeconfig"];
-    }
+    string WriteKubeconfig(ControlPlane plane) => plane.WriteKubeconfig(_directory["kubeconfig"], "replaced");
 
     /// <summary>Returns the HTTP status of a request for the Lease with the given token.</summary>
     static async Task<HttpStatusCode> StatusAsync(ControlPlane plane, string token)

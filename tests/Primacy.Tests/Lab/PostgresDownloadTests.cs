@@ -25,7 +25,6 @@ public sealed class PostgresDownloadTests
     [Fact]
     public async Task Get_FromCondaForge_HasTimeZonesAndCollations()
     {
-        Assert.SkipUnless(PostgresVersions.AreAllWanted, "may download 60 MB");
         var failures = new List<string>();
         var directory = await CondaPackage.GetAsync(PostgresSource.DownloadedMajor, failures, null, Cancellation);
         Assert.SkipWhen(directory is null, string.Join("; ", failures));

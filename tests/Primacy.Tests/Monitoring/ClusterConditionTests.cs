@@ -3,6 +3,7 @@ using CliWrap;
 using Npgsql;
 using Primacy.Analysis;
 using Primacy.Lab;
+using Primacy.Lab.Binaries;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -183,8 +184,7 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
     public async Task Check_LogicalDecodingOnStandby_IsHealthy()
     {
         const string Confirming = "SELECT count(replay_lsn)::text FROM pg_stat_replication WHERE state = 'streaming'";
-        await using var servers = await ProbeLab.StartAsync(instances: 2);
-        Assert.SkipWhen(servers.Lab.PostgresMajor < 16, "standbys decode from PostgreSQL 16 on");
+        await using var servers = await ProbeLab.StartAsync(PostgresSource.DownloadedMajor, instances: 2);
         for (var number = 1; number <= 2; number++)
         {
             await servers.RunAsync(number, "ALTER SYSTEM SET wal_level = logical");

@@ -23,10 +23,10 @@ sealed class AlertmanagerServer : IDisposable
 
     public Uri Url { get; }
 
-    /// <summary>Skips the test if the server is not installed, unless PRIMACY_TEST_ALL forbids it.</summary>
+    /// <summary>Skips the test if the server is not installed.</summary>
     public static void Need() =>
         Assert.SkipUnless(
-            Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1" || File.Exists(Program),
+            File.Exists(Program),
             $"{Program} is not installed (Debian: prometheus-alertmanager)"
         );
 

@@ -5,20 +5,12 @@ using Xunit;
 
 namespace Primacy.Tests.Upgrades;
 
-/// <summary>
-/// Files that a release left with its users: a state directory, its configuration, help texts, and responses of the
-/// API.
-/// They lie beside the clone, because they are large.
-/// </summary>
+/// <summary>The files that a release left with its users; tests/released/README.md lists them.</summary>
 sealed class ReleaseSample(string release)
 {
-    static readonly string Folder = Path.GetFullPath(Path.Combine(Repository.Root, "..", "shared", "released"));
+    static readonly string Folder = Path.Combine(Repository.Root, "tests", "released");
 
-    /// <summary>
-    /// The releases with samples; an empty name if there are none, so that the tests report that they were skipped.
-    /// </summary>
-    public static TheoryData<string> All =>
-        Directory.Exists(Folder) ? [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))] : [""];
+    public static TheoryData<string> All => [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
 
     public string this[string file] => Path.Combine(Folder, release, file);
 
@@ -33,28 +25,6 @@ sealed class ReleaseSample(string release)
             .GetFiles(this[""], "api-*.json")
             .Where(file => file != this["api-clusters-base.json"])
             .Select(file => (PathOf(Path.GetFileNameWithoutExtension(file)["api-".Length..]), Read(file)));
-
-    public static ReleaseSample Of(string release)
-    {
-        Assert.SkipWhen(release.Length == 0, $"There are no samples of earlier releases in {Folder}.");
-        return new(release);
-    }
-
-    /// <summary>
-    /// Returns the lines of the release's source files below a path. The samples are named after the commits.
-    /// </summary>
-    public IReadOnlyList<string> Source(string path)
-    {
-        var start = new ProcessStartInfo("git", ["-C", Repository.Root, "grep", "-h", "-e", "", release, "--", path])
-        {
-            RedirectStandardOutput = true,
-        };
-        using var git = Process.Start(start)!;
-        var lines = git.StandardOutput.ReadToEnd().Split('\n');
-        git.WaitForExit();
-        Assert.SkipWhen(git.ExitCode != 0, $"This clone does not contain the commit {release} with {path}.");
-        return lines;
-    }
 
     public static JsonElement Read(string file) => JsonElement.Parse(File.ReadAllText(file));
 

@@ -17,7 +17,7 @@ public sealed partial class ReleasedNamesTests
         const string Page = "tests/Primacy.Tests/Golden/metrics.txt";
         var current = Series(File.ReadLines(Path.Combine(Repository.Root, Page))).ToHashSet();
 
-        AssertContains(current, Series(ReleaseSample.Of(release).Source(Page)));
+        AssertContains(current, Series(File.ReadLines(new ReleaseSample(release)["metrics-page.txt"])));
     }
 
     [Theory]
@@ -27,7 +27,7 @@ public sealed partial class ReleasedNamesTests
         var rows = ManualText.All.Split('\n').Where(line => line.TrimStart().StartsWith('|'));
         var current = rows.SelectMany(row => Code().Matches(row)).Select(name => name.Groups[1].Value).ToHashSet();
 
-        AssertContains(current, Keys(ReleaseSample.Of(release).Source("docs")));
+        AssertContains(current, File.ReadLines(new ReleaseSample(release)["configuration-keys.txt"]));
     }
 
     [Theory]
@@ -35,9 +35,9 @@ public sealed partial class ReleasedNamesTests
     public void ChartValues_OfEarlierRelease_AreInChart(string release)
     {
         var current = Values(File.ReadAllText(Path.Combine(Helm.Chart, "values.yaml"))).ToHashSet();
-        var released = ReleaseSample.Of(release).Source("deploy/helm/primacy/values.yaml");
+        var released = File.ReadAllText(new ReleaseSample(release)["values.yaml"]);
 
-        AssertContains(current, Values(string.Join('\n', released)));
+        AssertContains(current, Values(released));
     }
 
     static void AssertContains(HashSet<string> current, IEnumerable<string> released)
@@ -52,20 +52,6 @@ public sealed partial class ReleasedNamesTests
         from line in page
         where line.Length > 0 && !line.StartsWith("# HELP", StringComparison.Ordinal)
         select line[0] == '#' ? line : LabelValue().Replace(line[..line.LastIndexOf(' ')], "");
-
-    /// <summary>Returns the names in the first column of all tables of keys.</summary>
-    static IEnumerable<string> Keys(IEnumerable<string> manual)
-    {
-        var isTable = false;
-        foreach (var line in manual)
-        {
-            isTable = line.StartsWith("| key |", StringComparison.Ordinal) || (isTable && line.StartsWith('|'));
-            if (!isTable)
-                continue;
-            foreach (Match name in Code().Matches(line.Split('|')[1]))
-                yield return name.Groups[1].Value;
-        }
-    }
 
     static IEnumerable<string> Values(string yaml)
     {

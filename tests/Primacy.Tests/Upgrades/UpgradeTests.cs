@@ -35,7 +35,7 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public async Task Journal_OfEarlierRelease_ServesSameData(string release)
     {
-        var sample = ReleaseSample.Of(release);
+        var sample = new ReleaseSample(release);
         using var state = new TemporaryDirectory();
         sample.ExtractState(state);
         var time = new FakeTimeProvider(
@@ -60,7 +60,7 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public void Configuration_OfEarlierRelease_IsValid(string release)
     {
-        var file = ReleaseSample.Of(release)["config/primacy.yaml"];
+        var file = new ReleaseSample(release)["config/primacy.yaml"];
         var loaded = new ConfigurationSource(
             new CommandLineSettings { ConfigFile = file },
             TestEnvironment.Nothing
@@ -78,7 +78,7 @@ public sealed partial class UpgradeTests
     {
         var services = CliServices.Create(reload: null);
         var missing = new List<string>();
-        foreach (var help in Directory.GetFiles(ReleaseSample.Of(release)["help"]).Select(File.ReadAllText))
+        foreach (var help in Directory.GetFiles(new ReleaseSample(release)["help"]).Select(File.ReadAllText))
         {
             // "primacy incidents show <INCIDENT> [options]"
             var words = Usage().Match(help).Groups[1].Value.Split(' ', StringSplitOptions.RemoveEmptyEntries);
@@ -104,7 +104,7 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public async Task Api_OfEarlierRelease_HasSameRoutesAndFields(string release)
     {
-        var released = ReleaseSample.Read(ReleaseSample.Of(release)["openapi.txt"]);
+        var released = ReleaseSample.Read(new ReleaseSample(release)["openapi.txt"]);
         await using var server = await WebServer.Start();
         var (_, text, _) = await server.Send(HttpMethod.Get, "/openapi.json", null);
 

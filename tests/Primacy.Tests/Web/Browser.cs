@@ -47,9 +47,7 @@ public sealed class Browser : IAsyncLifetime
         _playwright?.Dispose();
     }
 
-    /// <summary>
-    /// Opens a page with a new profile. Without a browser the test is skipped, or fails if all must run.
-    /// </summary>
+    /// <summary>Opens a page with a new profile. Without a browser the test is skipped.</summary>
     /// <param name="url">The address.</param>
     /// <param name="javaScript">Whether scripts run.</param>
     /// <param name="scheme">The preferred colour scheme.</param>
@@ -61,9 +59,7 @@ public sealed class Browser : IAsyncLifetime
         HttpCredentials? login = null
     )
     {
-        var mustRun = Environment.GetEnvironmentVariable("PRIMACY_TEST_ALL") == "1";
-        Assert.SkipUnless(mustRun || _browser is not null, $"{Chromium} is not installed (Debian: chromium)");
-        Assert.True(_browser is not null, $"{Chromium} is not installed, and every test must run");
+        Assert.SkipWhen(_browser is null, $"{Chromium} is not installed (Debian: chromium)");
         var context = await _browser.NewContextAsync(
             new BrowserNewContextOptions
             {

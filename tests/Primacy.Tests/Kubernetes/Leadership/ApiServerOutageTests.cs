@@ -23,8 +23,7 @@ public sealed class ApiServerOutageTests(ServiceLab fixture) : IClassFixture<Ser
     [InlineData(true, 1)]
     public async Task During_an_outage_the_last_leader_and_one_more_replica_notify(bool isKilled, int expected)
     {
-        ControlPlaneAssets.SkipIfMissing();
-        await using var plane = await ControlPlane.StartAsync(withControllers: false, Cancellation);
+        await using var plane = await ControlPlane.StartAsync();
         await plane.CreateNamespaceAsync("shop");
         await using var receiver = await RecordingReceiver.Start();
         await using var replicas = await ReplicaProcesses.StartAsync(plane, "shop", fixture, receiver, LeaseSeconds);
@@ -36,7 +35,7 @@ public sealed class ApiServerOutageTests(ServiceLab fixture) : IClassFixture<Ser
         // The leader may have changed in the meantime.
         var leader = await replicas.GetLeaderAsync();
 
-        await plane.KillApiServerAsync(Cancellation);
+        await plane.KillApiServerAsync();
         if (isKilled)
             replicas.All[leader].Kill();
         await fixture.Lab.PromoteAsync(2, Cancellation);

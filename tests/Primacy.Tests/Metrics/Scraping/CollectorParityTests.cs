@@ -38,6 +38,7 @@ public sealed class CollectorParityTests
     ];
 
     [Theory]
+    [Trait("Category", "Peers")]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public async Task Default_and_optional_collectors_export_the_same_as_postgres_exporter(int? major)
     {

@@ -13,6 +13,7 @@ public sealed class CustomQueryParityTests
         "SELECT (vacuum_count = 1 AND last_analyze IS NOT NULL)::text FROM pg_stat_user_tables WHERE relname = 't'";
 
     [Theory]
+    [Trait("Category", "Peers")]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public async Task Custom_queries_export_the_same_as_postgres_exporter(int? major)
     {
@@ -38,6 +39,7 @@ public sealed class CustomQueryParityTests
     }
 
     [Fact]
+    [Trait("Category", "Peers")]
     public async Task Custom_queries_run_in_every_discovered_database()
     {
         PostgresExporter.Need();

@@ -10,6 +10,7 @@ public sealed class EnvironmentParityTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Peers")]
     public async Task Primacy_exports_the_same_with_the_environment_of_postgres_exporter()
     {
         PostgresExporter.Need();

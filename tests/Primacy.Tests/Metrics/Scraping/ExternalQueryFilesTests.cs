@@ -24,6 +24,7 @@ public sealed class ExternalQueryFilesTests
     const string Value = "different: ";
 
     [Theory]
+    [Trait("Category", "Peers")]
     [InlineData(13)]
     [InlineData(18)]
     public async Task External_query_files_export_the_same_as_postgres_exporter(int major)

@@ -35,7 +35,7 @@ internal sealed class PostgresExporter : IDisposable
 
     /// <summary>Skips the test if postgres_exporter is not installed.</summary>
     public static void Need() =>
-        Assert.SkipWhen(Program is null, "postgres_exporter is not installed; bench/peers installs it");
+        Assert.SkipWhen(Program is null, "postgres_exporter is not installed; ./test --peers installs it");
 
     /// <summary>
     /// Starts it with custom queries only, because its own collectors' names would collide with them.

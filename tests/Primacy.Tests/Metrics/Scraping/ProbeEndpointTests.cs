@@ -11,6 +11,7 @@ public sealed class ProbeEndpointTests(ServiceLab fixture) : IClassFixture<Servi
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Peers")]
     public async Task Unconfigured_server_is_scraped_with_an_auth_module_as_by_postgres_exporter()
     {
         PostgresExporter.Need();

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using k8s;
 using k8s.Models;
 using Primacy.Kubernetes;
@@ -15,7 +14,7 @@ namespace Primacy.Tests.Repair.Fencing;
 
 /// <summary>Deletion of exactly the pod in the plan, on a real API server.</summary>
 [Trait("Category", "Slow")]
-public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAsyncDisposable
+public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAsyncDisposable
 {
     const string Pod = "db-0";
 
@@ -281,20 +280,9 @@ public sealed partial class PodFenceTests(ControlPlaneFixture kube) : FenceContr
             _space,
             cancellationToken: Cancellation
         );
-        var token = await _plane.Client.CoreV1.CreateNamespacedServiceAccountTokenAsync(
-            new Authenticationv1TokenRequest { Spec = new V1TokenRequestSpec { Audiences = [] } },
-            "poor",
-            _space,
-            cancellationToken: Cancellation
-        );
-        var text = await File.ReadAllTextAsync(_plane.Kubeconfig + ".token", Cancellation);
-        var file = _directory["kubeconfig"];
-        await File.WriteAllTextAsync(file, Token().Replace(text, $"token: {token.Status.Token}"), Cancellation);
-        return file;
+        return _plane.WriteKubeconfig(_directory["kubeconfig"], await _plane.CreateTokenAsync(_space, "poor"));
     }
-
-    [GeneratedRegex("token: [0-9a-f]+")]
-    private static partial Regex Token();
+}
 }
 
 /// <summary>Drops the response to a deletion, and those to the next requests.</summary>

@@ -90,7 +90,7 @@ public sealed class RejoinTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.WithRewind), MemberType = typeof(PostgresVersions))]
     public async Task Rejoin_AfterSplit_KeepsOldDirectoryAndFollowsThePrimary(int? major)
     {
         await using var lab = await LabCluster.StartAsync(
