@@ -58,6 +58,9 @@ internal enum RecommendationBasis
     /// <summary>No client transaction is lost with any other primary.</summary>
     NothingLost,
 
+    /// <summary>Patroni cannot be asked, and runs on only one of them, which the data would not choose.</summary>
+    OnlyManaged,
+
     /// <summary>An HA manager with a quorum.</summary>
     Quorum,
 }
@@ -72,9 +75,9 @@ internal static class PrimarySelection
     static readonly TimeSpan ComparisonAgeMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Applies the rules in this order: quorum of an HA manager, no data loss, successor of a returned primary,
-    /// majority of the declared members. As long as a quorum has not been queried or the WAL has not been compared, the
-    /// weaker rules wait, because the answer could overrule them a moment later.
+    /// Applies the rules in this order: quorum of an HA manager, the only one under Patroni, no data loss, successor of
+    /// a returned primary, majority of the declared members. As long as a quorum has not been queried or the WAL has
+    /// not been compared, the weaker rules wait, because the answer could overrule them a moment later.
     /// </summary>
     public static PrimaryRecommendation Choose(
         ClusterView view,
@@ -84,7 +87,15 @@ internal static class PrimarySelection
     ) =>
         ByQuorum(votes)
         ?? AwaitQuorum(view, candidates)
-        ?? ByReturn(view, candidates, divergences, votes)
+        ?? UnmanagedPrimary.Overrule(ByMembers(view, candidates, divergences, votes), view, candidates);
+
+    static PrimaryRecommendation ByMembers(
+        ClusterView view,
+        IReadOnlyList<Member> candidates,
+        EquatableArray<Divergence> divergences,
+        EquatableArray<Vote> votes
+    ) =>
+        ByReturn(view, candidates, divergences, votes)
         ?? AwaitComparison(view, candidates, divergences)
         ?? ByNothingLost(view, candidates, divergences, votes)
         ?? ByMajority(view, candidates, divergences, votes)

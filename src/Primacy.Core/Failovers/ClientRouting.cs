@@ -10,6 +10,9 @@ namespace Primacy.Failovers;
 /// <param name="IsKnown">False if the evidence does not decide; the member then is the last one that was right.</param>
 internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 {
+    /// <summary>The reason why it is not known, as a sentence, if no verdict gives it; otherwise null.</summary>
+    public string? Doubt { get; private init; }
+
     /// <summary>The last primary that was right, if it no longer accepts writes; otherwise null.</summary>
     Member? Former { get; init; }
 
@@ -48,6 +51,9 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))
             return new(null, IsKnown: true);
+        // The promotion comes without notice, and every commit from then until its detection would be lost.
+        if (split is null && view.Primaries.Contains(member) && UnmanagedPrimary.AwaitsFailover(view, member))
+            return new(member, IsKnown: false) { Doubt = $"Patroni has stopped on {id}, and will promote a standby." };
         if (view.Primaries.Contains(member))
             return new(member, IsKnown: keep is { } || StaysInService(view, member, split));
         return view.UnreachablePrimaries.Contains(member)

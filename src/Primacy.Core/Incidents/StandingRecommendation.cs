@@ -47,6 +47,9 @@ internal static class StandingRecommendation
         var isSame = kept == (now as PrimaryRecommendation.Keep)?.Instance;
         if (now.Basis == standing.Basis && (isSame || standing.Basis is not RecommendationBasis.NothingLost))
             return now;
+        // That rule only applies while the others do not choose the same primary.
+        if (isSame && standing.Basis is RecommendationBasis.OnlyManaged)
+            return now;
         if (kept is { } instance && IsRefuted(standing.Basis, split, instance, view))
             return now;
         if (isSame && now.Basis is RecommendationBasis.Returned && standing.LosesNothing)

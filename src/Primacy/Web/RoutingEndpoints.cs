@@ -42,7 +42,7 @@ internal sealed class RoutingEndpoints(ClusterLookup clusters, WatcherLiveness l
         var isCurrent = snapshot.IsComplete && !liveness.IsStale(snapshot);
         var state = isCurrent ? snapshot.Assessment.Headline.Summary : "There is no current check of all members.";
         if (!(routing.IsKnown && isCurrent) && unknown != "last")
-            return PlainText.Of(503, $"The primary is not known. {state}");
+            return PlainText.Of(503, $"The primary is not known. {routing.Doubt ?? state}");
         var members =
             role is ServerRole.Primary
                 ? new[] { routing.Primary }.OfType<Member>()

@@ -94,6 +94,24 @@ public sealed class PrimarySuccessionTests
         Assert.Equal("b []", Poll("a refused"));
     }
 
+    [Theory]
+    [InlineData("", "patroni", "a=primary", "a? [b,c]")]
+    [InlineData("patroni", "patroni", "a=primary", "a [b,c]")]
+    [InlineData("", "", "a=primary", "a [b,c]")]
+    [InlineData("", "patroni", "quorum a=primary", "a [b,c]")]
+    [InlineData("", "patroni", "paused a=primary", "a [b,c]")]
+    [InlineData("", "patroni", "silent", "a [b,c]")]
+    public void Primary_WhosePatroniHasStopped_GetsNoClientsWhileAFailoverIsDue(
+        string primary,
+        string standby,
+        string report,
+        string routing
+    ) => Assert.Equal(routing, Poll($"{Old} {primary}", $"b standby of=a {standby}", $"claim Patroni {report}"));
+
+    [Fact]
+    public void Split_PatroniIsNotConfigured_RoutesToThePrimaryUnderPatroni() =>
+        Assert.Equal("b []", Poll($"{Promoted} patroni", "a primary tl=3 lsn=0/5300", "c refused"));
+
     /// <summary>Returns the routing: the primary, with "?" if it is not known, and the replicas.</summary>
     string Poll(params string[] lines)
     {

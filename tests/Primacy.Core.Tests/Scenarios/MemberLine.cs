@@ -30,6 +30,9 @@ sealed record MemberLine
     /// <summary>True if this postmaster has streamed; "streamed".</summary>
     public bool WasStreaming { get; init; }
 
+    /// <summary>True if Patroni has a session; "patroni".</summary>
+    public bool HasPatroni { get; init; }
+
     /// <summary>The upstream: a member or another host; "of=".</summary>
     public string? Of { get; init; }
 
@@ -142,6 +145,7 @@ sealed record MemberLine
             "lsn" => this with { Lsn = Primacy.Topology.Lsn.Parse(value) },
             "recovered" => this with { RecoveryEnd = Primacy.Topology.Lsn.Parse(value) },
             "streamed" => this with { WasStreaming = true },
+            "patroni" => this with { HasPatroni = true },
             "of" => this with { Of = value },
             "via" => this with { Via = value },
             "status" => this with { Status = value },

@@ -104,6 +104,7 @@ static class ObservationBuilder
             Version = 180004,
             Address = line.Address,
             Clients = line.Clients,
+            Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
             HasArchive = line.HasArchive,
             Usage = line.IsHidden ? null : new(line.Free, line.Waiting, line.Waited.TotalSeconds, line.IsDiskFull),
             Sessions = Sessions(line),
