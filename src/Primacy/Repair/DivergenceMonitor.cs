@@ -51,7 +51,7 @@ internal sealed partial class DivergenceMonitor(
             foreach (var snapshot in feed.Newest.Values.Where(snapshot => snapshot.Incidents.Count > 0))
             {
                 if (DivergedServers.Of(snapshot.View).Count > 0 && IsDue(snapshot))
-                    _ = Start(snapshot, ReuseFor);
+                    _ = Start(snapshot, TimeSpan.Zero);
             }
         }
     }
@@ -174,7 +174,8 @@ internal sealed partial class DivergenceMonitor(
         finally
         {
             var pause = time.GetElapsedTime(started) * PausePerDuration;
-            reading.Pause = pause > PauseMin ? pause : PauseMin;
+            var isContinuous = snapshot.View.Primaries.Count > 1 && export?.IsContinuous(snapshot.Cluster) is true;
+            reading.Pause = isContinuous || pause > PauseMin ? pause : PauseMin;
             reading.EndedAt = time.GetTimestamp();
         }
 

@@ -85,7 +85,7 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
     async Task<SavedRows> TryExportAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation)
     {
         if (lookup.FindConnection(loser) is not { } losers || lookup.FindConnection(keep) is not { } keeps)
-            return new(null, ["A server is no longer monitored."]);
+            return new(null, ["A server is no longer monitored. Add it to the configuration again."]);
         var name =
             $"{BranchDirectory.Sanitize(loser.Instance.Name)}-{time.GetUtcNow().ToString(Incident.KeyTimeFormat, CultureInfo.InvariantCulture)}";
         var path = Path.Combine(root, BranchDirectory.Sanitize(loser.Cluster), name);
@@ -108,7 +108,11 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
         {
             return new(
                 null,
-                [fault is OperationCanceledException ? "The export was not finished in time." : fault.Message]
+                [
+                    fault is OperationCanceledException
+                        ? "The export was not finished in time. Run 'primacy divergence --export'."
+                        : fault.Message,
+                ]
             );
         }
     }

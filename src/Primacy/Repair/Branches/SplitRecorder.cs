@@ -14,6 +14,7 @@ internal sealed partial class SplitRecorder(
     ServerLookup lookup,
     RepairPolicy policy,
     SplitStore store,
+    SplitRowExport rows,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
@@ -65,7 +66,7 @@ internal sealed partial class SplitRecorder(
         var pairs = incident.Verdict.Divergences;
         if (view.Primaries.Count < 2 || (pairs.Any(pair => !pair.IsExact) && view.At - incident.Since < ForkTimeout))
             return;
-        var share = store.Options.BytesMax / (view.Primaries.Count + (store.Options.ExportsRows ? 1 : 0));
+        var share = store.Options.BytesMax / (view.Primaries.Count + (rows.IsEnabled(view.Cluster) ? 1 : 0));
         foreach (var target in FindPrimaries(view).Where(target => !_recordings.ContainsKey((incident.Key, target))))
         {
             var fork = pairs

@@ -9,11 +9,25 @@ namespace Primacy.Repair.Branches;
 /// <summary>
 /// Saves the changed rows while servers are diverged, since they cannot be read any more after a rewind.
 /// </summary>
-internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time, ILogger<SplitRowExport> logger)
+internal sealed partial class SplitRowExport(
+    SplitStore store,
+    RepairPolicy policy,
+    TimeProvider time,
+    ILogger<SplitRowExport> logger
+)
 {
     static readonly TimeSpan SpaceInterval = TimeSpan.FromMilliseconds(100);
 
     readonly ConcurrentDictionary<string, (string Incident, DataDivergence Result, string Path)> _latest = new();
+
+    /// <summary>
+    /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side that
+    /// is not fenced at any moment.
+    /// </summary>
+    public bool IsContinuous(string cluster) => IsEnabled(cluster) && policy.GetMode(cluster) is RepairMode.Protect;
+
+    public bool IsEnabled(string cluster) =>
+        store.Options.BytesMax > 0 && (store.Options.ExportsRows ?? policy.GetMode(cluster) is RepairMode.Protect);
 
     /// <summary>Exports the rows if that is configured and they have changed. Errors are logged.</summary>
     /// <param name="counted">The result of the latest reading without rows.</param>
@@ -29,7 +43,7 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
     {
         var hasFormer = _latest.TryGetValue(cluster, out var former) && former.Incident == incident;
         if (
-            !store.Options.ExportsRows
+            !IsEnabled(cluster)
             || counted.Tables.Count == 0
             || (hasFormer && Covers(former.Result, counted) && CountCommits(former.Result) == CountCommits(counted))
         )
@@ -43,7 +57,7 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
             store.EnsureSpace(1);
             var result = await WriteAsync(path, export, () => store.EnsureSpace(0), time, cancellation);
             _latest[cluster] = (incident, result, path);
-            LogExported(cluster, path);
+            LogExported(hasFormer ? LogLevel.Debug : LogLevel.Information, cluster, path);
             if (hasFormer && Covers(result, former.Result) && Directory.Exists(former.Path))
                 Directory.Delete(former.Path, recursive: true);
         }
@@ -59,7 +73,7 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
 
     /// <summary>Returns a sentence about the exports of an incident; null if none are configured.</summary>
     public string? Describe(string cluster, string incident) =>
-        !store.Options.ExportsRows ? null
+        !IsEnabled(cluster) ? null
         : _latest.TryGetValue(cluster, out var latest) && latest.Incident == incident
             ? $"The latest rows may be missing from the exports in {store.GetDirectory(cluster)}/rows-*."
         : "No rows were exported since Primacy started.";
@@ -110,8 +124,8 @@ internal sealed partial class SplitRowExport(SplitStore store, TimeProvider time
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: the changed rows are in {Directory}")]
-    partial void LogExported(string cluster, string directory);
+    [LoggerMessage(Message = "{Cluster}: the changed rows are in {Directory}")]
+    partial void LogExported(LogLevel level, string cluster, string directory);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the changed rows were not exported: {Reason}")]
     partial void LogFailed(string cluster, string reason);

@@ -10,8 +10,8 @@ internal sealed record SplitOptions
     /// <summary>The disk space for all clusters together; 0 saves nothing.</summary>
     public long BytesMax { get; init; } = 2L << 30;
 
-    /// <summary>True if the changed rows are saved in addition to WAL.</summary>
-    public bool ExportsRows { get; init; }
+    /// <summary>True if the changed rows are saved in addition to WAL; null to save them under protect.</summary>
+    public bool? ExportsRows { get; init; }
 }
 
 /// <summary>

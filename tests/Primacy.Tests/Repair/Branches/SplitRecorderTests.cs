@@ -3,6 +3,7 @@ using Primacy.Configuration;
 using Primacy.Evidence.RowComparison;
 using Primacy.Hosting;
 using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
@@ -97,11 +98,15 @@ public sealed class SplitRecorderTests : IDisposable
         await WaitUntilRecordedAsync(2, await WriteSegmentsAsync(servers, 2, 1));
     }
 
-    [Fact]
-    public async Task Split_ExportRows_SavesRowsOfBothSides()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Split_ExportRowsOrProtect_SavesRowsOfBothSides(bool isProtected)
     {
         await using var servers = await SplitAsync();
-        await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
+        await using var service = isProtected
+            ? await WatchAsync(servers, new SplitOptions(), RepairMode.Protect)
+            : await WatchAsync(servers, new SplitOptions { ExportsRows = true });
 
         await LabPolling.UntilAsync(() => Task.FromResult(Find("rows-*Z") is { }));
 
@@ -126,7 +131,7 @@ public sealed class SplitRecorderTests : IDisposable
         return servers;
     }
 
-    Task<WatchHost> WatchAsync(WalEvidenceLab servers, SplitOptions splits)
+    Task<WatchHost> WatchAsync(WalEvidenceLab servers, SplitOptions splits, RepairMode mode = RepairMode.Observe)
     {
         var instances = servers.Lab.Instances.Select(one => new InstanceOptions(
             new Instance(new InstanceId(one.Name), one.Host, one.RealPort),
@@ -135,7 +140,15 @@ public sealed class SplitRecorderTests : IDisposable
         return WatchHost.StartAsync(
             new WatchOptions
             {
-                Clusters = [new ClusterOptions { Name = "orders", Instances = [.. instances] }],
+                Clusters =
+                [
+                    new ClusterOptions
+                    {
+                        Name = "orders",
+                        Instances = [.. instances],
+                        Repair = mode,
+                    },
+                ],
                 Splits = splits,
                 StateDirectory = _state.Path,
                 Listen = null,

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
 using Primacy.Topology;
@@ -18,7 +19,12 @@ public sealed class SplitStoreTests : IDisposable
     public SplitStoreTests()
     {
         _store = new SplitStore(_state.Path, new SplitOptions { BytesMax = 100, ExportsRows = true });
-        _export = new SplitRowExport(_store, _time, NullLogger<SplitRowExport>.Instance);
+        _export = new SplitRowExport(
+            _store,
+            new RepairPolicy(new ServerLookup(() => [])),
+            _time,
+            NullLogger<SplitRowExport>.Instance
+        );
     }
 
     IEnumerable<string> SavedRows =>
