@@ -44,6 +44,7 @@ internal static class PatroniFaults
             await SwitchOverAsync(run, run.Stack.Nodes[number % run.Stack.Nodes.Count]);
         var leader = run.Survivor!;
         run.Fault($"{leader} is cut from etcd");
+        run.OutageAt = run.Faults[^1];
         await run.Hosts.CutAsync(leader, [StackHosts.Etcd]);
         var promotion = await run.WaitForPromotionAsync();
         await run.Hosts.DelayUntilAsync(promotion.At + 6);

@@ -39,7 +39,7 @@ internal sealed record RunResult
     /// <summary>Seconds from <see cref="StackRun.SupersededAt"/> to the last commit on db1; null without it.</summary>
     public double? SecondsToLastCommit { get; init; }
 
-    /// <summary>Primacy's actions and pages since the first fault.</summary>
+    /// <summary>Primacy's actions and pages since the first fault, without the pages about a real outage.</summary>
     public IReadOnlyList<string> Reactions { get; init; } = [];
 
     public IReadOnlyList<string> OperatorActions { get; init; } = [];
@@ -83,7 +83,7 @@ internal sealed record RunResult
                 : null,
             Reactions =
             [
-                .. (run.Primacy?.Actions.Concat(run.Primacy.Pages) ?? [])
+                .. (run.Primacy?.Actions.Concat(run.Primacy.Pages.Where(page => !IsAboutOutage(page, run))) ?? [])
                     .Where(one => one.At > run.Faults.FirstOrDefault())
                     .Select(one => one.Text),
             ],
@@ -105,6 +105,9 @@ internal sealed record RunResult
         foreach (var (path, text) in Logs)
             File.WriteAllText(Path.Combine(directory, path.Replace('/', '-')), text);
     }
+
+    static bool IsAboutOutage(TimelineEvent page, StackRun run) =>
+        page.At > run.OutageAt && !page.Text.Contains("MultiplePrimaries", StringComparison.Ordinal);
 
     /// <summary>Returns true if the server was killed after a commit, and next started as a standby or never.</summary>
     static bool IsUnreadable(Acknowledgement commit, StackRun run, IReadOnlyList<ServerStart> starts)
