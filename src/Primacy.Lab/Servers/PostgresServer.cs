@@ -28,15 +28,26 @@ internal sealed class PostgresServer(
     public ServerProcesses Processes { get; } = new(instance.DataDirectory, time);
 
     /// <summary>Creates an empty database cluster.</summary>
-    public async Task InitializeAsync(int? walSegmentMebibytes, CancellationToken cancellationToken)
+    public Task InitializeAsync(int? walSegmentMebibytes, CancellationToken cancellationToken)
     {
         string[] options = ["-U", "postgres", "-A", "trust", "--encoding=UTF8", "--locale=C", "--data-checksums"];
         if (walSegmentMebibytes is { } size)
             options = [.. options, $"--wal-segsize={size}"];
-        var result = await Run("initdb", ["-D", instance.DataDirectory, "--no-sync", .. options], [])
-            .ExecuteBufferedAsync(cancellationToken);
-        if (result.ExitCode != 0)
-            throw new LabException($"initdb failed for {instance.Name}: {result.StandardError.Trim()}");
+        return ClusterTemplates.Shared is { } templates
+            ? templates.CopyAsync(
+                $"{binaries.Directory} {walSegmentMebibytes}",
+                template => RunAsync(template, CancellationToken.None),
+                instance.DataDirectory
+            )
+            : RunAsync(instance.DataDirectory, cancellationToken);
+
+        async Task RunAsync(string directory, CancellationToken cancellation)
+        {
+            var result = await Run("initdb", ["-D", directory, "--no-sync", .. options], [])
+                .ExecuteBufferedAsync(cancellation);
+            if (result.ExitCode != 0)
+                throw new LabException($"initdb failed for {instance.Name}: {result.StandardError.Trim()}");
+        }
     }
 
     /// <summary>Starts the server and waits until it accepts connections.</summary>
