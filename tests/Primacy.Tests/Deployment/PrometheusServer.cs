@@ -111,10 +111,7 @@ internal static class Promtool
 
     /// <summary>Skips the test if promtool is not installed.</summary>
     public static void Need() =>
-        Assert.SkipUnless(
-            File.Exists(Program),
-            $"{Program} is not installed (Debian: prometheus)"
-        );
+        Assert.SkipUnless(File.Exists(Program), $"{Program} is not installed (Debian: prometheus)");
 
     /// <summary>Runs promtool in a directory and returns its exit code and output.</summary>
     public static async Task<(int ExitCode, string Output)> RunAsync(

@@ -49,7 +49,10 @@ sealed class ControlPlane : IAsyncDisposable
         try
         {
             var cancellation = TestContext.Current.CancellationToken;
-            return new(cleanup, await LabControlPlane.StartAsync(directory, programs, TimeProvider.System, cancellation));
+            return new(
+                cleanup,
+                await LabControlPlane.StartAsync(directory, programs, TimeProvider.System, cancellation)
+            );
         }
         catch (Exception)
         {

@@ -30,9 +30,7 @@ internal sealed record ExpectedNotification(string Slug)
     /// <summary>Texts that the notification must contain.</summary>
     public IReadOnlyList<string> Texts { get; init; } = [];
 
-    /// <summary>
-    /// Ends of sentences that the evidence must finally contain; it may still grow after the notification.
-    /// </summary>
+    /// <summary>Sentences that the evidence must finally contain; it may grow after the notification.</summary>
     public IReadOnlyList<string> Evidence { get; init; } = [];
 
     /// <summary>Other verdicts that may also be reported.</summary>

@@ -20,12 +20,12 @@ public sealed class ReturnedPrimaryTests
         await cluster.BreakAsync(lab => lab.StartAsync(1, MonitoredCluster.Cancellation));
 
         await cluster.ExpectNotificationAsync(
-            new(VerdictCode.MultiplePrimaries)
-            {
-                Kind = SubKind.Returned,
-                Keep = "node-2",
-                Evidence = [": nothing would be lost with it."],
-            }
+            new(VerdictCode.MultiplePrimaries) { Kind = SubKind.Returned, Keep = "node-2" }
+        );
+        // The first notification may precede the count of the returned primary.
+        await cluster.Service.WaitForAsync(
+            () => cluster.Service.Newest!.Assessment.Headline.Recommendation is { LosesNothing: true },
+            "nothing is lost with node-1"
         );
     }
 

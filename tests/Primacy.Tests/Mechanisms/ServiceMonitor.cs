@@ -88,10 +88,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
         var since = Newest!.Cycle;
         await WaitForAsync(() => Newest!.Cycle > since + PollsAfterwards, "further polls");
         await WaitForAsync(
-            () =>
-                expected.Evidence.All(end =>
-                    Evidence(Newest!).Any(sentence => sentence.EndsWith(end, StringComparison.Ordinal))
-                ),
+            () => !expected.Evidence.Except(Evidence(Newest!)).Any(),
             string.Join('\n', expected.Evidence)
         );
         Assert.DoesNotContain(Received, expected.IsContradictedBy);

@@ -56,6 +56,11 @@ public sealed class UnusualPrimaryTests
             }
         );
         await cluster.Lab.FollowAsync(4, 3, MonitoredCluster.Cancellation);
+        // Seen only after the promotion, the new upstream would be a change of sides.
+        await cluster.Service.WaitForAsync(
+            () => cluster.Service.LastKnown("west-2").Source?.Name == "west-1",
+            "west-2 streams from west-1"
+        );
         await cluster.WaitUntilHealthyAsync();
         // Otherwise the first notification might precede the first row and correctly report no data loss.
         await cluster.Lab.StopReceivingAsync(3);

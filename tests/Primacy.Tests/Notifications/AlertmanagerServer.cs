@@ -25,10 +25,7 @@ sealed class AlertmanagerServer : IDisposable
 
     /// <summary>Skips the test if the server is not installed.</summary>
     public static void Need() =>
-        Assert.SkipUnless(
-            File.Exists(Program),
-            $"{Program} is not installed (Debian: prometheus-alertmanager)"
-        );
+        Assert.SkipUnless(File.Exists(Program), $"{Program} is not installed (Debian: prometheus-alertmanager)");
 
     /// <param name="webhook">URL that Alertmanager notifies.</param>
     /// <param name="groupInterval">Time that Alertmanager waits before it notifies of a change.</param>

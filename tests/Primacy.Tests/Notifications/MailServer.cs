@@ -87,10 +87,7 @@ sealed class MailServer : IDisposable
 
     /// <summary>Skips the test if the server is not installed.</summary>
     public static void Need() =>
-        Assert.SkipUnless(
-            File.Exists(Package),
-            "aiosmtpd is not installed (Debian: python3-aiosmtpd)"
-        );
+        Assert.SkipUnless(File.Exists(Package), "aiosmtpd is not installed (Debian: python3-aiosmtpd)");
 
     public static async Task<MailServer> StartAsync(string tls)
     {

@@ -161,10 +161,25 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         return response.IsSuccessStatusCode;
     }
 
-    /// <summary>Returns the content of all exported files with a name.</summary>
-    public string ExportedRows(string name) =>
-        string.Concat(
-            Directory.GetFiles(_directory["state/rows"], name, SearchOption.AllDirectories).Select(File.ReadAllText)
+    /// <summary>Waits until a finished export has a text in one of its files.</summary>
+    public Task ExportsAsync(string name, string text) =>
+        Eventually.Holds(
+            () =>
+            {
+                try
+                {
+                    return Directory
+                        .GetFiles(_directory["state/rows"], name, SearchOption.AllDirectories)
+                        .Where(file => !file.Contains(".partial/", StringComparison.Ordinal))
+                        .Any(file => File.ReadAllText(file).Contains(text, StringComparison.Ordinal));
+                }
+                catch (IOException)
+                {
+                    // The first export has not begun, or one is being replaced.
+                    return false;
+                }
+            },
+            $"{name} is exported with '{text}'"
         );
 
     /// <summary>Opens a form, and submits it with a reason.</summary>

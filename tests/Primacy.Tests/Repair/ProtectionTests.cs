@@ -44,7 +44,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await service.NotifiedAsync("node-1 stays fenced");
         await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
         await service.PageShowsAsync("/metrics", "code=\"over-limit\"");
-        Assert.Contains("stranded", service.ExportedRows("public.sold.node-1.jsonl"), StringComparison.Ordinal);
+        await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
 
         await Lab.KillAsync(2, Cancellation);
         await service.PlanShowsAsync("Lift the fence: primacy plan orders --reopen");

@@ -10,7 +10,8 @@ sealed class ReleaseSample(string release)
 {
     static readonly string Folder = Path.Combine(Repository.Root, "tests", "released");
 
-    public static TheoryData<string> All => [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
+    public static TheoryData<string> All =>
+        [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
 
     public string this[string file] => Path.Combine(Folder, release, file);
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using Primacy.Kubernetes.Leadership;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Notifications;
 using Xunit;
@@ -9,6 +8,7 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests three watchers of a real split-brain that lose their leader.</summary>
 [Trait("Category", "Slow")]
+[Collection(nameof(Alone))]
 public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const string Notified = " Notified http";
@@ -81,7 +81,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         await fixture.Lab.RejoinAsync(2, 1, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "resolved") > 0, "the resolution is notified");
 
-        AssertNotifiedOnce(receiver);
+        Assert.Single(Keys(receiver, "firing"));
         Assert.Subset(Keys(receiver, "firing").ToHashSet(), Keys(receiver, "resolved").ToHashSet());
     }
 
@@ -119,7 +119,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         var notified = leader.Errors.IndexOf(Notified, StringComparison.Ordinal);
         var given = leader.Errors.IndexOf("Released the lease", StringComparison.Ordinal);
         Assert.True(notified >= 0 && notified < given, leader.Errors);
-        AssertNotifiedOnce(receiver);
+        Assert.Single(Keys(receiver, "firing"));
     }
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         await fixture.Lab.RejoinAsync(2, 1, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "resolved") > 0, "the resolution is notified");
 
-        AssertNotifiedOnce(receiver);
+        Assert.Single(Keys(receiver, "firing"));
         Assert.Subset(Keys(receiver, "firing").ToHashSet(), Keys(receiver, "resolved").ToHashSet());
     }
 
@@ -184,16 +184,6 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
 
     static async Task<bool> HasRecordedDeliveryOfAnotherAsync(WatchProcess replica) =>
         (await replica.GetAsync("/api/v1/deliveries") ?? "").Contains("sent by primacy-", StringComparison.Ordinal);
-
-    /// <summary>
-    /// Several replicas may notify only if the Lease did not answer in time, as on a busy machine, and each one once.
-    /// </summary>
-    internal static void AssertNotifiedOnce(RecordingReceiver receiver)
-    {
-        var keys = Keys(receiver, "firing");
-        var isLeaseLate = keys.Any(key => key.EndsWith(LeaseReplicaCoordinator.WithoutLease, StringComparison.Ordinal));
-        Assert.InRange(keys.Length, 1, isLeaseLate ? 3 : 1);
-    }
 
     static void Lose(ReplicaProcesses replicas, int number, Loss loss)
     {

@@ -10,6 +10,7 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 
 /// <summary>Tests three watchers that share real clusters through a real API server.</summary>
 [Trait("Category", "Slow")]
+[Collection(nameof(Alone))]
 public sealed class LoadSharingTests(ControlPlaneFixture kube, ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     const string Leadership = "duration: 5s, replicasPerCluster: 1";
@@ -53,7 +54,7 @@ public sealed class LoadSharingTests(ControlPlaneFixture kube, ServiceLab fixtur
 
         second.Signal(PosixSignal.SIGTERM);
         await HasShareAsync(first, 3);
-        LeaderLossTests.AssertNotifiedOnce(receiver);
+        Assert.Single(LeaderLossTests.Keys(receiver, "firing"));
     }
 
     static Task HasShareAsync(WatchProcess replica, int count) =>

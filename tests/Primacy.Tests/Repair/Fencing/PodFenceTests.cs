@@ -283,7 +283,6 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
         return _plane.WriteKubeconfig(_directory["kubeconfig"], await _plane.CreateTokenAsync(_space, "poor"));
     }
 }
-}
 
 /// <summary>Drops the response to a deletion, and those to the next requests.</summary>
 sealed class LostResponseHandler : DelegatingHandler
