@@ -133,7 +133,7 @@ internal static class DivergenceCommand
             return ExitCodes.Failed;
         var output = arguments.InvocationConfiguration.Output;
         if (SharedOptions.IsJson(arguments))
-            output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.DataDivergenceReport));
+            output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.RowComparisonReport));
         else
             DivergenceOutput.Write(new ConsoleOutput(output), report, source);
         return !report.Complete ? ExitCodes.Incomplete
@@ -141,16 +141,16 @@ internal static class DivergenceCommand
             : ExitCodes.Success;
     }
 
-    static Task<DataDivergenceReport?> RequestAsync(ParseResult arguments, CancellationToken cancellation)
+    static Task<RowComparisonReport?> RequestAsync(ParseResult arguments, CancellationToken cancellation)
     {
         var path = $"/api/v1/clusters/{Uri.EscapeDataString(arguments.GetRequiredValue(Cluster))}/divergence";
         var query = arguments.GetValue(At) is { } incident ? $"?at={Uri.EscapeDataString(incident)}" : "";
         var request = ServiceRequest.Get(path + query) with { Timeout = ServiceTimeout };
-        return ServiceClient.RequestAsync(arguments, request, ApiJson.Compact.DataDivergenceReport, cancellation);
+        return ServiceClient.RequestAsync(arguments, request, ApiJson.Compact.RowComparisonReport, cancellation);
     }
 
     /// <summary>Returns the report; null after printing an error.</summary>
-    static async Task<DataDivergenceReport?> ReadServersAsync(
+    static async Task<RowComparisonReport?> ReadServersAsync(
         ParseResult arguments,
         CliServices services,
         CancellationToken cancellation
@@ -181,15 +181,15 @@ internal static class DivergenceCommand
         };
         var servers = await FindServersAsync(cluster, snapshot.View, reader, cancellation);
         if (servers.Count < 2)
-            return DataDivergenceReport.None(snapshot);
+            return RowComparisonReport.None(snapshot);
         if (arguments.GetValue(Export) is not { } path)
-            return DataDivergenceReport.From(name, null, await CompareAsync(null));
+            return RowComparisonReport.From(name, null, await CompareAsync(null));
         try
         {
             var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             error.WriteLine($"primacy: the {rows} are in {Path.GetFullPath(path)}");
-            return DataDivergenceReport.From(name, null, divergence);
+            return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -7,7 +7,7 @@ namespace Primacy.Cli;
 /// <summary>Prints a divergence report for a terminal.</summary>
 internal static class DivergenceOutput
 {
-    public static void Write(ConsoleOutput screen, DataDivergenceReport report, DivergenceSource source)
+    public static void Write(ConsoleOutput screen, RowComparisonReport report, DivergenceSource source)
     {
         var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
         if (instances.Length > 0)

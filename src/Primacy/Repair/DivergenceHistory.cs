@@ -16,10 +16,10 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
     const int ListedMax = 8;
 
     /// <summary>The latest report of each cluster, with its incident. It is available if the journal is not.</summary>
-    readonly ConcurrentDictionary<string, (string Incident, DataDivergenceReport? Report)> _latest = new();
+    readonly ConcurrentDictionary<string, (string Incident, RowComparisonReport? Report)> _latest = new();
 
     /// <summary>Returns the latest report of an incident; null if it has none.</summary>
-    public DataDivergenceReport? GetLatest(string cluster, string incident)
+    public RowComparisonReport? GetLatest(string cluster, string incident)
     {
         if (_latest.TryGetValue(cluster, out var latest) && latest.Incident == incident)
             return latest.Report;
@@ -35,11 +35,11 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
     }
 
     /// <summary>Returns the keys of the cluster's other stored reports, the newest first.</summary>
-    public IReadOnlyList<string>? FindOthers(DataDivergenceReport report) =>
+    public IReadOnlyList<string>? FindOthers(RowComparisonReport report) =>
         Read(report.Cluster, () => store.FindKeys(report.Cluster, exceptAt: report.At, ListedMax));
 
     /// <summary>Keeps a report, if it belongs to an incident and has compared servers.</summary>
-    public void Save(DataDivergenceReport report)
+    public void Save(RowComparisonReport report)
     {
         if (report is not { Incident: { } incident, Sides.Count: > 0 })
             return;
@@ -60,7 +60,7 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
     /// <summary>
     /// A report takes the place of the first one whose commits it has. If that one knew more, it moves to a later key.
     /// </summary>
-    void Store(DataDivergenceReport report, string[] keys)
+    void Store(RowComparisonReport report, string[] keys)
     {
         if (keys.Length > 1 && store.Find(keys[0]) is { } stored)
         {
@@ -85,16 +85,16 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
                 .Select(number => string.Create(CultureInfo.InvariantCulture, $"{incident}/{number}")),
         ];
 
-    static bool AddsOnlyGaps(DataDivergenceReport report, DataDivergenceReport former) =>
+    static bool AddsOnlyGaps(RowComparisonReport report, RowComparisonReport former) =>
         HasNewGaps(report, former)
         && !HasNewGaps(former, report)
         && HasCommitsOf(report, former)
         && HasCommitsOf(former, report);
 
-    static bool HasNewGaps(DataDivergenceReport report, DataDivergenceReport other) =>
+    static bool HasNewGaps(RowComparisonReport report, RowComparisonReport other) =>
         report.NotCovered.Except(other.NotCovered).Any();
 
-    static bool HasCommitsOf(DataDivergenceReport report, DataDivergenceReport other) =>
+    static bool HasCommitsOf(RowComparisonReport report, RowComparisonReport other) =>
         other.Sides.All(side => report.Sides.Any(own => own.Instance == side.Instance && own.Commits >= side.Commits));
 
     T? Read<T>(string cluster, Func<T?> read)
@@ -122,11 +122,11 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
 internal interface IDivergenceStore
 {
     /// <exception cref="JournalException">The journal cannot be written.</exception>
-    void Save(string key, DataDivergenceReport report);
+    void Save(string key, RowComparisonReport report);
 
     /// <summary>Returns a report; null if none is stored with this key.</summary>
     /// <exception cref="JournalException">The journal cannot be read.</exception>
-    DataDivergenceReport? Find(string key);
+    RowComparisonReport? Find(string key);
 
     /// <summary>Returns the keys of a cluster's newest reports, except the one read at the given time.</summary>
     /// <exception cref="JournalException">The journal cannot be read.</exception>

@@ -60,26 +60,26 @@ internal sealed partial class DivergenceMonitor(
     /// Returns the latest result for the current incident of a cluster, without reading any server; null if there is
     /// none.
     /// </summary>
-    public DataDivergenceReport? GetLatest(string cluster) =>
+    public RowComparisonReport? GetLatest(string cluster) =>
         feed.Newest.GetValueOrDefault(cluster) is { } snapshot ? GetLatest(snapshot) : null;
 
     /// <summary>
     /// Returns the latest result for the current incident without reading any server; null if there is none.
     /// </summary>
-    public DataDivergenceReport? GetLatest(ClusterSnapshot snapshot) =>
+    public RowComparisonReport? GetLatest(ClusterSnapshot snapshot) =>
         FindIncident(snapshot) is { } incident ? history.GetLatest(snapshot.Cluster, incident) : null;
 
     /// <summary>
     /// Reads what each side has written up to now, or returns the latest result if a side cannot be read any more; null
     /// if the cluster is not monitored.
     /// </summary>
-    public async Task<DataDivergenceReport?> ReadAsync(string cluster, CancellationToken cancellation)
+    public async Task<RowComparisonReport?> ReadAsync(string cluster, CancellationToken cancellation)
     {
         if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
             return null;
         var report =
             DivergedServers.Of(snapshot.View).Count == 0
-                ? DataDivergenceReport.None(snapshot)
+                ? RowComparisonReport.None(snapshot)
                 : await Start(snapshot, ReuseFor).WaitAsync(cancellation);
         return report.Sides.Count == 0 && GetLatest(snapshot) is { } latest ? latest.AsOutdated(report) : report;
     }
@@ -121,7 +121,7 @@ internal sealed partial class DivergenceMonitor(
         || (latest.EndedAt is { } ended && time.GetElapsedTime(ended) > latest.Pause);
 
     /// <summary>Starts reading, unless that is in progress or has just been done.</summary>
-    Task<DataDivergenceReport> Start(ClusterSnapshot snapshot, TimeSpan reuseFor)
+    Task<RowComparisonReport> Start(ClusterSnapshot snapshot, TimeSpan reuseFor)
     {
         lock (_gate)
         {
@@ -137,7 +137,7 @@ internal sealed partial class DivergenceMonitor(
         }
     }
 
-    async Task<DataDivergenceReport> ReadAsync(ClusterSnapshot snapshot, Reading reading)
+    async Task<RowComparisonReport> ReadAsync(ClusterSnapshot snapshot, Reading reading)
     {
         using var deadline = new Deadline(Deadline, time, _stop.Token);
         var started = time.GetTimestamp();
@@ -150,7 +150,7 @@ internal sealed partial class DivergenceMonitor(
             var divergence = servers.Any(server => server.Settings is null)
                 ? Fail("a server is no longer monitored")
                 : await CompareAsync(null, deadline.Token);
-            var report = DataDivergenceReport.From(snapshot.Cluster, reading.Incident, divergence);
+            var report = RowComparisonReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
             if (export is not null && reading.Incident is { } incident)
                 await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, deadline.Token);
@@ -179,8 +179,8 @@ internal sealed partial class DivergenceMonitor(
             reading.EndedAt = time.GetTimestamp();
         }
 
-        DataDivergenceReport Failed(string why) =>
-            DataDivergenceReport.From(snapshot.Cluster, reading.Incident, Fail(why));
+        RowComparisonReport Failed(string why) =>
+            RowComparisonReport.From(snapshot.Cluster, reading.Incident, Fail(why));
     }
 
     DataDivergence Fail(string why) =>
@@ -211,7 +211,7 @@ internal sealed partial class DivergenceMonitor(
     {
         public string? Incident => incident;
 
-        public Task<DataDivergenceReport> Report { get; set; } = null!;
+        public Task<RowComparisonReport> Report { get; set; } = null!;
 
         /// <summary>Timestamp of the end; null while it is in progress.</summary>
         public long? EndedAt { get; set; }

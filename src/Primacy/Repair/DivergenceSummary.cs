@@ -10,7 +10,7 @@ internal static class DivergenceSummary
     const int DefinitionsMax = 3;
 
     /// <summary>Returns a line for each table, those with the most conflicts and changes first.</summary>
-    public static IReadOnlyList<string> Describe(DataDivergenceReport? report)
+    public static IReadOnlyList<string> Describe(RowComparisonReport? report)
     {
         if (report is null)
             return [];

@@ -6,7 +6,7 @@ namespace Primacy.Storage;
 /// <summary>Stores the divergence reports of incidents.</summary>
 internal sealed class SqliteDivergences(JournalFile file) : IDivergenceStore
 {
-    public void Save(string key, DataDivergenceReport report) =>
+    public void Save(string key, RowComparisonReport report) =>
         file.Write(connection =>
             connection.Execute(
                 """
@@ -15,16 +15,16 @@ internal sealed class SqliteDivergences(JournalFile file) : IDivergenceStore
                 """,
                 ("$incident", key),
                 ("$at", StoredTime.Write(report.At)),
-                ("$body", JsonSerializer.Serialize(report, StorageJson.Default.DataDivergenceReport))
+                ("$body", JsonSerializer.Serialize(report, StorageJson.Default.RowComparisonReport))
             )
         );
 
-    public DataDivergenceReport? Find(string key) =>
+    public RowComparisonReport? Find(string key) =>
         file.Read(connection =>
             connection
                 .Query(
                     "SELECT body FROM divergence WHERE incident = $incident",
-                    row => JsonSerializer.Deserialize(row.GetString(0), StorageJson.Default.DataDivergenceReport),
+                    row => JsonSerializer.Deserialize(row.GetString(0), StorageJson.Default.RowComparisonReport),
                     ("$incident", key)
                 )
                 .SingleOrDefault()

@@ -17,7 +17,7 @@ namespace Primacy.Storage;
 [JsonSerializable(typeof(StoredIncident))]
 [JsonSerializable(typeof(IReadOnlyList<StoredMatcher>))]
 [JsonSerializable(typeof(StoredMutes))]
-[JsonSerializable(typeof(DataDivergenceReport))]
+[JsonSerializable(typeof(RowComparisonReport))]
 internal sealed partial class StorageJson : JsonSerializerContext;
 
 /// <summary>JSON format of cluster views. Null values are omitted, because there are many views.</summary>

@@ -105,8 +105,8 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
     async Task<JsonElement> GetAsync(string path) =>
         JsonDocument.Parse(await _server.Client.GetStringAsync(path, Cancellation)).RootElement;
 
-    DataDivergenceReport Report() =>
-        DataDivergenceReport.From(
+    RowComparisonReport Report() =>
+        RowComparisonReport.From(
             "orders",
             _incident,
             new DataDivergence

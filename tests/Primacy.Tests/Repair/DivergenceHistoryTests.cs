@@ -105,7 +105,7 @@ public sealed class DivergenceHistoryTests : IDisposable
 
     DivergenceHistory Restart() => new(_journal.Divergences, NullLogger<DivergenceHistory>.Instance);
 
-    DataDivergenceReport Report(string instance, int commits, params string[] gaps) =>
+    RowComparisonReport Report(string instance, int commits, params string[] gaps) =>
         new()
         {
             Cluster = "orders",

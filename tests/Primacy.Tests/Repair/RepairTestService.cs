@@ -44,7 +44,7 @@ sealed class RepairTestService : IAsyncDisposable
 
     public RepairCoordinator Repairs => _host!.Repairs;
 
-    public DataDivergenceReport? Divergence => _host!.Divergences.GetLatest(Cluster);
+    public RowComparisonReport? Divergence => _host!.Divergences.GetLatest(Cluster);
 
     public ClusterSnapshot? Newest => _host!.Feed.Newest.GetValueOrDefault(Cluster);
 

@@ -34,7 +34,7 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(RepairControlBody))]
 [JsonSerializable(typeof(RepairControlReport))]
 [JsonSerializable(typeof(RepairReadinessReport))]
-[JsonSerializable(typeof(DataDivergenceReport))]
+[JsonSerializable(typeof(RowComparisonReport))]
 [JsonSerializable(typeof(LeadershipReport))]
 [JsonSerializable(typeof(ErrorReport))]
 [JsonSerializable(typeof(JsonObject))]

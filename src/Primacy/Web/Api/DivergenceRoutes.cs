@@ -26,7 +26,7 @@ internal sealed class DivergenceRoutes(
             .Returns((DivergenceRoutes routes, ApiRequest request) => routes.GetAsync(request)),
     ];
 
-    async Task<DataDivergenceReport> GetAsync(ApiRequest request)
+    async Task<RowComparisonReport> GetAsync(ApiRequest request)
     {
         var (name, incident) = (request.Cluster, request.Query("at"));
         var report = incident is null ? await monitor.ReadAsync(name, request.Aborted) : store.Find(incident);

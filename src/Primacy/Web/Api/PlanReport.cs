@@ -30,7 +30,7 @@ internal sealed record PlanReport
     public required RunReport? Run { get; init; }
 
     /// <summary>The rows that each side has changed; null if that is not known yet.</summary>
-    public DataDivergenceReport? Divergence { get; init; }
+    public RowComparisonReport? Divergence { get; init; }
 
     /// <summary>The state of automatic repair; null if it is not configured.</summary>
     public AutomationReport? Automation { get; init; }
@@ -38,7 +38,7 @@ internal sealed record PlanReport
     /// <summary>The order to close an unreachable server, as a sentence; null if there is none.</summary>
     public string? StandingOrder { get; init; }
 
-    public static PlanReport From(RepairStatus shown, DataDivergenceReport? divergence) =>
+    public static PlanReport From(RepairStatus shown, RowComparisonReport? divergence) =>
         new()
         {
             Divergence = divergence,

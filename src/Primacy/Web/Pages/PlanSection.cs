@@ -58,7 +58,7 @@ internal sealed record PlanSection
         string cluster,
         IReadOnlyList<string> primaries,
         RepairRun? last,
-        DataDivergenceReport? divergence
+        RowComparisonReport? divergence
     ) =>
         Of(shown, cluster, primaries, last) with
         {

@@ -8,7 +8,7 @@ namespace Primacy.Repair;
 /// The rows that each side of a split has changed, as the API returns it, <c>divergence --output json</c> prints it and
 /// the journal stores it. It contains names and numbers only, and no values of rows.
 /// </summary>
-internal sealed record DataDivergenceReport
+internal sealed record RowComparisonReport
 {
     public required string Cluster { get; init; }
 
@@ -40,11 +40,11 @@ internal sealed record DataDivergenceReport
     /// <summary>
     /// Returns the report for a cluster without diverged servers. Members that cannot be reached may have diverged.
     /// </summary>
-    public static DataDivergenceReport None(ClusterSnapshot snapshot) =>
+    public static RowComparisonReport None(ClusterSnapshot snapshot) =>
         From(snapshot.Cluster, null, new DataDivergence { At = snapshot.At, Sides = [] }.WithGapsOf(snapshot.View));
 
     /// <summary>Returns the report with the reasons why there is no newer one.</summary>
-    public DataDivergenceReport AsOutdated(DataDivergenceReport failed) =>
+    public RowComparisonReport AsOutdated(RowComparisonReport failed) =>
         this with
         {
             Complete = false,
@@ -58,7 +58,7 @@ internal sealed record DataDivergenceReport
             ],
         };
 
-    public static DataDivergenceReport From(string cluster, string? incident, DataDivergence divergence) =>
+    public static RowComparisonReport From(string cluster, string? incident, DataDivergence divergence) =>
         new()
         {
             Cluster = cluster,
