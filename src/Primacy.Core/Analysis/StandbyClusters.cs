@@ -31,7 +31,7 @@ internal static class StandbyClusters
     public static (Member Member, ReplicationStatus Status)[] StatusOf(ClusterView view) =>
         view.GetOrCompute(static view => view.Members.Select(m => (m, StatusOf(view, m))).ToArray());
 
-    /// <summary>Checks that a standby still streams from outside of the cluster, which proves that its source runs.</summary>
+    /// <summary>Checks that a standby still streams from outside of the cluster, so that its source runs.</summary>
     public static bool HasLiveOutsideSource(ClusterView view, Member standby) =>
         standby.State is { Upstream: { Host: not null, SecondsSinceMessage: not > MessageAgeMax } }
         && IsFollowingOutside(view, standby);

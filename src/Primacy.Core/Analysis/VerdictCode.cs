@@ -50,7 +50,6 @@ internal static class VerdictCodes
     public static IReadOnlyList<VerdictCode> ByImportance { get; } = [.. All.OrderBy(code => Define(code).Rank)];
 
     // There is no default case, so that a code without a line does not compile.
-#pragma warning disable CS8524
     static (int Rank, VerdictDescriptor Descriptor) Define(VerdictCode code) =>
         code switch
         {
@@ -70,7 +69,7 @@ internal static class VerdictCodes
             VerdictCode.Healthy => (140, Healthy.Descriptor),
             VerdictCode.Failover => (150, Failover),
         };
-#pragma warning restore CS8524
+
     // Stryker restore all
 
     extension(VerdictCode code)

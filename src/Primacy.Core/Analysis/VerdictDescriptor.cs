@@ -25,7 +25,7 @@ internal sealed record VerdictDescriptor(string Slug, Severity Severity, Detecto
     /// <summary>Returns what the on-call engineer should do, as a sentence.</summary>
     public required Func<Verdict, string> NextStep { get; init; }
 
-    /// <summary>True if it is proven by the answers of primaries, which are read a second time before it fires.</summary>
+    /// <summary>True if the answers of primaries prove it. They are read a second time before it fires.</summary>
     public bool IsConflict { get; init; }
 
     /// <summary>Checks whether a verdict (first) is a consequence of a split (second), which holds it back.</summary>

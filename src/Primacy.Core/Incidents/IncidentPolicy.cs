@@ -31,7 +31,7 @@ internal sealed record IncidentPolicy
         : now - earlier < MaxGap ? now - earlier
         : MaxGap;
 
-    /// <summary>Returns the time for which a condition must hold before its incident fires; null if it has none.</summary>
+    /// <summary>Returns how long a condition must hold before its incident fires; null if it never does.</summary>
     public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? code.Descriptor.FiresAfter;
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>

@@ -13,7 +13,7 @@ internal sealed class RepairPolicy(ServerLookup lookup, LeaderElector? elector =
         set => Volatile.Write(ref field, value);
     }
 
-    /// <summary>Checks the lease at this moment, so that a process that was suspended does not act as the leader.</summary>
+    /// <summary>Checks the lease at this moment, so that a suspended process does not act as the leader.</summary>
     public bool IsLeader => elector is null || elector.IsLeader;
 
     public RepairMode GetMode(string cluster) => lookup.ModeOf(cluster);

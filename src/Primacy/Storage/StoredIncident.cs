@@ -232,7 +232,7 @@ internal sealed record StoredPrimaryRecommendation(
             _ => throw new UnreachableException(),
         };
 
-    /// <summary>Version 0.1 stored no flag. These words are part of its format, whatever later versions write.</summary>
+    /// <summary>Version 0.1 stored no flag. These words are its format, whatever later versions write.</summary>
     bool WasHeld => Reason.EndsWith(", as last observed", StringComparison.Ordinal);
 
     public PrimaryRecommendation ToRecommendation() =>

@@ -3,7 +3,7 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>
-/// Exactly one writable primary, followed by all expected standbys. It only runs if no other detector has found a fault.
+/// Exactly one writable primary, followed by all expected standbys. It only runs if no other detector finds a fault.
 /// </summary>
 internal static class Healthy
 {
