@@ -14,9 +14,9 @@ internal sealed record WallSnapshots(ClusterSnapshot Healthy, ClusterSnapshot Sp
             Name = "orders",
             Instances = [.. lab.Instances.Select(instance => LabInstanceOptions.For(lab, instance))],
         };
-        var healthy = await SingleCheck.RunAsync(cluster, TimeProvider.System, CancellationToken.None);
+        var healthy = await new SingleCheck().RunAsync(cluster, TimeProvider.System, CancellationToken.None);
         await lab.PromoteAsync(2);
-        var split = await SingleCheck.RunAsync(cluster, TimeProvider.System, CancellationToken.None);
+        var split = await new SingleCheck().RunAsync(cluster, TimeProvider.System, CancellationToken.None);
         return new WallSnapshots(healthy, split);
     }
 }

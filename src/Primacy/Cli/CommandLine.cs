@@ -224,7 +224,7 @@ internal sealed record CliServices
             Environment = ProcessEnvironment.Current,
             Time = TimeProvider.System,
             Watch = (source, cancellation) => WatchService.RunAsync(source, reload, cancellation),
-            Check = SingleCheck.RunAsync,
+            Check = new SingleCheck().RunAsync,
             IsKubectlPlugin = KubectlPlugin.IsStartedAsPlugin(),
         };
 }

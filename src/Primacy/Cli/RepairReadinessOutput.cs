@@ -43,7 +43,7 @@ internal static class RepairReadinessOutput
         var isReady = true;
         foreach (var cluster in options.Clusters)
         {
-            var snapshot = await SingleCheck.RunAsync(cluster, time, cancellation);
+            var snapshot = await new SingleCheck().RunAsync(cluster, time, cancellation);
             var silent = snapshot.View.Members.Where(member => member.State is null).ToArray();
             screen.Line(
                 $"{cluster.Name}: {cluster.Instances.Count - silent.Length} of {cluster.Instances.Count} servers answer"

@@ -20,6 +20,8 @@ internal sealed class Problems
 
     public void Add(SourceLocation at, string message) => Add(_errors, at, message);
 
+    public void AddUnreadable(Setting file, string message) => Add(_errors, file.At, message, file.Value);
+
     public void Warn(SourceLocation at, string message) => Add(_warnings, at, message);
 
     public void Note(SourceLocation at, string message) => Add(_notes, at, message);
@@ -28,9 +30,9 @@ internal sealed class Problems
     public bool IsUnchecked(string subject) => _checked.Add(subject);
 
     /// <summary>Adds a problem once: defaults are read again for each cluster.</summary>
-    static void Add(List<ConfigurationError> all, SourceLocation at, string message)
+    static void Add(List<ConfigurationError> all, SourceLocation at, string message, string? unreadable = null)
     {
-        var error = new ConfigurationError(at.Source, at.Line, at.Column, message);
+        var error = new ConfigurationError(at.Source, at.Line, at.Column, message) { UnreadableFile = unreadable };
         if (!all.Contains(error))
             all.Add(error);
     }
@@ -46,6 +48,9 @@ internal sealed class Problems
 /// <param name="Message">The problem and its solution. Never contains a secret.</param>
 internal sealed record ConfigurationError(string Source, int? Line, int? Column, string Message)
 {
+    /// <summary>The path, as configured, of a file that is named at this position and cannot be read.</summary>
+    public string? UnreadableFile { get; init; }
+
     public override string ToString() =>
         (Line, Column) switch
         {

@@ -8,8 +8,6 @@ namespace Primacy.Evidence;
 /// Finds the files of the tables that software writes by itself on every primary: the schema of repmgr in any database,
 /// and the configured tables. What cannot be read counts as the work of clients.
 /// </summary>
-/// <param name="tables">The configured tables.</param>
-/// <param name="time">The clock.</param>
 internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, TimeProvider time)
 {
     /// <summary>Each database takes a connection. Those that are known to have bookkeeping come first.</summary>

@@ -1,3 +1,4 @@
+using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Evidence;
@@ -6,25 +7,20 @@ namespace Primacy.Evidence;
 /// Collects the evidence that the analysis requests in addition to probes. Reading WAL takes longer than a check, so it
 /// runs in the background, and results are used by a later check. Not thread-safe.
 /// </summary>
-internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider time) : IAsyncDisposable
+internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routineReads, TimeProvider time)
+    : IAsyncDisposable
 {
     /// <summary>Interval of comparisons, whose transaction counts grow while a split lasts.</summary>
-    static readonly TimeSpan ComparisonPause = TimeSpan.FromSeconds(1);
+    static readonly TaskPause ComparisonPause = new(TimeSpan.FromSeconds(1));
 
     /// <summary>Delay after a failed or incomplete attempt.</summary>
-    static readonly TimeSpan FailurePause = TimeSpan.FromSeconds(5);
+    static readonly TaskPause FailurePause = new(TimeSpan.FromSeconds(5), IsAfterFailure: true);
 
     /// <summary>
     /// Delay while a privilege is missing: an operator has to grant it, and each attempt leaves a line in the server's
     /// log.
     /// </summary>
-    static readonly TimeSpan MissingPrivilegePause = TimeSpan.FromMinutes(1);
-
-    /// <summary>
-    /// Limits the histories that the process reads in advance. After a start, thousands would make one another time
-    /// out.
-    /// </summary>
-    static readonly SemaphoreSlim RoutineReads = new(128);
+    static readonly TaskPause MissingPrivilegePause = new(TimeSpan.FromMinutes(1));
 
     readonly Dictionary<InstanceId, ThrottledBackgroundTask<TimelineHistory>> _histories = [];
     readonly Dictionary<(InstanceId, InstanceId), ThrottledBackgroundTask<WalComparison>> _comparisons = [];
@@ -67,16 +63,16 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider t
                 GetTask(_histories, request.Instance, PauseAfter)
                     .StartIfDue(
                         async _ => (await reader.ReadHistoryAsync(request.Instance, _stop.Token)).History,
-                        isUrgent ? null : RoutineReads
+                        isUrgent ? null : routineReads
                     );
             else if (evidence is EvidenceRequest.CompareWal comparison)
                 GetTask(_comparisons, (comparison.One, comparison.Other), PauseAfter)
                     .StartIfDue(async earlier => await reader.CompareAsync(comparison, earlier, _stop.Token));
         }
         foreach (var task in _histories.Values)
-            task.EndCycle(FailurePause);
+            task.EndCycle();
         foreach (var task in _comparisons.Values)
-            task.EndCycle(FailurePause);
+            task.EndCycle();
     }
 
     /// <summary>Waits until all requests have completed, up to a time limit.</summary>
@@ -90,7 +86,6 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider t
     {
         await _stop.CancelAsync();
         await Idle().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await reader.DisposeAsync();
         _stop.Dispose();
     }
 
@@ -103,7 +98,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider t
     ThrottledBackgroundTask<T> GetTask<TKey, T>(
         Dictionary<TKey, ThrottledBackgroundTask<T>> tasks,
         TKey key,
-        Func<T?, TimeSpan> pause
+        Func<T?, TaskPause> pause
     )
         where TKey : notnull
         where T : class
@@ -114,9 +109,9 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider t
     }
 
     /// <summary>A history that was read is only requested again after a change, and then without delay.</summary>
-    static TimeSpan PauseAfter(TimelineHistory? request) => request is null ? FailurePause : TimeSpan.Zero;
+    static TaskPause PauseAfter(TimelineHistory? request) => request is null ? FailurePause : default;
 
-    static TimeSpan PauseAfter(WalComparison? comparison) =>
+    static TaskPause PauseAfter(WalComparison? comparison) =>
         comparison switch
         {
             null or { Relation: WalRelation.Unknown, MissingPrivileges.Count: 0 } => FailurePause,
@@ -129,15 +124,16 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, TimeProvider t
 /// Runs a task repeatedly while it is requested, one run at a time and with a delay after each. Not thread-safe.
 /// </summary>
 /// <param name="pause">Returns the delay after a run with this result; null if it had none.</param>
-/// <param name="time">The clock.</param>
-internal sealed class ThrottledBackgroundTask<T>(Func<T?, TimeSpan> pause, TimeProvider time)
+internal sealed class ThrottledBackgroundTask<T>(Func<T?, TaskPause> pause, TimeProvider time)
     where T : class
 {
     Task<T?>? _run;
     long _endedAt;
-    TimeSpan _pause;
-    TimeSpan _expiredPause;
+    TaskPause _pause;
     bool _isRequested;
+
+    /// <summary>True if a cycle has passed without a request since the last run started.</summary>
+    bool _wasInterrupted;
 
     /// <summary>The latest result that is not null.</summary>
     public T? LatestResult { get; private set; }
@@ -149,25 +145,20 @@ internal sealed class ThrottledBackgroundTask<T>(Func<T?, TimeSpan> pause, TimeP
     /// Starts a run, unless one is in progress, its result has not been taken, or the delay has not passed.
     /// </summary>
     /// <param name="run">The task, which receives the latest result and must not fail.</param>
-    /// <param name="places">Limits the runs of many tasks. If no place is free, a later call starts the run.</param>
-    public void StartIfDue(Func<T?, Task<T?>> run, SemaphoreSlim? places = null)
+    /// <param name="limiter">Limits the runs of many tasks. If no permit is free, a later call starts the run.</param>
+    public void StartIfDue(Func<T?, Task<T?>> run, Limiter? limiter = null)
     {
         _isRequested = true;
-        if (_run is not null || (_pause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _pause))
+        if (_run is not null || IsPausing)
             return;
-        if (places?.Wait(0) is false)
+        var permit = limiter?.TryEnter();
+        if (limiter is not null && permit is null)
             return;
-        (var earlier, _expiredPause) = (LatestResult, TimeSpan.Zero);
+        (var earlier, _wasInterrupted) = (LatestResult, false);
         _run = Task.Run(async () =>
         {
-            try
-            {
+            using (permit)
                 return await run(earlier);
-            }
-            finally
-            {
-                places?.Release();
-            }
         });
     }
 
@@ -175,11 +166,9 @@ internal sealed class ThrottledBackgroundTask<T>(Func<T?, TimeSpan> pause, TimeP
     /// Ends a cycle. If no run was requested in it, the next request belongs to a new situation, and a delay after a
     /// failure does not apply to it.
     /// </summary>
-    /// <param name="failure">The delay after a failure. Other delays continue to apply.</param>
-    public void EndCycle(TimeSpan failure)
+    public void EndCycle()
     {
-        if (!_isRequested)
-            (_expiredPause, _pause) = (failure, PauseUnlessExpired(_pause, failure));
+        _wasInterrupted |= !_isRequested;
         _isRequested = false;
     }
 
@@ -189,10 +178,13 @@ internal sealed class ThrottledBackgroundTask<T>(Func<T?, TimeSpan> pause, TimeP
         if (_run is not { IsCompleted: true } ended)
             return false;
         var result = ended.GetAwaiter().GetResult();
-        (_run, _endedAt, _pause) = (null, time.GetTimestamp(), PauseUnlessExpired(pause(result), _expiredPause));
+        (_run, _endedAt, _pause) = (null, time.GetTimestamp(), pause(result));
         LatestResult = result ?? LatestResult;
         return result is not null;
     }
 
-    static TimeSpan PauseUnlessExpired(TimeSpan pause, TimeSpan expired) => pause == expired ? TimeSpan.Zero : pause;
+    bool IsPausing => !(_pause.IsAfterFailure && _wasInterrupted) && time.GetElapsedTime(_endedAt) < _pause.Duration;
 }
+
+/// <summary>The delay after a run of a <see cref="ThrottledBackgroundTask{T}"/>.</summary>
+internal readonly record struct TaskPause(TimeSpan Duration, bool IsAfterFailure = false);

@@ -86,8 +86,6 @@ internal sealed record RepmgrOptions(string Database)
 }
 
 /// <summary>The monitor of pg_auto_failover, and the part of it that manages the cluster.</summary>
-/// <param name="Monitor">Connection settings of the monitor.</param>
-/// <param name="Formation">The name of the formation.</param>
 /// <param name="Group">The number of the group, which is 0 except for the workers of Citus.</param>
 internal sealed record PgAutoFailoverOptions(ConnectionSettings Monitor, string Formation, int Group)
 {

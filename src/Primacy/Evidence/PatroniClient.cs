@@ -185,7 +185,6 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
 }
 
 /// <summary>The response from one address of Patroni's REST API, or the reason why there is none.</summary>
-/// <param name="Url">The address.</param>
 /// <param name="At">When the request was sent.</param>
 /// <param name="HoldsLeaderKey">Whether the member behind the address holds the leader key.</param>
 /// <param name="Cluster">The state of the cluster; null if there is an error.</param>

@@ -10,11 +10,9 @@ namespace Primacy.Evidence;
 /// See https://pg-auto-failover.readthedocs.io/en/main/failover-state-machine.html.
 /// </remarks>
 internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSpan timeout, TimeProvider time)
-    : IManagerClient
+    : SqlManagerClient("pg_auto_failover", source: null, options.Monitor, timeout, time)
 {
     const int MembersMax = 256;
-
-    readonly ReconnectingConnection _connection = new(options.Monitor, timeout, time);
 
     readonly string _query = string.Create(
         CultureInfo.InvariantCulture,
@@ -27,30 +25,18 @@ internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSp
         """
     );
 
-    public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
-        var queriedAt = time.GetUtcNow();
-        try
-        {
-            var result = await _connection.QueryAsync(_query, cancellation);
-            return result.Rows.Count > 0
-                ? CreateReport(queriedAt, [.. result.Rows.Select(row => ReadMember(result, row))], null)
-                : CreateReport(
-                    queriedAt,
-                    [],
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"has no nodes in group {options.Group} of the formation '{options.Formation}'"
-                    )
-                );
-        }
-        catch (Exception e) when (!cancellation.IsCancellationRequested)
-        {
-            return CreateReport(queriedAt, [], DescribeError(e));
-        }
+        var result = await Connection.QueryAsync(_query, cancellation);
+        if (result.Rows.Count == 0)
+            return empty with
+            {
+                Error = $"has no nodes in group {options.Group} of the formation '{options.Formation}'",
+            };
+        EquatableArray<ReportedMember> members = [.. result.Rows.Select(row => ReadMember(result, row))];
+        // During a failover, for up to half a minute, no node is assigned to be the primary.
+        return empty with { Members = members, IsPartial = !members.Any(member => member.Role is ServerRole.Primary) };
     }
-
-    public ValueTask DisposeAsync() => _connection.DisposeAsync();
 
     static ReportedMember ReadMember(QueryResult result, string?[] row)
     {
@@ -83,29 +69,8 @@ internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSp
             _ => null,
         };
 
-    string DescribeError(Exception exception)
-    {
-        var user = options.Monitor.QuotedUser;
-        return exception switch
-        {
-            ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName } =>
-                $"is not a monitor: its database {options.Monitor.Database} has no table pgautofailover.node",
-            ServerErrorException { SqlState: SqlStates.InsufficientPrivilege, Routine: not "InitPostgres" } =>
-                $"cannot be queried, for lack of privileges in the database {options.Monitor.Database}: "
-                    + $"GRANT USAGE ON SCHEMA pgautofailover TO {user}; GRANT SELECT ON pgautofailover.node TO {user}",
-            _ => $"cannot be queried: {_connection.Classify(exception).Detail}",
-        };
-    }
-
-    /// <summary>During a failover, for up to half a minute, no node is assigned to be the primary.</summary>
-    ManagerReport CreateReport(DateTimeOffset queriedAt, EquatableArray<ReportedMember> members, string? fault) =>
-        new()
-        {
-            Manager = "pg_auto_failover",
-            Source = string.Create(CultureInfo.InvariantCulture, $"{options.Monitor.Host}:{options.Monitor.Port}"),
-            At = queriedAt,
-            Members = members,
-            IsPartial = fault is null && !members.Any(member => member.Role is ServerRole.Primary),
-            Error = fault,
-        };
+    protected override string? Explain(Exception error) =>
+        IsTableMissing(error)
+            ? $"is not a monitor: its database {Settings.Database} has no table pgautofailover.node"
+            : ExplainDenial(error, "pgautofailover", "node");
 }

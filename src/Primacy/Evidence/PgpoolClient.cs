@@ -9,30 +9,26 @@ namespace Primacy.Evidence;
 /// The report has no quorum: it is the view of a single pgpool, and SQL does not show whether its watchdog has a
 /// majority. See https://www.pgpool.net/docs/latest/en/html/sql-show-pool-nodes.html.
 /// </remarks>
-internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout, TimeProvider time) : IManagerClient
+internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
+    : SqlManagerClient("pgpool", source: null, settings, timeout, time)
 {
-    readonly ReconnectingConnection _connection = new(settings, timeout, time);
-
     /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
     public bool CanBeMoved { get; init; }
 
-    public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
-    {
-        var queriedAt = time.GetUtcNow();
-        try
+    public override async Task<ManagerReport> GetReportAsync(CancellationToken cancellation) =>
+        await base.GetReportAsync(cancellation) with
         {
-            var result = await _connection.QueryAsync("SHOW POOL_NODES", cancellation);
-            return result.Rows.Count > 0
-                ? CreateReport(queriedAt, [.. result.Rows.Select(row => ReadMember(result, row))], null)
-                : CreateReport(queriedAt, [], "returns no backends");
-        }
-        catch (Exception e) when (!cancellation.IsCancellationRequested)
-        {
-            return CreateReport(queriedAt, [], DescribeError(e));
-        }
-    }
+            IsRouter = true,
+            CanBeMoved = CanBeMoved,
+        };
 
-    public ValueTask DisposeAsync() => _connection.DisposeAsync();
+    protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
+    {
+        var result = await Connection.QueryAsync("SHOW POOL_NODES", cancellation);
+        if (result.Rows.Count == 0)
+            return empty with { Error = "returns no backends" };
+        return empty with { Members = [.. result.Rows.Select(row => ReadMember(result, row))] };
+    }
 
     /// <summary>Reads columns by name, since 4.0 to 4.6 inserted some in the middle.</summary>
     static ReportedMember ReadMember(QueryResult result, string?[] row)
@@ -60,20 +56,8 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
             _ => null,
         };
 
-    string DescribeError(Exception exception) =>
-        exception is ServerErrorException { SqlState: SqlStates.UndefinedObject }
+    protected override string? Explain(Exception error) =>
+        error is ServerErrorException { SqlState: SqlStates.UndefinedObject }
             ? "is not pgpool but PostgreSQL itself: configure the port of pgpool, which is 9999 by default"
-            : $"cannot be queried: {_connection.Classify(exception).Detail}";
-
-    ManagerReport CreateReport(DateTimeOffset queriedAt, EquatableArray<ReportedMember> members, string? fault) =>
-        new()
-        {
-            Manager = "pgpool",
-            Source = string.Create(CultureInfo.InvariantCulture, $"{settings.Host}:{settings.Port}"),
-            At = queriedAt,
-            IsRouter = true,
-            CanBeMoved = CanBeMoved,
-            Members = members,
-            Error = fault,
-        };
+            : null;
 }

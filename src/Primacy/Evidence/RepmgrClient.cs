@@ -8,16 +8,13 @@ namespace Primacy.Evidence;
 /// Queries one member's copy of repmgr's metadata. It is a replicated table, so it belongs to the member's branch of
 /// history: after a split there are two versions, and neither has a quorum.
 /// </summary>
-/// <param name="instance">The member.</param>
 /// <param name="settings">Connection settings of the member, with repmgr's database.</param>
-/// <param name="timeout">Time limit of a query.</param>
-/// <param name="time">The clock.</param>
 internal sealed class RepmgrClient(
     InstanceId instance,
     ConnectionSettings settings,
     TimeSpan timeout,
     TimeProvider time
-) : IManagerClient
+) : SqlManagerClient("repmgr", instance.Name, settings, timeout, time)
 {
     const int MembersMax = 256;
 
@@ -36,38 +33,24 @@ internal sealed class RepmgrClient(
     /// <summary>Ten minutes of polls. Each failed call is an error in the server's log.</summary>
     const int PollsAfterPauseError = 300;
 
-    readonly ReconnectingConnection _connection = new(settings, timeout, time);
-
     int _pollsWithoutPause;
 
-    RepmgrEventReader Events => field ??= new(_connection, time);
+    RepmgrEventReader Events => field ??= new(Connection, Time);
 
-    public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
-        var queriedAt = time.GetUtcNow();
-        try
+        const string NoNodes = "has no nodes: repmgr.nodes is empty; is this the database in repmgr.conf's conninfo?";
+        var result = await Connection.QueryAsync(Query, cancellation);
+        if (result.Rows.Count == 0)
+            return empty with { Error = NoNodes };
+        EquatableArray<ReportedMember> nodes = [.. result.Rows.Select(ReadMember)];
+        return empty with
         {
-            var result = await _connection.QueryAsync(Query, cancellation);
-            EquatableArray<ReportedMember> nodes = [.. result.Rows.Select(ReadMember)];
-            return nodes.Count > 0
-                ? CreateReport(queriedAt, nodes, null) with
-                {
-                    IsPaused = result.Rows[0] is [_, _, _, _, "t"] && await IsPausedAsync(cancellation),
-                    Promotion = await Events.ReadAsync(nodes, cancellation),
-                }
-                : CreateReport(
-                    queriedAt,
-                    [],
-                    "has no nodes: repmgr.nodes is empty; is this the database in repmgr.conf's conninfo?"
-                );
-        }
-        catch (Exception e) when (!cancellation.IsCancellationRequested)
-        {
-            return CreateReport(queriedAt, [], DescribeError(e));
-        }
+            Members = nodes,
+            IsPaused = result.Rows[0] is [_, _, _, _, "t"] && await IsPausedAsync(cancellation),
+            Promotion = await Events.ReadAsync(nodes, cancellation),
+        };
     }
-
-    public ValueTask DisposeAsync() => _connection.DisposeAsync();
 
     /// <summary>Reads the pause of this member's repmgrd, which is null if the library is not preloaded.</summary>
     async Task<bool> IsPausedAsync(CancellationToken cancellation)
@@ -76,7 +59,7 @@ internal sealed class RepmgrClient(
             return false;
         try
         {
-            return (await _connection.QueryAsync("SELECT repmgr.repmgrd_is_paused()", cancellation)).Rows is [["t"]];
+            return (await Connection.QueryAsync("SELECT repmgr.repmgrd_is_paused()", cancellation)).Rows is [["t"]];
         }
         // The library is missing or has another version, so repmgrd cannot run here either.
         catch (ServerErrorException e) when (e.SqlState is ['4', '2', ..] or ['5', '8', ..] or ['X', 'X', ..])
@@ -119,29 +102,13 @@ internal sealed class RepmgrClient(
             ? port
         : null;
 
-    string DescribeError(Exception exception)
+    protected override string? Explain(Exception error)
     {
-        var (failure, detail) = _connection.Classify(exception);
-        return (exception, failure) switch
-        {
-            (ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName }, _) =>
-                $"has no nodes in database {settings.Database}: set the right one with managers: repmgr: database",
-            (ServerErrorException { SqlState: SqlStates.InsufficientPrivilege, Routine: not "InitPostgres" }, _) =>
-                $"cannot be queried, for lack of privileges in the database {settings.Database}: "
-                    + $"GRANT USAGE ON SCHEMA repmgr TO {settings.QuotedUser}; GRANT SELECT ON repmgr.nodes TO {settings.QuotedUser}",
-            (_, ProbeFailure.DatabaseMissing) =>
-                $"cannot be queried: {detail}; set the right database with managers: repmgr: database",
-            _ => $"cannot be queried: {detail}",
-        };
+        if (IsTableMissing(error))
+            return $"has no nodes in database {Settings.Database}: set the right one with managers: repmgr: database";
+        var (failure, detail) = Connection.Classify(error);
+        return failure is ProbeFailure.DatabaseMissing
+            ? $"cannot be queried: {detail}; set the right database with managers: repmgr: database"
+            : ExplainDenial(error, "repmgr", "nodes");
     }
-
-    ManagerReport CreateReport(DateTimeOffset queriedAt, EquatableArray<ReportedMember> members, string? fault) =>
-        new()
-        {
-            Manager = "repmgr",
-            Source = instance.Name,
-            At = queriedAt,
-            Members = members,
-            Error = fault,
-        };
 }

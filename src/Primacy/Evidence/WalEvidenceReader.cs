@@ -9,46 +9,31 @@ namespace Primacy.Evidence;
 /// Reads evidence that probes cannot provide: the history of timelines, and where the WAL of two servers differs. It is
 /// read-only, uses no replication slot and reports no positions, so that no server waits for it or counts on it.
 /// </summary>
-internal sealed class WalEvidenceReader : IAsyncDisposable
+internal sealed class WalEvidenceReader(
+    IReadOnlyDictionary<InstanceId, ConnectionSettings> instances,
+    TimeProvider time
+)
 {
     /// <summary>Time limit of one comparison; the next call reads the rest.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
     static readonly TimeSpan HistoryTimeout = TimeSpan.FromSeconds(5);
 
-    readonly IReadOnlyDictionary<InstanceId, ConnectionSettings> _instances;
-    readonly TimeProvider _time;
-    readonly TimeSpan _deadline;
-    readonly TimelineHistoryReader _historyReader;
+    readonly TimelineHistoryReader _historyReader = new(time, HistoryTimeout);
     readonly ConcurrentDictionary<(InstanceId, InstanceId), ComparisonProgress> _progress = new();
-    readonly CancellationTokenSource _end = new();
-
-    public WalEvidenceReader(
-        IReadOnlyDictionary<InstanceId, ConnectionSettings> instances,
-        TimeProvider time,
-        TimeSpan? deadline = null
-    )
-    {
-        (_instances, _time, _deadline) = (instances, time, deadline ?? Deadline);
-        _historyReader = new TimelineHistoryReader(time, HistoryTimeout);
-    }
 
     /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
     public EquatableArray<TablePattern> Bookkeeping { get; init; }
 
     /// <summary>Reads the history of an instance's timeline, or returns why that failed.</summary>
-    public async Task<TimelineHistoryResult> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation)
-    {
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(_end.Token, cancellation);
-        return await _historyReader.ReadAsync(instance, _instances[instance], linked.Token);
-    }
+    public Task<TimelineHistoryResult> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
+        _historyReader.ReadAsync(instance, instances[instance], cancellation);
 
     /// <summary>
     /// Finds where two instances diverged and counts what each has written since, as far as the WAL can be read before
     /// the deadline. A postmaster whose start time could not be read has the default time. A pair has one comparison at
     /// a time.
     /// </summary>
-    /// <param name="pair">The two instances.</param>
     /// <param name="earlier">The result of the last call, where reading continues.</param>
     /// <param name="cancellation">Ends the comparison with an exception.</param>
     public async Task<WalComparison> CompareAsync(
@@ -57,9 +42,9 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
         CancellationToken cancellation
     )
     {
-        using var deadline = new Deadline(_deadline, _time, _end.Token, cancellation);
-        await using var one = new ComparedServer(pair.One, _instances[pair.One], _deadline, _time);
-        await using var other = new ComparedServer(pair.Other, _instances[pair.Other], _deadline, _time);
+        using var deadline = new Deadline(Deadline, time, cancellation);
+        await using var one = new ComparedServer(pair.One, instances[pair.One], Deadline, time);
+        await using var other = new ComparedServer(pair.Other, instances[pair.Other], Deadline, time);
         await Task.WhenAll(one.IdentifyAsync(deadline.Token), other.IdentifyAsync(deadline.Token));
         var why = () => deadline.HasExpired ? DescribeTimeout() : null;
         var comparison = await CompareAsync(
@@ -71,12 +56,6 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
         );
         cancellation.ThrowIfCancellationRequested();
         return comparison;
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _end.CancelAsync();
-        _end.Dispose();
     }
 
     async Task<WalComparison> CompareAsync(
@@ -94,11 +73,11 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
             return KeepLastResult(
                 key,
                 progress,
-                ComparisonBuilder.Build(one, other, null, timeoutError() ?? obstacle, _time.GetUtcNow())
+                ComparisonBuilder.Build(one, other, null, timeoutError() ?? obstacle, time.GetUtcNow())
             );
         var canContinue = progress?.AppliesTo(one.Info!, other.Info!) is true;
         if (!canContinue)
-            reader.Bookkeeping = await new BookkeepingReader(Bookkeeping, _time).ReadAsync(
+            reader.Bookkeeping = await new BookkeepingReader(Bookkeeping, time).ReadAsync(
                 one.Settings,
                 other.Settings,
                 cancellation
@@ -106,7 +85,7 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
         var comparer = canContinue ? progress!.Comparer : await reader.StartAsync(presumed, cancellation);
         if (comparer is { })
             await reader.ContinueAsync(comparer, cancellation);
-        var result = ComparisonBuilder.Build(one, other, comparer, timeoutError() ?? reader.Error, _time.GetUtcNow());
+        var result = ComparisonBuilder.Build(one, other, comparer, timeoutError() ?? reader.Error, time.GetUtcNow());
         // A record that was rejected may be the torn end of WAL before a crash, overwritten since: it is read again.
         if (comparer is { One.Error: null, Other.Error: null })
             _progress[key] = new ComparisonProgress(comparer, one.Info!, other.Info!) { Result = result };
@@ -133,8 +112,8 @@ internal sealed class WalEvidenceReader : IAsyncDisposable
             ? $"{one.Instance} and {other.Instance} have different system identifiers"
         : null;
 
-    string DescribeTimeout() =>
-        $"reading did not finish within {_deadline.TotalSeconds:0} s and continues with the next check";
+    static string DescribeTimeout() =>
+        $"reading did not finish within {Deadline.TotalSeconds:0} s and continues with the next check";
 }
 
 /// <summary>Builds the comparison of a pair from what was read.</summary>
@@ -174,7 +153,6 @@ internal static class ComparisonBuilder
 }
 
 /// <summary>Progress of reading the WAL of a pair, kept between comparisons.</summary>
-/// <param name="Comparer">The state of the comparison.</param>
 /// <param name="One">Postmaster and timeline of the first server.</param>
 /// <param name="Other">Postmaster and timeline of the second server.</param>
 internal sealed record ComparisonProgress(WalComparer Comparer, WalServerInfo One, WalServerInfo Other)

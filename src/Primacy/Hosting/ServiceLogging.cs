@@ -53,7 +53,6 @@ internal static class ServiceLogging
 /// Whether the output goes to the systemd journal, which adds the time itself and reads the level from a prefix. See
 /// https://www.freedesktop.org/software/systemd/man/latest/sd-daemon.html.
 /// </param>
-/// <param name="isColoured">Whether to use terminal colours.</param>
 internal sealed class LogLineFormatter(TimeProvider time, bool isForSystemd, bool isColoured)
     : ConsoleFormatter(FormatterName)
 {

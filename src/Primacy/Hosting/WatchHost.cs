@@ -13,6 +13,7 @@ using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
+using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Web;
@@ -166,11 +167,7 @@ internal sealed class WatchHost : IAsyncDisposable
     public void MarkInvalidFiles(IReadOnlyList<ConfigurationError> errors) =>
         _app
             .Services.GetRequiredService<ConfiguredTargets>()
-            .MarkFailedFiles(file =>
-                errors.Any(error =>
-                    error.Source == file || error.Message.Contains($" {file} ", StringComparison.Ordinal)
-                )
-            );
+            .MarkFailedFiles(file => errors.Any(error => error.Source == file || error.UnreadableFile == file));
 
     public async Task StopAsync() => await _app.StopAsync();
 
@@ -270,6 +267,7 @@ internal sealed class WatchHost : IAsyncDisposable
     {
         services.AddSingleton(TimeProvider.System);
         services.AddSingleton<SnapshotFeed>();
+        services.AddSingleton<AdmissionControl>();
         JournalServices.Add(services, journal);
         services.AddSingleton<Outbox>();
         services.AddSingleton(reload);
@@ -299,6 +297,7 @@ internal sealed class WatchHost : IAsyncDisposable
             cluster,
             provider.GetRequiredService<JournalWriterRegistry>().Get(cluster.Name),
             provider.GetRequiredService<SnapshotFeed>(),
+            provider.GetRequiredService<AdmissionControl>(),
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<ClusterWatcher>>(),
             provider.GetService<HealthyInterval>()

@@ -25,9 +25,7 @@ internal static class WatchService
     public static int ExitInvalidConfiguration =>
         Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is null ? ExitCannotStart : 78;
 
-    /// <param name="source">The configuration.</param>
     /// <param name="reload">The signal that reloads it; null if the process does not handle it.</param>
-    /// <param name="cancellation">Stops the service.</param>
     public static async Task<int> RunAsync(
         ConfigurationSource source,
         ReloadSignal? reload,

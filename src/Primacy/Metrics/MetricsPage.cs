@@ -35,8 +35,6 @@ internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, Tim
     }
 
     /// <summary>Writes the whole page.</summary>
-    /// <param name="output">The output.</param>
-    /// <param name="format">The exposition format.</param>
     /// <param name="scraped">The result of the scrape; null if no server was scraped.</param>
     /// <param name="only">The only server to include; null for all.</param>
     /// <param name="cancellation">Cancelled when the client disconnects.</param>

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Evidence;
+using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -9,17 +10,17 @@ namespace Primacy.Monitoring;
 /// Observes one cluster: it probes the members at every check, and collects manager reports and WAL evidence in the
 /// background. Not thread-safe.
 /// </summary>
-/// <param name="cluster">The cluster.</param>
-/// <param name="time">The clock.</param>
-internal sealed class ClusterObserver(ClusterOptions cluster, TimeProvider time) : IAsyncDisposable
+internal sealed class ClusterObserver(ClusterOptions cluster, AdmissionControl admission, TimeProvider time)
+    : IAsyncDisposable
 {
-    readonly ClusterProbes _probes = new(cluster, time);
+    readonly ClusterProbes _probes = new(cluster, admission, time);
     readonly ManagerPoller _managers = new(cluster, time);
     readonly EvidenceCollector _evidenceCollector = new(
         new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)
         {
             Bookkeeping = cluster.Bookkeeping,
         },
+        admission.HistoryReads,
         time
     );
     readonly ClusterPolicy _policy = cluster.Policy.ForPolling(cluster.Interval, cluster.Timeout);

@@ -51,7 +51,6 @@ internal sealed record ClusterOptions
 }
 
 /// <summary>A role for repairs, so that the everyday role needs no privileges beyond monitoring.</summary>
-/// <param name="User">The role.</param>
 /// <param name="PasswordFile">The file with its password; null if it needs none, or for the .pgpass file.</param>
 internal sealed record RepairLogin(string User, string? PasswordFile)
 {

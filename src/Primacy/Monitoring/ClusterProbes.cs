@@ -1,9 +1,11 @@
+using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
 
 /// <summary>Probes the members of one cluster and keeps the newest result of each. Not thread-safe.</summary>
-internal sealed class ClusterProbes(ClusterOptions cluster, TimeProvider time) : IAsyncDisposable
+internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl admission, TimeProvider time)
+    : IAsyncDisposable
 {
     /// <summary>
     /// Time without a change after which a cluster with a missing standby, or a standby cluster, counts as steady.
@@ -15,7 +17,7 @@ internal sealed class ClusterProbes(ClusterOptions cluster, TimeProvider time) :
 
     readonly InstanceProbe[] _probes =
     [
-        .. cluster.Instances.Select(i => new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, time)),
+        .. cluster.Instances.Select(i => new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)),
     ];
 
     readonly Observation?[] _newest = new Observation?[cluster.Instances.Count];

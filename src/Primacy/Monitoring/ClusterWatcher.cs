@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Postgres;
 
 namespace Primacy.Monitoring;
 
@@ -11,20 +12,32 @@ internal sealed partial class ClusterWatcher(
     ClusterOptions cluster,
     JournalWriter journal,
     SnapshotFeed feed,
+    AdmissionControl admission,
     TimeProvider time,
     ILogger<ClusterWatcher> logger,
     HealthyInterval? healthyInterval = null
 )
 {
+    /// <summary>Held while the cluster is checked more often than usual.</summary>
+    Permit? _fastPolling;
+
     /// <summary>Monitors the cluster until it is cancelled. Does not block until the first check has ended.</summary>
-    public Task RunAsync(CancellationToken cancellation) =>
-        Task.Run(() => WatchAsync(cancellation), CancellationToken.None);
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await Task.Run(() => WatchAsync(cancellation), CancellationToken.None);
+        }
+        finally
+        {
+            UpdateFastPolling(isNeeded: false);
+        }
+    }
 
     async Task WatchAsync(CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, time);
+        await using var observer = new ClusterObserver(cluster, admission, time);
         using var timer = new PeriodicTimer(cluster.Interval, time);
-        using var fastPolling = new FastPollingPermit();
         var (state, interval) = (journal.Load(), cluster.Interval);
         observer.Start();
         for (var cycle = 1L; ; cycle++)
@@ -32,7 +45,7 @@ internal sealed partial class ClusterWatcher(
             var started = time.GetTimestamp();
             var step = await observer.ObserveAsync(state, interval, cancellation);
             state = step.State;
-            fastPolling.Update(isNeeded: step.FastInterval is not null);
+            var isFast = UpdateFastPolling(isNeeded: step.FastInterval is not null);
             // Durable before it is visible. A view that still lacks first results is only worth storing for an event.
             if (observer.IsComplete || step.Events.Count > 0)
                 await journal.WriteAsync(step);
@@ -47,7 +60,7 @@ internal sealed partial class ClusterWatcher(
                     Assessment = step.Assessment,
                     Incidents = state.Incidents,
                     IsComplete = observer.IsComplete,
-                    AttentionInterval = fastPolling.IsHeld ? step.FastInterval : null,
+                    AttentionInterval = isFast ? step.FastInterval : null,
                     JournalError = journal.Error,
                     Succession = journal.Succession,
                 }
@@ -58,14 +71,34 @@ internal sealed partial class ClusterWatcher(
                 step is { Assessment.Headline.Code: VerdictCode.Healthy, State.Incidents: [], FastInterval: null };
             var usual = isHealthy && healthyInterval is not null ? healthyInterval(cluster) : cluster.Interval;
             // Unusual states are checked more often. Setting the period restarts it, so it is only set when it changes.
-            interval = fastPolling.IsHeld ? step.NextInterval(usual) : usual;
+            interval = isFast ? step.NextInterval(usual) : usual;
             if (timer.Period != interval)
                 timer.Period = interval;
             if (!await timer.WaitForNextTickAsync(cancellation))
                 return;
-            if (!fastPolling.IsHeld)
-                await RoutineCheckQueue.WaitForTurnAsync();
+            if (!isFast)
+                await WaitForTurnAsync();
         }
+    }
+
+    /// <summary>Takes a permit if one is needed and free, or releases it. Returns whether one is held.</summary>
+    bool UpdateFastPolling(bool isNeeded)
+    {
+        if (!isNeeded)
+            _fastPolling?.Dispose();
+        _fastPolling = isNeeded ? _fastPolling ?? admission.FastPolling.TryEnter() : null;
+        return _fastPolling is not null;
+    }
+
+    /// <summary>
+    /// Starts routine checks only as fast as the process finishes its other work. The thread pool prefers timers to
+    /// responses, so an overloaded process would keep sending probes while their answers time out unread. With this
+    /// queue it checks less often instead, and logins, confirmations and notifications stay fast.
+    /// </summary>
+    async ValueTask WaitForTurnAsync()
+    {
+        using var permit = await admission.RoutineChecks.EnterAsync(CancellationToken.None);
+        await Task.Yield();
     }
 
     void Log(EquatableArray<IncidentEvent> events)

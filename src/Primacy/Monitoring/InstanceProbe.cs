@@ -8,18 +8,19 @@ namespace Primacy.Monitoring;
 /// Probes one instance repeatedly over a persistent connection. A probe fails when the server exceeds the timeout,
 /// but its login or query continues, and later probes wait for it: starting again would add load to a slow server.
 /// </summary>
-/// <param name="instance">The instance.</param>
-/// <param name="settings">The connection settings.</param>
 /// <param name="timeout">The time after which the instance counts as not answering.</param>
-/// <param name="time">The clock.</param>
-internal sealed class InstanceProbe(Instance instance, ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
-    : IAsyncDisposable
+internal sealed class InstanceProbe(
+    Instance instance,
+    ConnectionSettings settings,
+    TimeSpan timeout,
+    AdmissionControl admission,
+    TimeProvider time
+) : ReconnectingClient<ProbeConnection, InstanceProbe.ProbeAttempt, ServerState>
 {
     static readonly TimeSpan TimerGrain = TimeSpan.FromMilliseconds(1);
 
     readonly CancellationTokenSource _stop = new();
     readonly ReconnectBackoff _backoff = new(time);
-    volatile ProbeConnection? _connection;
     volatile ProbeAttempt? _attempt;
     volatile ProbeAttempt? _firstAttempt;
     volatile ITimer? _deadline;
@@ -61,7 +62,7 @@ internal sealed class InstanceProbe(Instance instance, ConnectionSettings settin
         return observation;
     }
 
-    public async ValueTask DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         _attempt?.TryComplete(TimedOut(timeout));
         // An idle connection is closed properly instead, so that the server logs no error.
@@ -72,7 +73,7 @@ internal sealed class InstanceProbe(Instance instance, ConnectionSettings settin
         }
         if (_deadline is { } deadline)
             await deadline.DisposeAsync();
-        await DisconnectAsync();
+        await base.DisposeAsync();
         _stop.Dispose();
     }
 
@@ -96,44 +97,46 @@ internal sealed class InstanceProbe(Instance instance, ConnectionSettings settin
         {
             try
             {
-                outcome = new ProbeOutcome.Answered(await QueryAsync(attempt));
+                outcome = new ProbeOutcome.Answered(await SendAsync(attempt));
                 _backoff.Reset();
             }
             catch (Exception e)
             {
-                isLogin = _connection is null;
+                isLogin = Connection is null;
                 outcome = await HandleFailureAsync(e, attempt.Elapsed);
             }
         }
         return outcome is null || attempt.TryComplete(outcome) || !isLogin ? null : outcome as ProbeOutcome.Failed;
     }
 
-    async Task<ServerState> QueryAsync(ProbeAttempt attempt)
+    protected override Task<ServerState> SendOnAsync(ProbeConnection connection, ProbeAttempt request)
     {
-        if (_connection is { } existing)
-        {
-            try
-            {
-                attempt.MarkSent();
-                return await existing.QueryAsync(attempt.Scope);
-            }
-            catch (Exception e) when (!attempt.IsCompleted && !ProbeFailureClassifier.IsTimeout(e))
-            {
-                // The server may have restarted or ended the idle connection, which says nothing about its state.
-                await DisconnectAsync();
-            }
-        }
-        using var permit = await ConnectionPacer.Shared.EnterAsync(_backoff.Condition, _stop.Token);
-        if (_deadline is null)
-            StartFirstDeadline(attempt);
-        var connection = _connection = await ProbeConnection.OpenAsync(settings, timeout, permit, time, _stop.Token);
-        attempt.MarkSent();
-        return await connection.QueryAsync(attempt.Scope);
+        request.MarkSent();
+        return connection.QueryAsync(request.Scope);
     }
+
+    protected override async Task<ServerState> ConnectAndSendAsync(ProbeAttempt request)
+    {
+        var logins = _backoff.Condition switch
+        {
+            ServerCondition.Untried => admission.FirstLogins,
+            ServerCondition.Failing => admission.FailingLogins,
+            _ => admission.UrgentLogins,
+        };
+        using var permit = await logins.EnterAsync(_stop.Token);
+        permit.ExpireAfter(AdmissionControl.HandshakeTime);
+        if (_deadline is null)
+            StartFirstDeadline(request);
+        Connection = await ProbeConnection.OpenAsync(settings, timeout, permit, time, _stop.Token);
+        return await SendOnAsync(Connection, request);
+    }
+
+    protected override bool MayBeStale(Exception error, ProbeAttempt request) =>
+        !request.IsCompleted && !ProbeFailureClassifier.IsTimeout(error);
 
     async Task<ProbeOutcome.Failed> HandleFailureAsync(Exception error, TimeSpan took)
     {
-        var waited = _connection is null && settings.ConnectTimeout is { } limit && limit < timeout ? limit : timeout;
+        var waited = Connection is null && settings.ConnectTimeout is { } limit && limit < timeout ? limit : timeout;
         var failed = ProbeFailureClassifier.Classify(error, TimedOut(waited).Detail);
         _backoff.RecordFailure(failed.Failure, error, took);
         // After the server has cancelled a statement, the connection is ready for the next.
@@ -163,13 +166,13 @@ internal sealed class InstanceProbe(Instance instance, ConnectionSettings settin
             return;
         var waited = attempt.Elapsed;
         // A server that answers each of several statements in time is slow, not unreachable.
-        if (!attempt.IsUrgent && _connection?.SinceLastQuery is { } since && since < waited)
+        if (!attempt.IsUrgent && Connection?.SinceLastQuery is { } since && since < waited)
             waited = since;
         var left = timeout - waited;
         if (left > TimeSpan.Zero)
             _deadline?.Change(left + TimerGrain, Timeout.InfiniteTimeSpan);
         else if (attempt.TryComplete(TimedOut(timeout)))
-            _connection?.AbortIfOverdue();
+            Connection?.AbortIfOverdue();
     }
 
     ProbeOutcome.Failed TimedOut(TimeSpan waited) =>
@@ -177,18 +180,12 @@ internal sealed class InstanceProbe(Instance instance, ConnectionSettings settin
             ProbeFailure.TimedOut,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"no answer within {waited.TotalSeconds:0.###} s while {(_connection is null ? "connecting" : "querying")}"
+                $"no answer within {waited.TotalSeconds:0.###} s while {(Connection is null ? "connecting" : "querying")}"
             )
         );
 
-    async Task DisconnectAsync()
-    {
-        if (Interlocked.Exchange(ref _connection, null) is { } connection)
-            await connection.DisposeAsync();
-    }
-
     /// <summary>One probe, which the server's response or the timeout completes.</summary>
-    sealed class ProbeAttempt(InstanceId instance, ProbeScope scope, TimeProvider time)
+    internal sealed class ProbeAttempt(InstanceId instance, ProbeScope scope, TimeProvider time)
     {
         readonly TaskCompletionSource<Observation> _outcome = new(TaskCreationOptions.RunContinuationsAsynchronously);
         long _startTimestamp = time.GetTimestamp();

@@ -36,6 +36,8 @@ internal sealed class ProbeConnection(
     /// </summary>
     static readonly TimeSpan CountAgeForEach = TimeSpan.FromMilliseconds(30);
 
+    /// <summary>By the identity of their text, which is a constant and may be long.</summary>
+    readonly Dictionary<string, PreparedQuery> _prepared = new(ReferenceEqualityComparer.Instance);
     readonly RowReader _rows = new(connection);
     readonly ClientCounter _clients = new(time);
     readonly FullDiskCheck _disk = new(connection, time);
@@ -58,7 +60,7 @@ internal sealed class ProbeConnection(
     public static async Task<ProbeConnection> OpenAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
-        ConnectionPermit permit,
+        Permit permit,
         TimeProvider time,
         CancellationToken cancellation
     )
@@ -66,7 +68,7 @@ internal sealed class ProbeConnection(
         var connectTimeout = settings.ConnectTimeout ?? (timeout > GiveUpAfter ? timeout : GiveUpAfter);
         var session = new SessionParameters(SessionKind.Queries, connectTimeout, timeout)
         {
-            OnHostReached = permit.ExtendForLogin,
+            OnHostReached = () => permit.ExpireAfter(AdmissionControl.LoginTime),
             NetworkTimeout = timeout > ServerSocket.NetworkTimeoutMin ? timeout : ServerSocket.NetworkTimeoutMin,
         };
         var nameAddresses = await HostAddresses
@@ -175,7 +177,10 @@ internal sealed class ProbeConnection(
     async ValueTask<ResultRow> ReadAsync(string statement)
     {
         MarkQueried();
-        await _rows.ExecutePreparedAsync(statement);
+        // The names of columns would be a sixth of the memory of a monitored instance.
+        if (!_prepared.TryGetValue(statement, out var query))
+            _prepared[statement] = query = new($"primacy_{_prepared.Count}", statement) { KeepsNames = false };
+        await _rows.ExecuteAsync(query);
         return await _rows.ReadAsync() ?? throw MessageFraming.ProtocolViolation($"the server returned no row");
     }
 

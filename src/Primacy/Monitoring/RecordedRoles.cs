@@ -12,7 +12,6 @@ internal sealed record RecordedRoles(IReadOnlyList<ClusterRoles> Observations, b
 }
 
 /// <summary>The roles of all members in one observation.</summary>
-/// <param name="At">The time of the observation.</param>
 /// <param name="Members">The declared members.</param>
 internal sealed record ClusterRoles(DateTimeOffset At, EquatableArray<InstanceRole> Members)
 {

@@ -44,7 +44,6 @@ internal static class ServerStateReader
     }
 
     /// <summary>Reads the columns of <see cref="Details"/> that follow the position.</summary>
-    /// <param name="row">The row.</param>
     /// <param name="position">The position that was read from it.</param>
     /// <param name="reached">The address of the connection; null for a Unix socket.</param>
     public static ServerState ReadDetails(ResultRow row, ServerPosition position, IPEndPoint? reached) =>

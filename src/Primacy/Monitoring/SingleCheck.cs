@@ -1,22 +1,26 @@
 using Primacy.Analysis;
 using Primacy.Evidence;
+using Primacy.Postgres;
 
 namespace Primacy.Monitoring;
 
 /// <summary>Checks a cluster once and completely, without a journal, as <c>primacy check</c> does.</summary>
-internal static class SingleCheck
+internal sealed class SingleCheck
 {
     /// <summary>First timeline histories, then WAL where they are not sufficient, and a last attempt.</summary>
     const int RoundsMax = 3;
 
-    public static async Task<ClusterSnapshot> RunAsync(
+    /// <summary>Shared by the clusters that are checked at the same time.</summary>
+    readonly AdmissionControl _admission = new(TimeProvider.System);
+
+    public async Task<ClusterSnapshot> RunAsync(
         ClusterOptions cluster,
         TimeProvider time,
         CancellationToken cancellation
     )
     {
         var started = time.GetTimestamp();
-        await using var observer = new ClusterObserver(LimitConnecting(cluster), time);
+        await using var observer = new ClusterObserver(LimitConnecting(cluster), _admission, time);
 
         // Every probe has a time limit of its own.
         var step = await observer.ObserveAsync(ClusterState.Initial, Timeout.InfiniteTimeSpan, cancellation);

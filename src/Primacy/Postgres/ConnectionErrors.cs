@@ -24,7 +24,6 @@ internal static class ConnectionErrors
 }
 
 /// <summary>A connection error that is already classified.</summary>
-/// <param name="failure">The kind of failure.</param>
 /// <param name="detail">The description, without secrets.</param>
 internal sealed class ConnectionFailureException(ProbeFailure failure, string detail) : Exception(detail)
 {

@@ -93,7 +93,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     {
         var socket = await ServerSocket.ConnectAsync(settings, session, time, cancellation);
         session.OnHostReached?.Invoke();
-        var connection = new PostgresConnection(socket);
+        var connection = new PostgresConnection(socket, time);
         try
         {
             await using (connection.AbortOn(cancellation))

@@ -4,7 +4,6 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -15,7 +14,7 @@ namespace Primacy.Postgres;
 /// need a second connection, which a frozen server never answers. docs/design/connections.md has the reasons for not
 /// using a driver.
 /// </remarks>
-internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
+internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAsyncDisposable
 {
     const int RowsMax = 10_000;
 
@@ -38,11 +37,15 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// </summary>
     public int MessageBytesMax { get; set; } = 1 << 20;
 
+    /// <summary>Creates the error for a message of a length that exceeds <see cref="MessageBytesMax"/>.</summary>
+    public Func<int, Exception> MessageTooLarge { get; set; } =
+        length => MessageFraming.ProtocolViolation($"it announces a message of {length} bytes");
+
     /// <summary>
     /// The time for which the server may be silent during a query; null if the caller has a deadline. A server that is
     /// frozen or cut off does not enforce its statement_timeout.
     /// </summary>
-    public TimeSpan? SilenceMax { get; set; }
+    TimeSpan? SilenceMax { get; set; }
 
     /// <summary>Messages to be sent next.</summary>
     public ArrayBufferWriter<byte> Output { get; private set; } = new();
@@ -54,39 +57,44 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     public ReadOnlyMemory<byte> Message { get; private set; }
 
     /// <summary>Opens a connection for queries.</summary>
-    /// <param name="settings">The connection settings.</param>
-    /// <param name="timeout">The time limit for connecting and, enforced by the server, for each statement.</param>
-    /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
     public static Task<PostgresConnection> OpenAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, SessionKind.Queries, timeout, cancellation);
+    ) => OpenAsync(settings, SessionKind.Queries, timeout, TimeProvider.System, cancellation);
 
     /// <summary>Opens a connection that accepts the commands of the replication protocol, besides queries.</summary>
-    /// <param name="settings">The connection settings.</param>
-    /// <param name="timeout">The time limit for connecting and, enforced by the server, for each statement.</param>
-    /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
     public static Task<PostgresConnection> OpenForReplicationAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, SessionKind.Replication, timeout, cancellation);
+    ) => OpenAsync(settings, SessionKind.Replication, timeout, TimeProvider.System, cancellation);
 
     /// <summary>Opens a connection like that of a standby, which accepts no queries.</summary>
-    /// <param name="settings">The connection settings.</param>
-    /// <param name="timeout">The time limit for connecting.</param>
-    /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
     public static Task<PostgresConnection> OpenAsStandbyAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, SessionKind.Standby, timeout, cancellation);
+    ) => OpenAsync(settings, SessionKind.Standby, timeout, TimeProvider.System, cancellation);
 
-    /// <summary>Opens a connection.</summary>
-    /// <param name="settings">The connection settings.</param>
-    /// <param name="session">The purpose and the time limits.</param>
-    /// <param name="time">The clock.</param>
+    /// <summary>Opens a connection whose queries fail if the server stays silent.</summary>
+    /// <param name="timeout">The time limit for connecting and, enforced by the server, for each statement.</param>
+    /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
+    public static async Task<PostgresConnection> OpenAsync(
+        ConnectionSettings settings,
+        SessionKind kind,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        var connection = await OpenAsync(settings, new SessionParameters(kind, timeout, timeout), time, cancellation);
+        // A server that works reports its own timeout first, which leaves the connection usable.
+        connection.SilenceMax = 2 * timeout;
+        return connection;
+    }
+
+    /// <summary>Opens a connection for a caller with deadlines of its own.</summary>
     /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
     public static async Task<PostgresConnection> OpenAsync(
         ConnectionSettings settings,
@@ -97,19 +105,6 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     {
         var connection = await new ConnectionStartup(settings, session, time).OpenAsync(cancellation);
         connection._abort = connection.AbortOn(cancellation);
-        return connection;
-    }
-
-    static async Task<PostgresConnection> OpenAsync(
-        ConnectionSettings settings,
-        SessionKind kind,
-        TimeSpan timeout,
-        CancellationToken cancellation
-    )
-    {
-        var connection = await OpenAsync(settings, new(kind, timeout, timeout), TimeProvider.System, cancellation);
-        // A server that works reports its own timeout first, which leaves the connection usable.
-        connection.SilenceMax = 2 * timeout;
         return connection;
     }
 
@@ -139,36 +134,19 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     public CancellationTokenRegistration AbortOn(CancellationToken cancellation) =>
         cancellation.UnsafeRegister(static connection => ((PostgresConnection)connection!).Abort(), this);
 
-    /// <summary>
-    /// Runs a statement in the simple query protocol, which replication connections and pgpool support, too.
-    /// </summary>
+    /// <summary>Runs statements without preparing them, and returns all their rows.</summary>
     /// <exception cref="ServerErrorException">The server reports an error.</exception>
     public async Task<QueryResult> QueryAsync(string sql)
     {
-        FrontendMessages.Query(Output, sql);
-        await SendAsync();
-        string[] columns = [];
-        var rows = new List<string?[]>();
-        ServerErrorException? error = null;
-        while (true)
+        var (reader, query, rows) = (new RowReader(this), PreparedQuery.Simple(sql), new List<string?[]>());
+        await reader.ExecuteAsync(query);
+        while (await reader.ReadAsync() is { } row)
         {
-            switch (await ReadAnswerAsync(error))
-            {
-                case 'T':
-                    columns = RowDescription.Parse(Message.Span).Names;
-                    break;
-                case 'D' when rows.Count == RowsMax:
-                    throw MessageFraming.ProtocolViolation($"it returns more than {RowsMax} rows");
-                case 'D':
-                    rows.Add(ReadRow(Message.Span, columns.Length));
-                    break;
-                case 'E':
-                    error = ServerErrorException.Parse(Message.Span);
-                    break;
-                case 'Z':
-                    return error is null ? new QueryResult(columns, rows) : throw error;
-            }
+            if (rows.Count == RowsMax)
+                throw MessageFraming.ProtocolViolation($"it returns more than {RowsMax} rows");
+            rows.Add(row.ToArray());
         }
+        return new QueryResult(query.Columns?.Names ?? [], rows);
     }
 
     /// <summary>Runs a statement that returns one row.</summary>
@@ -191,9 +169,6 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     /// <summary>Frees the memory of long statements, after which only short messages are sent.</summary>
     public void ShrinkOutput() => Output = new();
 
-    /// <summary>Waits for data, and adds it to <see cref="Input"/>.</summary>
-    public ValueTask ReceiveAsync() => Input.ReceiveAsync(_stream);
-
     /// <summary>Reads the next message into <see cref="Message"/>, and returns its type.</summary>
     /// <param name="error">
     /// An error that the server has reported before. It explains a loss of the connection better than the network does.
@@ -206,10 +181,10 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         while (!Input.TryReadMessage(out type, out start, out length))
         {
             if (length > MessageBytesMax)
-                throw MessageFraming.ProtocolViolation($"it announces a message of {length} bytes");
+                throw MessageTooLarge(length);
             try
             {
-                await ReceiveAsync();
+                await Input.ReceiveAsync(_stream);
             }
             catch (IOException) when (error is { })
             {
@@ -248,7 +223,7 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
     {
         try
         {
-            await operation.WaitAsync(limit);
+            await operation.WaitAsync(limit, time);
         }
         catch (TimeoutException)
         {
@@ -270,19 +245,6 @@ internal sealed class PostgresConnection(Socket socket) : IAsyncDisposable
         await using var abort = AbortOn(deadline.Token);
         FrontendMessages.Terminate(Output);
         await SendAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    static string?[] ReadRow(ReadOnlySpan<byte> body, int columnCount)
-    {
-        var values = new (int Start, int Length)[columnCount];
-        MessageFraming.FindValues(body, values);
-        var row = new string?[columnCount];
-        for (var i = 0; i < row.Length; i++)
-        {
-            var (start, length) = values[i];
-            row[i] = length == MessageFraming.NullLength ? null : Encoding.UTF8.GetString(body.Slice(start, length));
-        }
-        return row;
     }
 }
 

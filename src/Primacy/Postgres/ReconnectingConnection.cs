@@ -4,36 +4,66 @@ using Primacy.Topology;
 namespace Primacy.Postgres;
 
 /// <summary>
-/// A connection that is kept between queries and reopened on demand. A server that does not answer costs one timeout
-/// and no second connection.
+/// Keeps a connection between requests and opens it on demand. The server may have restarted or ended the idle
+/// connection, which says nothing about its current state, so a request that fails on it is repeated once on a new one.
 /// </summary>
-internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
-    : IAsyncDisposable
+internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAsyncDisposable
+    where TConnection : class, IAsyncDisposable
 {
-    PostgresConnection? _connection;
+    volatile TConnection? _connection;
 
-    /// <summary>Runs a statement.</summary>
+    protected TConnection? Connection
+    {
+        get => _connection;
+        set => _connection = value;
+    }
+
+    public async Task DisconnectAsync()
+    {
+        // Cleared first, so that a connection that fails to close is not used again.
+        if (Interlocked.Exchange(ref _connection, null) is { } connection)
+            await connection.DisposeAsync();
+    }
+
+    public virtual async ValueTask DisposeAsync() => await DisconnectAsync();
+
+    protected async Task<TResult> SendAsync(TRequest request)
+    {
+        if (_connection is { } kept)
+        {
+            try
+            {
+                return await SendOnAsync(kept, request);
+            }
+            catch (Exception e) when (MayBeStale(e, request))
+            {
+                await DisconnectAsync();
+            }
+        }
+        return await ConnectAndSendAsync(request);
+    }
+
+    /// <summary>Sends a request on the connection that was kept.</summary>
+    protected abstract Task<TResult> SendOnAsync(TConnection connection, TRequest request);
+
+    /// <summary>Opens a connection, stores it in <see cref="Connection"/>, and sends a request on it.</summary>
+    protected abstract Task<TResult> ConnectAndSendAsync(TRequest request);
+
+    /// <summary>Returns whether a new connection may avoid an error, and there is time left for one.</summary>
+    protected abstract bool MayBeStale(Exception error, TRequest request);
+}
+
+/// <summary>Runs single queries. A server that does not answer costs one timeout and no second connection.</summary>
+internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
+    : ReconnectingClient<PostgresConnection, (string Sql, CancellationToken End), QueryResult>
+{
     /// <exception cref="TimeoutException">The server has not answered in time.</exception>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellation)
     {
         using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            if (_connection is { } existing)
-            {
-                try
-                {
-                    await using var abort = existing.AbortOn(deadline.Token);
-                    return await existing.QueryAsync(sql);
-                }
-                catch (Exception) when (!deadline.Token.IsCancellationRequested)
-                {
-                    // The server may have ended the idle connection, which says nothing about its current state.
-                    await DisconnectAsync();
-                }
-            }
-            _connection = await PostgresConnection.OpenAsync(settings, timeout, deadline.Token);
-            return await _connection.QueryAsync(sql);
+            return await SendAsync((sql, deadline.Token));
         }
         catch (Exception e)
         {
@@ -49,14 +79,24 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
     public ProbeOutcome.Failed Classify(Exception exception) =>
         ProbeFailureClassifier.Classify(exception, TimeoutMessage);
 
-    public async ValueTask DisposeAsync() => await DisconnectAsync();
+    protected override async Task<QueryResult> SendOnAsync(
+        PostgresConnection connection,
+        (string Sql, CancellationToken End) request
+    )
+    {
+        await using var abort = connection.AbortOn(request.End);
+        return await connection.QueryAsync(request.Sql);
+    }
+
+    protected override async Task<QueryResult> ConnectAndSendAsync((string Sql, CancellationToken End) request)
+    {
+        Connection = await PostgresConnection.OpenAsync(settings, SessionKind.Queries, timeout, time, request.End);
+        return await Connection.QueryAsync(request.Sql);
+    }
+
+    protected override bool MayBeStale(Exception error, (string Sql, CancellationToken End) request) =>
+        !request.End.IsCancellationRequested;
 
     string TimeoutMessage =>
         string.Create(CultureInfo.InvariantCulture, $"no answer within {timeout.TotalSeconds:0.###} s");
-
-    async Task DisconnectAsync()
-    {
-        if (Interlocked.Exchange(ref _connection, null) is { } connection)
-            await connection.DisposeAsync();
-    }
 }

@@ -33,6 +33,10 @@ internal sealed class ResultRow
     /// <summary>Returns the value as a string; null for NULL.</summary>
     public string? Text(int column) => IsNull(column) ? null : _texts.Get(Bytes(column));
 
+    /// <summary>Copies all values, so that they stay valid after the next row is read.</summary>
+    public string?[] ToArray() =>
+        [.. Enumerable.Range(0, Count).Select(i => IsNull(i) ? null : Encoding.UTF8.GetString(Bytes(i)))];
+
     /// <summary>Returns a value that cannot be NULL, as the following methods do.</summary>
     public string GetString(int column) => Text(column) ?? throw MessageFraming.UnexpectedRow();
 
@@ -50,8 +54,6 @@ internal sealed class ResultRow
         DateTimeOffset.ParseExact(GetString(column), "yyyy-MM-dd HH:mm:ss.FFFFFFzz", CultureInfo.InvariantCulture);
 
     /// <summary>Points the row to the body of a DataRow message, without copying it.</summary>
-    /// <param name="columns">The columns of the result.</param>
-    /// <param name="body">The body of the message.</param>
     /// <param name="texts">Caches the strings of the result.</param>
     public void Read(RowDescription columns, ReadOnlyMemory<byte> body, ResultStringCache texts)
     {

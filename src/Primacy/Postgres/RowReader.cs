@@ -1,27 +1,37 @@
-using System.Globalization;
+using System.Buffers;
 
 namespace Primacy.Postgres;
 
 /// <summary>
-/// Executes one statement at a time and reads its rows as they arrive. All rows must be read before the connection is
-/// used again. Columns are read by position: their names would be a sixth of the memory of a monitored instance.
+/// Reads the answer to one query at a time, row by row as it arrives. All rows must be read before the connection is
+/// used again.
 /// </summary>
 internal sealed class RowReader(PostgresConnection connection)
 {
-    /// <summary>By the identity of their text, which is a constant and may be long.</summary>
-    readonly Dictionary<string, PreparedQuery> _prepared = new(ReferenceEqualityComparer.Instance);
     readonly ResultRow _row = new();
     PreparedQuery? _running;
 
-    /// <summary>Starts a statement, which the server plans only the first time.</summary>
-    public Task ExecutePreparedAsync(string sql)
+    /// <summary>True if the last answer was read to its end, so that the connection is usable after an error.</summary>
+    public bool IsComplete { get; private set; }
+
+    /// <summary>True once a statement of the query has returned all its rows. Further rows belong to another.</summary>
+    public bool IsFirstResultOver { get; private set; }
+
+    /// <summary>Sends a query and expects its answer.</summary>
+    public Task ExecuteAsync(PreparedQuery query)
     {
-        if (!_prepared.TryGetValue(sql, out var statement))
-        {
-            var name = string.Create(CultureInfo.InvariantCulture, $"primacy_{_prepared.Count}");
-            _prepared[sql] = statement = new PreparedQuery(name, sql);
-        }
-        return ExecuteAsync(statement);
+        query.Write(connection.Output);
+        Expect(query);
+        return connection.SendAsync();
+    }
+
+    /// <summary>Expects the answer to a query that the caller has sent.</summary>
+    public void Expect(PreparedQuery query)
+    {
+        query.Texts.Begin();
+        if (query.IsSimple)
+            query.Columns = null;
+        (_running, IsComplete, IsFirstResultOver) = (query, false, false);
     }
 
     /// <summary>Runs a statement once. The caller may stop reading early.</summary>
@@ -61,15 +71,24 @@ internal sealed class RowReader(PostgresConnection connection)
                     _running = statement;
                     return _row;
                 case 'T':
-                    statement.Columns = RowDescription.Parse(connection.Message.Span) with { Names = [] };
+                    statement.Columns = RowDescription.Parse(connection.Message.Span);
+                    if (!statement.KeepsNames)
+                        statement.Columns = statement.Columns with { Names = [] };
+                    break;
+                case 'n':
+                    statement.Columns = RowDescription.None;
+                    break;
+                case 'C':
+                    IsFirstResultOver |= statement.Columns is { Types.Length: > 0 };
                     break;
                 case 'E':
                     error = ServerErrorException.Parse(connection.Message.Span);
                     break;
                 case 'Z':
+                    IsComplete = true;
                     return error is null ? null : throw error;
-                // Completed steps of the protocol, and messages that a server may send at any time.
-                case '1' or '2' or '3' or 't' or 'n' or 'C' or 'N' or 'S' or 'A':
+                // Completed steps of the protocol, COPY data, and messages that a server may send at any time.
+                case '1' or '2' or '3' or 't' or 'I' or 'H' or 'd' or 'c' or 'N' or 'S' or 'A':
                     break;
                 case var type:
                     throw MessageFraming.UnexpectedMessage(type);
@@ -81,22 +100,6 @@ internal sealed class RowReader(PostgresConnection connection)
     public async ValueTask SkipRestAsync()
     {
         while (await ReadAsync() is not null) { }
-    }
-
-    Task ExecuteAsync(PreparedQuery statement)
-    {
-        if (statement.Columns is null)
-        {
-            // An earlier attempt may have failed after the server had prepared the statement.
-            FrontendMessages.Close(connection.Output, statement.Name);
-            FrontendMessages.Parse(connection.Output, statement.Name, statement.Sql);
-            FrontendMessages.Describe(connection.Output, statement.Name);
-        }
-        FrontendMessages.BindAndExecute(connection.Output, statement.Name);
-        FrontendMessages.Sync(connection.Output);
-        statement.Texts.Begin();
-        _running = statement;
-        return connection.SendAsync();
     }
 }
 
@@ -112,8 +115,35 @@ internal sealed class PreparedQuery(string name, string sql)
     /// <summary>The columns of the result; null until the server has described them.</summary>
     public RowDescription? Columns { get; set; }
 
-    /// <summary>True if the text consists of several statements, which cannot be prepared.</summary>
-    public bool HasMultipleStatements { get; set; }
+    /// <summary>
+    /// True if it is sent in the simple query protocol and not prepared. That permits several statements, and
+    /// replication connections and pgpool support it, too.
+    /// </summary>
+    public bool IsSimple { get; set; }
+
+    /// <summary>False if columns are read by position only.</summary>
+    public bool KeepsNames { get; init; } = true;
 
     public ResultStringCache Texts { get; } = new();
+
+    public static PreparedQuery Simple(string sql) => new("", sql) { IsSimple = true };
+
+    /// <summary>Writes the messages that execute the query, and that prepare it the first time.</summary>
+    public void Write(ArrayBufferWriter<byte> output)
+    {
+        if (IsSimple)
+        {
+            FrontendMessages.Query(output, sql);
+            return;
+        }
+        if (Columns is null)
+        {
+            // An earlier attempt may have failed after the server had prepared the statement.
+            FrontendMessages.Close(output, name);
+            FrontendMessages.Parse(output, name, sql);
+            FrontendMessages.Describe(output, name);
+        }
+        FrontendMessages.BindAndExecute(output, name);
+        FrontendMessages.Sync(output);
+    }
 }

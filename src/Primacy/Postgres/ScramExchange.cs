@@ -24,7 +24,6 @@ internal sealed class ScramExchange
     byte[]? _expectedServerFinal;
 
     /// <param name="offered">The mechanisms that the server offers.</param>
-    /// <param name="binding">The setting channel_binding.</param>
     /// <param name="certificate">The server's certificate; null without TLS.</param>
     public ScramExchange(string[] offered, ChannelBinding binding, X509Certificate2? certificate)
     {

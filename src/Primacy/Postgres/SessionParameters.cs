@@ -3,7 +3,6 @@ using System.Globalization;
 namespace Primacy.Postgres;
 
 /// <summary>The purpose and the time limits of a connection, and the server settings that follow from them.</summary>
-/// <param name="Kind">The purpose.</param>
 /// <param name="ConnectTimeout">The time limit for connecting, including the login.</param>
 /// <param name="StatementTimeout">The time limit for each statement, which the server enforces.</param>
 internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeout, TimeSpan StatementTimeout)

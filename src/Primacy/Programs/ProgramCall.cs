@@ -7,7 +7,6 @@ namespace Primacy.Programs;
 
 /// <summary>Runs another program, without a shell, and collects its output.</summary>
 /// <param name="program">A path, or a name to look up in PATH.</param>
-/// <param name="arguments">Its arguments.</param>
 internal sealed partial class ProgramCall(string program, IEnumerable<string> arguments)
 {
     const int ErrorLinesMax = 20;

@@ -17,9 +17,6 @@ internal interface IIncidentHistory
     /// <summary>
     /// Reads the stored observations of a cluster in a period, preceded by the last one before it.
     /// </summary>
-    /// <param name="cluster">Name of the cluster.</param>
-    /// <param name="from">Start of the period.</param>
-    /// <param name="until">End of the period.</param>
     /// <param name="visit">Receives each observation in order.</param>
     ObservationRange ReadObservations(
         string cluster,

@@ -1,7 +1,6 @@
 namespace Primacy.Timelines;
 
 /// <summary>Filter for lists of incidents.</summary>
-/// <param name="State">State of the incidents.</param>
 /// <param name="Cluster">Name of the cluster; null for all.</param>
 internal sealed record IncidentFilter(IncidentState State, string? Cluster = null)
 {

@@ -27,8 +27,6 @@ internal sealed record IncidentTimeline
 }
 
 /// <summary>An entry of an incident's timeline.</summary>
-/// <param name="At">Time of the entry.</param>
-/// <param name="Kind">Kind of the entry.</param>
 /// <param name="Text">Description in one sanitized sentence.</param>
 internal sealed record TimelineEntry(DateTimeOffset At, TimelineEntryKind Kind, string Text)
 {

@@ -58,7 +58,6 @@ internal static class RecordedEntries
     /// are stored for longer.
     /// </summary>
     /// <param name="from">Start of the mute.</param>
-    /// <param name="mute">The mute.</param>
     /// <param name="until">End of the timeline.</param>
     public static IEnumerable<TimelineEntry> Of(DateTimeOffset from, Mute mute, DateTimeOffset until)
     {

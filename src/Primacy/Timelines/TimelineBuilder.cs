@@ -27,7 +27,6 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
     readonly List<ObservationReader> _readers = [];
 
     /// <summary>Builds the timeline of an incident; returns null if the incident is not stored.</summary>
-    /// <param name="incident">Key of the incident.</param>
     /// <param name="policyOf">Returns the policy for analyzing a cluster's observations again.</param>
     /// <param name="cancellation">Cancels waiting for other timelines.</param>
     public async Task<IncidentTimeline?> BuildAsync(

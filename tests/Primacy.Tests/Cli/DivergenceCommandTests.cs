@@ -141,7 +141,7 @@ public sealed class DivergenceCommandTests : IDisposable
             Environment = TestEnvironment.Nothing,
             Time = TimeProvider.System,
             Watch = (_, _) => throw new NotSupportedException(),
-            Check = SingleCheck.RunAsync,
+            Check = new SingleCheck().RunAsync,
         };
         var exit = await CommandLine.RunAsync(
             CommandLine.Create(services),

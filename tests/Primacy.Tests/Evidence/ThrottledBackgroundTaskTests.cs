@@ -15,7 +15,7 @@ public sealed class ThrottledBackgroundTaskTests
     {
         var result = new TaskCompletionSource<string?>();
         var started = 0;
-        var task = new ThrottledBackgroundTask<string>(_ => TimeSpan.Zero, _time);
+        var task = new ThrottledBackgroundTask<string>(_ => default, _time);
         for (var attempt = 0; attempt < 3; attempt++)
         {
             task.StartIfDue(_ =>
@@ -35,7 +35,7 @@ public sealed class ThrottledBackgroundTaskTests
     public async Task StartIfDue_WithinPause_DoesNotStart()
     {
         var started = 0;
-        var task = new ThrottledBackgroundTask<string>(_ => Pause, _time);
+        var task = new ThrottledBackgroundTask<string>(_ => new(Pause), _time);
         await AttemptAsync();
         _time.Advance(Pause / 2);
         await AttemptAsync();
@@ -55,7 +55,7 @@ public sealed class ThrottledBackgroundTaskTests
     [Fact]
     public async Task TryTakeResult_LaterAttemptFindsNothing_KeepsResult()
     {
-        var task = new ThrottledBackgroundTask<string>(latest => latest is null ? Pause : TimeSpan.Zero, _time);
+        var task = new ThrottledBackgroundTask<string>(latest => new(latest is null ? Pause : TimeSpan.Zero), _time);
         task.StartIfDue(_ => Task.FromResult<string?>("found"));
         await task.Completion;
         task.TryTakeResult();
@@ -77,7 +77,7 @@ public sealed class ThrottledBackgroundTaskTests
     public async Task EndCycle_NotRequested_SkipsPauseAfterFailure(bool isRequested, bool isFailure, int attempts)
     {
         var started = 0;
-        var task = new ThrottledBackgroundTask<string>(_ => Pause, _time);
+        var task = new ThrottledBackgroundTask<string>(_ => new(Pause, isFailure), _time);
         await RunCycleAsync(true);
         await RunCycleAsync(isRequested);
         await RunCycleAsync(true);
@@ -89,7 +89,7 @@ public sealed class ThrottledBackgroundTaskTests
                 task.StartIfDue(_ => Task.FromResult<string?>($"{++started}"));
             await task.Completion;
             task.TryTakeResult();
-            task.EndCycle(isFailure ? Pause : Pause / 2);
+            task.EndCycle();
         }
     }
 
@@ -98,10 +98,10 @@ public sealed class ThrottledBackgroundTaskTests
     {
         var result = new TaskCompletionSource<string?>();
         var started = 0;
-        var task = new ThrottledBackgroundTask<string>(_ => Pause, _time);
+        var task = new ThrottledBackgroundTask<string>(_ => new(Pause, IsAfterFailure: true), _time);
         Start();
-        task.EndCycle(Pause);
-        task.EndCycle(Pause);
+        task.EndCycle();
+        task.EndCycle();
         result.SetResult(null);
         await task.Completion;
         task.TryTakeResult();

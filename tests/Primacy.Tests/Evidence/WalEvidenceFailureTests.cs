@@ -58,7 +58,7 @@ public sealed class WalEvidenceFailureTests
         await using var servers = await WalEvidenceLab.StartAsync();
         await servers.SplitAsync(2);
         var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
-        await using var examiner = WalEvidenceLab.ExaminerOf(servers.Lab, time);
+        var examiner = WalEvidenceLab.ExaminerOf(servers.Lab, time);
         var pair = new EvidenceRequest.CompareWal(WalEvidenceLab.Id(1), WalEvidenceLab.Id(2), null);
         await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
         servers.Lab.Freeze(2);
@@ -88,7 +88,7 @@ public sealed class WalEvidenceFailureTests
         await servers.SplitAsync(2);
         await servers.RunAsync(1, "INSERT INTO t SELECT generate_series(1, 1000000)", "INSERT INTO t VALUES (1)");
         var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
-        await using var examiner = WalEvidenceLab.ExaminerOf(servers.Lab, time);
+        var examiner = WalEvidenceLab.ExaminerOf(servers.Lab, time);
         var pair = new EvidenceRequest.CompareWal(
             WalEvidenceLab.Id(1),
             WalEvidenceLab.Id(2),

@@ -142,7 +142,6 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
 
     public async ValueTask DisposeAsync()
     {
-        await examiner.DisposeAsync();
         await lab.DisposeAsync();
     }
 }

@@ -59,7 +59,14 @@ public sealed class ClusterSupervisorTests : IDisposable
     }
 
     ClusterWatcher Create(ClusterOptions cluster) =>
-        new(cluster, _keepers.Get(cluster.Name), _feed, TimeProvider.System, NullLogger<ClusterWatcher>.Instance);
+        new(
+            cluster,
+            _keepers.Get(cluster.Name),
+            _feed,
+            new(TimeProvider.System),
+            TimeProvider.System,
+            NullLogger<ClusterWatcher>.Instance
+        );
 }
 
 /// <summary>A journal that throws the given exception on every call.</summary>

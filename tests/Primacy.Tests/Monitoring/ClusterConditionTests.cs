@@ -279,7 +279,7 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
             Timeout = ProbeExtensions.GenerousTimeout,
             Policy = new ClusterPolicy { Analysis = policy },
         };
-        return (await SingleCheck.RunAsync(cluster, TimeProvider.System, Cancellation)).Assessment.Headline;
+        return (await new SingleCheck().RunAsync(cluster, TimeProvider.System, Cancellation)).Assessment.Headline;
     }
 }
 

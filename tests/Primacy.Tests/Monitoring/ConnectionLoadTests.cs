@@ -52,7 +52,7 @@ public sealed class ConnectionLoadTests
             Timeout = ProbeExtensions.ShortTimeout,
         };
         servers.Lab.FreezePostmaster(1);
-        await using var observer = new ClusterObserver(cluster, TimeProvider.System);
+        await using var observer = new ClusterObserver(cluster, new(TimeProvider.System), TimeProvider.System);
 
         var step = await observer.ObserveAsync(ClusterState.Initial, ProbeExtensions.GenerousTimeout, Cancellation);
         servers.Lab.Thaw(1);
@@ -72,7 +72,7 @@ public sealed class ConnectionLoadTests
             Name = "orders",
             Instances = [new(new Instance(new InstanceId("db1"), settings.Host, settings.Port), settings)],
         };
-        await using var probes = new ClusterProbes(cluster, time);
+        await using var probes = new ClusterProbes(cluster, new(time), time);
         await probes.ProbeAllAsync(TimeSpan.Zero, Cancellation);
         await Eventually.Holds(() => server.Accepted == 1, "the login has begun");
 
@@ -86,32 +86,30 @@ public sealed class ConnectionLoadTests
     }
 
     [Fact]
-    public void FastPolling_AllPermitsHeld_StartsWhenAnotherClusterHasCalmedDown()
+    public void Limiter_PermitDisposedOfTwice_FreesOnePlace()
     {
-        using var available = new SemaphoreSlim(1);
-        using var first = new FastPollingPermit(available);
-        using (var second = new FastPollingPermit(available))
-        {
-            Array.ForEach([first, second, first], permit => permit.Update(isNeeded: true));
-            Assert.Equal((true, false), (first.IsHeld, second.IsHeld));
+        var limiter = new Limiter(1, TimeProvider.System);
+        var first = limiter.TryEnter()!;
+        Assert.Null(limiter.TryEnter());
 
-            first.Update(isNeeded: false);
-            second.Update(isNeeded: true);
-            Assert.Equal((false, true), (first.IsHeld, second.IsHeld));
-        }
-        Assert.Equal(1, available.CurrentCount);
+        first.Dispose();
+        first.Dispose();
+
+        Assert.NotNull(limiter.TryEnter());
+        Assert.Null(limiter.TryEnter());
     }
 
     [Fact]
     public async Task BackgroundTask_NoPlaceFree_StartsWithALaterRequest()
     {
-        using var places = new SemaphoreSlim(0);
-        var task = new ThrottledBackgroundTask<string>(_ => TimeSpan.Zero, TimeProvider.System);
+        var places = new Limiter(1, TimeProvider.System);
+        var taken = places.TryEnter()!;
+        var task = new ThrottledBackgroundTask<string>(_ => default, TimeProvider.System);
 
         Assert.False(await RequestAsync());
-        places.Release();
+        taken.Dispose();
         Assert.True(await RequestAsync());
-        Assert.Equal(1, places.CurrentCount);
+        Assert.NotNull(places.TryEnter());
 
         async Task<bool> RequestAsync()
         {
@@ -159,31 +157,31 @@ public sealed class ConnectionLoadTests
     }
 
     [Fact]
-    public async Task Pacer_AllPermitsTaken_AdmitsOneForEachThatEndsOrExpires()
+    public async Task Logins_AllPermitsTaken_AdmitsOneForEachThatEndsOrExpires()
     {
         var time = new FakeTimeProvider();
-        using var pacer = new ConnectionPacer(time);
-        var permits = await Task.WhenAll(
-            Enumerable.Range(0, ConnectionPacer.LoginsMax).Select(_ => EnterAsync(ServerCondition.Untried))
-        );
-        Array.ForEach(permits[1..], permit => permit.ExtendForLogin());
-        Assert.True(EnterAsync(ServerCondition.Absent).IsCompleted && EnterAsync(ServerCondition.Failing).IsCompleted);
+        var admission = new AdmissionControl(time);
+        var logins = admission.FirstLogins;
+        var permits = await Task.WhenAll(Enumerable.Range(0, logins.Max).Select(_ => EnterAsync(logins)));
+        permits[0].ExpireAfter(AdmissionControl.HandshakeTime);
+        Array.ForEach(permits[1..], permit => permit.ExpireAfter(AdmissionControl.LoginTime));
+        Assert.True(EnterAsync(admission.UrgentLogins).IsCompleted && EnterAsync(admission.FailingLogins).IsCompleted);
 
         Action[] releases =
         [
-            () => time.Advance(ConnectionPermit.ForHandshake),
+            () => time.Advance(AdmissionControl.HandshakeTime),
             permits[1].Dispose,
-            () => time.Advance(ConnectionPermit.ForLogin),
+            () => time.Advance(AdmissionControl.LoginTime),
         ];
         foreach (var release in releases)
         {
-            var next = EnterAsync(ServerCondition.Untried);
+            var next = EnterAsync(logins);
             Assert.False(next.IsCompleted);
             release();
             await next.WaitAsync(ProbeExtensions.GenerousTimeout, Cancellation);
         }
 
-        Task<ConnectionPermit> EnterAsync(ServerCondition server) => pacer.EnterAsync(server, Cancellation);
+        static Task<Permit> EnterAsync(Limiter limiter) => limiter.EnterAsync(Cancellation).AsTask();
     }
 
     /// <summary>

@@ -22,6 +22,7 @@ internal static class ProbeExtensions
             new Instance(new InstanceId("db1"), settings.Host, settings.Port),
             settings,
             timeout ?? GenerousTimeout,
+            new AdmissionControl(TimeProvider.System),
             time ?? TimeProvider.System
         );
 

@@ -82,7 +82,7 @@ public sealed class ProbeScopeTests
             ],
             Timeout = ProbeExtensions.GenerousTimeout,
         };
-        await using var probes = new ClusterProbes(cluster, TimeProvider.System);
+        await using var probes = new ClusterProbes(cluster, new(TimeProvider.System), TimeProvider.System);
         for (var round = 0; round < 3; round++)
             await probes.ProbeAllAsync(ProbeExtensions.GenerousTimeout, Cancellation);
         Assert.Single(probes.Newest.First().State!.Standbys);

@@ -113,7 +113,7 @@ public sealed class ProbeTlsTests : IDisposable
         await using var server = FakePostgresServer.Start(session =>
             session.RefuseAsync("3D000", Message, _certificate)
         );
-        await using var reader = new WalEvidenceReader(
+        var reader = new WalEvidenceReader(
             new Dictionary<InstanceId, ConnectionSettings> { [Db1] = WithoutCertificate(server) },
             TimeProvider.System
         );

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Primacy.Postgres;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -20,11 +21,14 @@ public sealed class PostgresConnectionTests
             connection => new RowReader(connection).ReadAllAsync("SELECT 1").CountAsync(Cancellation).AsTask(),
             connection => connection.QueryAsync($"SELECT '{new string('x', 32 << 20)}'"),
         ];
+        var time = new FakeTimeProvider();
         var connections = await Task.WhenAll(
             queries.Select(_ =>
                 PostgresConnection.OpenAsync(
                     WalEvidenceLab.Settings(servers.Lab, 1),
+                    SessionKind.Queries,
                     ProbeExtensions.GenerousTimeout,
+                    time,
                     Cancellation
                 )
             )
@@ -34,14 +38,14 @@ public sealed class PostgresConnectionTests
         foreach (var (query, opened) in queries.Zip(connections))
         {
             await using var connection = opened;
-            Assert.Equal(2 * ProbeExtensions.GenerousTimeout, connection.SilenceMax);
-            connection.SilenceMax = TimeSpan.FromMilliseconds(200);
+            var running = query(connection);
+            time.Advance(2 * ProbeExtensions.GenerousTimeout);
 
             var error = await Assert.ThrowsAsync<ConnectionFailureException>(() =>
-                query(connection).WaitAsync(ProbeExtensions.GenerousTimeout, Cancellation)
+                running.WaitAsync(ProbeExtensions.GenerousTimeout, Cancellation)
             );
 
-            Assert.EndsWith("did not answer for 0.2 s", ConnectionErrors.Describe(error), StringComparison.Ordinal);
+            Assert.EndsWith("did not answer for 40 s", ConnectionErrors.Describe(error), StringComparison.Ordinal);
             Assert.Same(error, await Record.ExceptionAsync(() => connection.QueryAsync("ROLLBACK")));
         }
     }

@@ -230,7 +230,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
 
     async Task<ClusterView> ViewAsync() =>
         (
-            await SingleCheck.RunAsync(
+            await new SingleCheck().RunAsync(
                 _cluster with
                 {
                     Managers = ManagerOptions.None,

@@ -46,7 +46,7 @@ public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
             Name = "orders",
             Instances = [Member(1, "db1"), Member(2, Evil), Member(3, "db3", Evil)],
         };
-        var snapshot = await SingleCheck.RunAsync(cluster, TimeProvider.System, Cancellation);
+        var snapshot = await new SingleCheck().RunAsync(cluster, TimeProvider.System, Cancellation);
         var seen = snapshot.View.Members[0].State!;
         Assert.Equal(Evil, seen.ClusterName);
         Assert.Contains(seen.Standbys, standby => standby.ApplicationName == Evil);

@@ -74,7 +74,10 @@ internal sealed class ExporterReader(string directory, Problems problems)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problems.Add(path.At, $"the query file {path.Value} cannot be read: {FilePermissions.DescribeError(e)}");
+            problems.AddUnreadable(
+                path,
+                $"the query file {path.Value} cannot be read: {FilePermissions.DescribeError(e)}"
+            );
         }
     }
 

@@ -27,9 +27,7 @@ internal sealed class ChangeFiles : IDisposable
     readonly ExportFile? _sql;
 
     /// <param name="directory">The directory of the database.</param>
-    /// <param name="table">The table's name.</param>
     /// <param name="from">The side that changed the rows.</param>
-    /// <param name="to">The other side.</param>
     /// <param name="clashes">The number of clashing keys.</param>
     public ChangeFiles(ExportDirectory directory, string table, ExportedTable from, ExportedTable to, int clashes)
     {
@@ -108,7 +106,6 @@ internal sealed class ChangeFiles : IDisposable
 }
 
 /// <summary>A table on one side of an export.</summary>
-/// <param name="Side">The name of the instance.</param>
 /// <param name="Changes">Its changes on this side.</param>
 /// <param name="Rows">Reads its rows; null if this side does not have the table.</param>
 internal sealed record ExportedTable(string Side, TableChanges Changes, RowSource? Rows);

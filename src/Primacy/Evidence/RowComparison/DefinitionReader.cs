@@ -8,7 +8,6 @@ namespace Primacy.Evidence.RowComparison;
 /// </summary>
 /// <param name="own">The side whose changes are read.</param>
 /// <param name="ownSession">A session on it.</param>
-/// <param name="other">The other side.</param>
 /// <param name="otherSession">A session on it, in the same database.</param>
 internal sealed class DefinitionReader(
     Branch own,

@@ -9,10 +9,7 @@ namespace Primacy.Evidence.RowComparison;
 /// <summary>
 /// Compares two sides whose WAL was read, one database after the other, so that each server has one session for it.
 /// </summary>
-/// <param name="one">The first side.</param>
-/// <param name="other">The second side.</param>
 /// <param name="timeout">Time limit for connecting and for each query.</param>
-/// <param name="time">The clock.</param>
 /// <param name="directory">Gets the changed rows; null to count them only.</param>
 internal sealed class DivergenceBuilder(
     BranchReader one,

@@ -8,7 +8,6 @@ namespace Primacy.Evidence.RowComparison;
 /// Determines which rows several diverged servers have changed since their fork. WAL shows which rows, the servers know
 /// their names and keys. It changes nothing, uses no replication slot, and reads rows by position and not by scans.
 /// </summary>
-/// <param name="time">The clock.</param>
 /// <param name="timeout">Time limit for connecting and for each query.</param>
 /// <param name="sizeMax">The number of row positions that may be kept in memory for each side.</param>
 internal sealed class DivergenceReader(
@@ -27,7 +26,6 @@ internal sealed class DivergenceReader(
     public ReservedSessions? Reserved { get; init; }
 
     /// <summary>Compares each pair of servers. Errors of the servers are part of the result.</summary>
-    /// <param name="servers">The diverged servers.</param>
     /// <param name="directory">Gets the changed rows; null to count them only.</param>
     /// <param name="cancellation">Ends reading with an exception.</param>
     public async Task<DataDivergence> ReadAsync(

@@ -61,7 +61,6 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
     /// Exports the changes of a side without conflicts, and returns the number of unreadable rows. Deletions come first
     /// and insertions last, because a row may have got a key that another one had at the fork.
     /// </summary>
-    /// <param name="name">The table's name.</param>
     /// <param name="from">The side that changed the rows.</param>
     /// <param name="to">The other side, which has the old values.</param>
     /// <param name="conflicts">The positions at the fork of rows that both sides have changed.</param>
@@ -163,6 +162,5 @@ internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, E
 }
 
 /// <summary>A side whose rows are exported.</summary>
-/// <param name="Name">The name of the instance.</param>
 /// <param name="Session">A session in the exported database.</param>
 internal sealed record ExportedSide(string Name, DatabaseSession Session);

@@ -4,7 +4,6 @@ using Primacy.RowComparison;
 namespace Primacy.Evidence.RowComparison;
 
 /// <summary>The key of a unique index, as SQL.</summary>
-/// <param name="Index">The name of the index.</param>
 /// <param name="Text">An expression whose text is equal for rows that the index takes as equal.</param>
 /// <param name="Filter">Selects the rows that can clash.</param>
 /// <param name="UsesOwnFunctions">

@@ -14,7 +14,6 @@ internal abstract record KubernetesObject(ObjectMeta Meta)
 }
 
 /// <summary>The Cluster resource of CloudNativePG, reduced to its primary.</summary>
-/// <param name="Meta">The metadata.</param>
 /// <param name="Kind">The kind, which differs between CloudNativePG and EDB Postgres for Kubernetes.</param>
 internal sealed record CnpgCluster(ObjectMeta Meta, ObjectKind Kind) : KubernetesObject(Meta)
 {
@@ -48,7 +47,6 @@ internal sealed record Endpoints(ObjectMeta Meta) : KubernetesObject(Meta)
     /// <summary>Addresses that are ready to receive connections.</summary>
     public EquatableArray<Target> Ready { get; init; }
 
-    /// <param name="Address">The IP address.</param>
     /// <param name="Pod">The pod with that address; null if the entry does not reference one.</param>
     internal sealed record Target(string Address, string? Pod);
 }

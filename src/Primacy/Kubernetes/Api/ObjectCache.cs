@@ -3,9 +3,7 @@ namespace Primacy.Kubernetes.Api;
 /// <summary>
 /// A thread-safe cache of the objects that one watch has received. The watch calls it in the order of events.
 /// </summary>
-/// <param name="kind">The kind of object.</param>
 /// <param name="changed">Called when the content changes.</param>
-/// <param name="time">The clock.</param>
 internal sealed class ObjectCache(ObjectKind kind, Action changed, TimeProvider time)
 {
     readonly Lock _lock = new();

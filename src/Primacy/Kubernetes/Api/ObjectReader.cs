@@ -3,7 +3,6 @@ using System.Text.Json;
 namespace Primacy.Kubernetes.Api;
 
 /// <summary>Converts API objects to the reduced form that discovery uses.</summary>
-/// <param name="annotations">The annotations to keep.</param>
 internal sealed class ObjectReader(IReadOnlySet<string> annotations)
 {
     /// <summary>Converts an object; returns null if its name or namespace is missing.</summary>

@@ -108,7 +108,6 @@ internal sealed record RawMetadata
 
 /// <summary>The error at the end of a watch stream.</summary>
 /// <param name="Code">The equivalent HTTP status.</param>
-/// <param name="Message">The error message.</param>
 internal sealed record RawWatchError(int? Code, string? Message);
 
 /// <summary>One line of a watch stream. The type determines the content of the object.</summary>

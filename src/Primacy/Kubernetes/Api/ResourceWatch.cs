@@ -192,8 +192,6 @@ internal sealed partial class ResourceWatch(
 /// Exponential backoff with jitter, so that many watchers do not reconnect at the same moment after an outage of the
 /// API server.
 /// </summary>
-/// <param name="first">The first delay.</param>
-/// <param name="longest">The longest delay.</param>
 internal sealed class Backoff(TimeSpan first, TimeSpan longest)
 {
     TimeSpan? _delay;
@@ -211,7 +209,6 @@ internal sealed class Backoff(TimeSpan first, TimeSpan longest)
 }
 
 /// <summary>A set of objects of one kind to list and watch.</summary>
-/// <param name="Kind">The kind of object.</param>
 /// <param name="Namespace">The namespace; null for all namespaces.</param>
 /// <param name="Labels">A label selector; null for all objects.</param>
 /// <param name="Name">The name of a single object; null for all. A role can be limited to one name.</param>

@@ -174,8 +174,6 @@ internal sealed record DiscoveryResult(
 }
 
 /// <summary>A pod that matches the labels of a preset but is not a PostgreSQL instance.</summary>
-/// <param name="Namespace">The namespace of the pod.</param>
-/// <param name="Name">The name of the pod.</param>
 /// <param name="Preset">The preset that skipped it.</param>
 /// <param name="Reason">The reason, phrased to follow the pod's name.</param>
 internal sealed record SkippedPod(string Namespace, string Name, string Preset, string Reason);

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Threading.Channels;
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
@@ -12,10 +11,7 @@ namespace Primacy.Kubernetes.Discovery;
 /// ClusterAssembler and ExpectedMembership interpret the objects.
 /// </summary>
 /// <param name="options">Selects the namespaces, presets and credentials.</param>
-/// <param name="connection">The API server.</param>
 /// <param name="store">Persists the expected membership across restarts.</param>
-/// <param name="time">The clock.</param>
-/// <param name="loggers">Creates the loggers of this class and the watches.</param>
 internal sealed partial class ClusterDiscovery(
     KubernetesOptions options,
     KubernetesConnection connection,
@@ -51,7 +47,6 @@ internal sealed partial class ClusterDiscovery(
 
     /// <summary>Runs until cancelled.</summary>
     /// <param name="onChanged">Receives the clusters to monitor whenever they change.</param>
-    /// <param name="cancellation">Stops the discovery.</param>
     public async Task RunAsync(Action<EquatableArray<ClusterTarget>> onChanged, CancellationToken cancellation)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -263,8 +258,6 @@ internal sealed partial class ClusterDiscovery(
 }
 
 /// <summary>A cluster to monitor, with its expected instances and the ways to connect to them.</summary>
-/// <param name="Key">Identifies the cluster.</param>
-/// <param name="Instances">The expected instances.</param>
 internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInstance> Instances)
 {
     /// <summary>Credentials from a Secret; null if they are configured elsewhere.</summary>
@@ -284,25 +277,4 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 internal sealed record SecretCredentials(string? User, string? Password)
 {
     public override string ToString() => $"user={User}";
-}
-
-/// <summary>Wakes a single waiter. Signals that arrive before the next wait are merged into one.</summary>
-internal sealed class ChangeSignal
-{
-    readonly Channel<bool> _channel = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
-    );
-
-    public void Set() => _channel.Writer.TryWrite(true);
-
-    /// <summary>Waits for a signal or until the timeout has passed.</summary>
-    public async Task WaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
-    {
-        using var deadline = new Deadline(timeout, time, cancellation);
-        try
-        {
-            await _channel.Reader.ReadAsync(deadline.Token);
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested) { }
-    }
 }

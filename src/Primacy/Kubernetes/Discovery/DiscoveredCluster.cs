@@ -20,9 +20,7 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Roles reported by Kubernetes and by the HA manager.</summary>
     public EquatableArray<UndatedReport> Reports { get; init; }
 
-    /// <param name="Name">The name of the StatefulSet.</param>
     /// <param name="First">The ordinal of its first pod.</param>
-    /// <param name="Count">The number of pods.</param>
     internal sealed record StatefulSetRange(string Name, int First, int Count)
     {
         /// <summary>Returns true if the StatefulSet declares a pod with this ordinal.</summary>
@@ -37,8 +35,6 @@ internal readonly record struct ClusterKey(string Preset, string Namespace, stri
 }
 
 /// <summary>A PostgreSQL instance that a pod or a StatefulSet declares.</summary>
-/// <param name="Name">The pod name.</param>
-/// <param name="Port">The port of PostgreSQL.</param>
 internal sealed record DiscoveredInstance(string Name, int Port)
 {
     /// <summary>The pod's IP address; null until one is assigned.</summary>

@@ -12,7 +12,6 @@ internal static class ExpectedMembership
     /// <summary>Updates the expected membership.</summary>
     /// <param name="known">The previously expected clusters.</param>
     /// <param name="found">The latest discovery result.</param>
-    /// <param name="now">The current time.</param>
     /// <param name="forget">How long an undeclared instance stays expected.</param>
     public static EquatableArray<ExpectedCluster> Reconcile(
         EquatableArray<ExpectedCluster> known,
@@ -139,14 +138,11 @@ internal interface IMembershipStore
 }
 
 /// <summary>A cluster with all its expected instances, as persisted across restarts.</summary>
-/// <param name="Key">Identifies the cluster.</param>
 /// <param name="Instances">The expected instances, ordered by name.</param>
 /// <param name="WasDeclared">True if a StatefulSet or Service has ever declared the cluster.</param>
 internal sealed record ExpectedCluster(ClusterKey Key, EquatableArray<ExpectedInstance> Instances, bool WasDeclared);
 
 /// <summary>An instance that is expected to exist, whether Kubernetes currently shows it or not.</summary>
-/// <param name="Name">The pod name.</param>
-/// <param name="Port">The port of PostgreSQL.</param>
 internal sealed record ExpectedInstance(string Name, int Port)
 {
     /// <summary>The last known address; null if it never had one or another pod uses it now.</summary>

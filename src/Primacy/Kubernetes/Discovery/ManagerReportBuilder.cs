@@ -199,8 +199,6 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
 }
 
 /// <summary>The pods that receive the connections to a Service.</summary>
-/// <param name="Namespace">The namespace of the Service.</param>
-/// <param name="Name">The name of the Service.</param>
 /// <param name="Ready">The addresses of the pods.</param>
 /// <param name="Source">The kind of object that lists them.</param>
 internal sealed record ServicePods(
@@ -251,7 +249,6 @@ internal sealed class LeaseRenewalTracker
 }
 
 /// <summary>A manager report together with the source that determines how current it is.</summary>
-/// <param name="Report">The report.</param>
 /// <param name="Cache">The cache that it was read from.</param>
 /// <param name="SourceKind">The kind of object that it was read from.</param>
 /// <param name="RenewedAt">The time of the last renewal; null if the report holds until the object changes.</param>

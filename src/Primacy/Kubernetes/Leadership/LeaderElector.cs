@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
-using System.Threading.Channels;
 using Primacy.Incidents;
 
 namespace Primacy.Kubernetes.Leadership;
@@ -27,9 +26,7 @@ internal sealed partial class LeaderElector(
 
     readonly long _origin = time.GetTimestamp();
     readonly ConcurrentQueue<DeliveryClaim> _requests = new();
-    readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
-    );
+    readonly ChangeSignal _wake = new();
     LeaseState _lease = start;
     ClusterAssignment _assignment = new([], null);
     string? _error;
@@ -78,7 +75,7 @@ internal sealed partial class LeaderElector(
             || !Volatile.Read(ref _assignment).IsAssigned(lease.Holder, cluster)
         );
 
-    public void Wake() => _wake.Writer.TryWrite(true);
+    public void Wake() => _wake.Set();
 
     public void Submit(DeliveryClaim request)
     {
@@ -267,12 +264,7 @@ internal sealed partial class LeaderElector(
     {
         var free = _lease.ExpiresAt - Now;
         var pause = free > TimeSpan.Zero && free < PollInterval ? free : PollInterval;
-        using var deadline = new Deadline(pause, time, stop);
-        try
-        {
-            await _wake.Reader.ReadAsync(deadline.Token);
-        }
-        catch (OperationCanceledException) { }
+        await _wake.WaitAsync(pause, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     void RaiseChanged(bool hasNewEntries)

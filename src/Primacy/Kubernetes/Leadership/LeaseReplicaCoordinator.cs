@@ -94,16 +94,20 @@ internal sealed class LeaseReplicaCoordinator(
         if (
             _resolved.KeyOf(NotificationSubject.Of(receiver, incident), incident, FindEntry(receiver, incident)) is null
         )
-            Record(CreateEntry(receiver, incident) with { IsTold = true });
+            Record(CreateEntry(receiver, incident) with { IsDelivered = true });
         // Without a fingerprint, so that the finished claim does not supersede a later one for the same content.
-        if (FindUpdateClaim(receiver, incident) is { IsTold: false } claim && claim.By == identity)
-            Record(claim with { IsTold = true, News = "" });
+        if (FindUpdateClaim(receiver, incident) is { IsDelivered: false } claim && claim.By == identity)
+            Record(claim with { IsDelivered = true, Fingerprint = "" });
     }
 
     public void MarkMuted(string receiver, Incident incident, DateTimeOffset until)
     {
         var known = FindEntry(receiver, incident);
-        if (elector.Status.Role is not LeadershipRole.Leader || known is { IsTold: true } || known?.MutedUntil == until)
+        if (
+            elector.Status.Role is not LeadershipRole.Leader
+            || known is { IsDelivered: true }
+            || known?.MutedUntil == until
+        )
             return;
         Record(CreateEntry(receiver, incident) with { MutedUntil = until });
     }

@@ -5,7 +5,6 @@ namespace Primacy.Kubernetes.Leadership;
 /// never adjusted and keeps running while the process is suspended. They are never compared with the times in the
 /// Lease.
 /// </summary>
-/// <param name="Identity">The identity of this replica.</param>
 /// <param name="Duration">The lease duration that this replica sets.</param>
 internal sealed record LeaseState(string Identity, TimeSpan Duration)
 {
@@ -157,7 +156,6 @@ internal enum LeadershipRole
 }
 
 /// <summary>The status of a replica in relation to the others.</summary>
-/// <param name="Role">The leadership role.</param>
 /// <param name="Holder">The last known holder of the Lease; empty if there is none.</param>
 /// <param name="WasLeader">True if this replica was the last known holder.</param>
 /// <param name="Rank">

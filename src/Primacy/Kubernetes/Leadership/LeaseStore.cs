@@ -8,9 +8,6 @@ namespace Primacy.Kubernetes.Leadership;
 /// <summary>
 /// Reads and writes the Lease through the Kubernetes API. See https://kubernetes.io/docs/concepts/architecture/leases/.
 /// </summary>
-/// <param name="connection">The connection to the API server.</param>
-/// <param name="name">The name of the Lease.</param>
-/// <param name="ns">The namespace of the Lease.</param>
 /// <param name="timeout">The timeout of a request.</param>
 internal sealed class LeaseStore(KubernetesConnection connection, string name, string ns, TimeSpan timeout)
 {

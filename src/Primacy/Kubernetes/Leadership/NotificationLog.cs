@@ -62,11 +62,8 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
 /// <summary>
 /// The latest notification that a receiver got, or is about to get, about one verdict of one cluster.
 /// </summary>
-/// <param name="Receiver">The name of the receiver.</param>
-/// <param name="Cluster">The cluster.</param>
-/// <param name="Verdict">The verdict code.</param>
 /// <param name="Key">The incident key that the receiver knows.</param>
-/// <param name="News">The fingerprint of the notification.</param>
+/// <param name="Fingerprint">The fingerprint of the notification.</param>
 /// <param name="IsOver">True if the notification said that the incident is resolved.</param>
 /// <param name="By">The replica that sent it.</param>
 /// <param name="At">The time, by that replica's clock.</param>
@@ -75,14 +72,15 @@ internal sealed record NotificationLogEntry(
     string Cluster,
     string Verdict,
     string Key,
-    string News,
+    [property: JsonPropertyName("news")] string Fingerprint,
     bool IsOver,
     string By,
     DateTimeOffset At
 )
 {
     /// <summary>True once delivered; false while the replica is about to send it.</summary>
-    public bool IsTold { get; init; }
+    [JsonPropertyName("isTold")]
+    public bool IsDelivered { get; init; }
 
     /// <summary>The end of a mute; null if the notification is not muted.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
@@ -92,11 +90,11 @@ internal sealed record NotificationLogEntry(
     /// Returns true if this entry is an intent to send what the other entry says was already delivered.
     /// </summary>
     public bool IsSupersededBy(NotificationLogEntry? other) =>
-        !IsTold && other is { IsTold: true } && other.News == News;
+        !IsDelivered && other is { IsDelivered: true } && other.Fingerprint == Fingerprint;
 
     /// <summary>Returns true if the other entry records the same notification as delivered, by any replica.</summary>
     public bool IsSameDelivery(NotificationLogEntry? other) =>
-        other is { IsTold: true } && other.Key == Key && other.News == News;
+        other is { IsDelivered: true } && other.Key == Key && other.Fingerprint == Fingerprint;
 
     [JsonIgnore]
     public NotificationSubject Subject => new(Receiver, Cluster, Verdict);
@@ -134,7 +132,7 @@ internal sealed partial class NotificationLogJson : JsonSerializerContext
     /// The annotation may have been edited by hand, and the serializer accepts null in required properties.
     /// </summary>
     static bool IsComplete(NotificationLogEntry? entry) =>
-        entry is { Receiver: { }, Cluster: { }, Verdict: { }, Key: { }, News: { }, By: { } };
+        entry is { Receiver: { }, Cluster: { }, Verdict: { }, Key: { }, Fingerprint: { }, By: { } };
 }
 
 /// <summary>Identifies an incident across replicas, which each assign their own incident key.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace Primacy.Kubernetes.Leadership;
 
 /// <summary>The notification log of the Lease combined with local entries that have not been written yet.</summary>
@@ -7,25 +5,15 @@ internal sealed class NotificationLogCache
 {
     readonly Lock _lock = new();
     readonly List<NotificationLogEntry> _proposed = [];
-    ImmutableDictionary<NotificationSubject, NotificationLogEntry> _unwritten = ImmutableDictionary<
-        NotificationSubject,
-        NotificationLogEntry
-    >.Empty;
+    readonly Dictionary<NotificationSubject, NotificationLogEntry> _unwritten = [];
 
     /// <summary>The time at which an entry of another replica was first seen, by the local clock.</summary>
-    ImmutableDictionary<NotificationSubject, (NotificationLogEntry Entry, DateTimeOffset At)> _seen =
-        ImmutableDictionary<NotificationSubject, (NotificationLogEntry, DateTimeOffset)>.Empty;
+    readonly Dictionary<NotificationSubject, (NotificationLogEntry Entry, DateTimeOffset At)> _seen = [];
 
     /// <summary>The entry in the Lease at the time a local entry was recorded.</summary>
-    ImmutableDictionary<NotificationSubject, NotificationLogEntry?> _bases = ImmutableDictionary<
-        NotificationSubject,
-        NotificationLogEntry?
-    >.Empty;
+    readonly Dictionary<NotificationSubject, NotificationLogEntry?> _bases = [];
 
-    ImmutableDictionary<NotificationSubject, NotificationLogEntry> _underway = ImmutableDictionary<
-        NotificationSubject,
-        NotificationLogEntry
-    >.Empty;
+    NotificationLogEntry[] _underway = [];
     NotificationLog _written = NotificationLog.Empty;
 
     /// <summary>Returns the latest entry. For entries of other replicas, the time is that of the local clock.</summary>
@@ -46,8 +34,8 @@ internal sealed class NotificationLogCache
     {
         lock (_lock)
         {
-            _unwritten = _unwritten.SetItem(entry.Subject, entry);
-            _bases = _bases.SetItem(entry.Subject, _written.Find(entry.Subject));
+            _unwritten[entry.Subject] = entry;
+            _bases[entry.Subject] = _written.Find(entry.Subject);
         }
     }
 
@@ -75,10 +63,12 @@ internal sealed class NotificationLogCache
             NotificationLogEntry[] changed = [.. read.Entries.Values.Where(one => _written.Find(one.Subject) != one)];
             var hasChanged = changed.Length > 0 || read.Entries.Count != _written.Entries.Count;
             _written = read;
-            _unwritten = _unwritten.RemoveRange(_unwritten.Keys.Where(IsOutdated).ToArray());
+            foreach (var subject in _unwritten.Keys.Where(IsOutdated).ToArray())
+                _unwritten.Remove(subject);
             foreach (var one in changed)
-                _seen = _seen.SetItem(one.Subject, (one, wasCurrent || one.At > now ? now : one.At));
-            _seen = _seen.RemoveRange(_seen.Keys.Where(one => read.Find(one) is null));
+                _seen[one.Subject] = (one, wasCurrent || one.At > now ? now : one.At);
+            foreach (var subject in _seen.Keys.Where(one => read.Find(one) is null).ToArray())
+                _seen.Remove(subject);
             return hasChanged;
         }
     }
@@ -89,7 +79,7 @@ internal sealed class NotificationLogCache
     /// current one. A leader that only takes over an entry has not notified.
     /// </summary>
     bool IsOutdated(NotificationSubject subject) =>
-        _written.Find(subject) is { IsTold: true } delivered
+        _written.Find(subject) is { IsDelivered: true } delivered
         && !delivered.IsSameDelivery(_bases.GetValueOrDefault(subject))
         && delivered.By != _unwritten[subject].By;
 
@@ -98,7 +88,7 @@ internal sealed class NotificationLogCache
     {
         lock (_lock)
         {
-            _underway = _unwritten;
+            _underway = [.. _unwritten.Values];
             var merged = _written.With(_unwritten.Values.Concat(_proposed), now);
             _proposed.Clear();
             return merged;
@@ -111,9 +101,8 @@ internal sealed class NotificationLogCache
         lock (_lock)
         {
             _written = log;
-            _unwritten = _unwritten.RemoveRange(
-                _underway.Where(one => _unwritten.GetValueOrDefault(one.Key) == one.Value).Select(one => one.Key)
-            );
+            foreach (var entry in _underway.Where(one => _unwritten.GetValueOrDefault(one.Subject) == one))
+                _unwritten.Remove(entry.Subject);
         }
     }
 }

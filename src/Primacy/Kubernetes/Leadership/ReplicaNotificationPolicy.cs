@@ -12,7 +12,6 @@ namespace Primacy.Kubernetes.Leadership;
 /// besides the last leader, and the rest wait so long that the Lease should be back by then. A page may be sent twice,
 /// but is never lost.
 /// </summary>
-/// <param name="identity">The identity of this replica.</param>
 /// <param name="delay">
 /// How long other replicas wait for the leader while the Lease is unavailable; longer than the election of a new one.
 /// </param>
@@ -54,7 +53,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// </summary>
     public string? FindNotifier(NotificationLogEntry? entry, IncidentEvent incidentEvent)
     {
-        if (entry is not { IsTold: true } || entry.By == identity)
+        if (entry is not { IsDelivered: true } || entry.By == identity)
             return null;
         var isDelivered =
             IsSameNotification(entry, incidentEvent.Incident)
@@ -86,7 +85,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     public bool MayRepeat(NotificationLogEntry? entry, ReplicaStatus status, Incident incident) =>
         status.NotifiesImmediately
         || (
-            entry is { IsTold: true }
+            entry is { IsDelivered: true }
             && entry.IsOver == incident.Phase is IncidentPhase.Resolved
             && entry.By == identity
         );
@@ -101,7 +100,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
 
     /// <summary>Returns true if the receiver already knows that this incident is firing.</summary>
     public static bool IsFiringKnown(NotificationLogEntry? entry, Incident incident) =>
-        entry is { IsTold: true, IsOver: false } && AppliesTo(entry, incident);
+        entry is { IsDelivered: true, IsOver: false } && AppliesTo(entry, incident);
 
     /// <summary>
     /// Returns true if the receiver may know this incident. A replica can fail after it has sent a notification and
@@ -131,7 +130,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// intent.
     /// </summary>
     DateTimeOffset? FindAttemptEnd(NotificationLogEntry? entry, Incident incident) =>
-        entry is { IsTold: false, MutedUntil: null } && entry.By != identity && AppliesTo(entry, incident)
+        entry is { IsDelivered: false, MutedUntil: null } && entry.By != identity && AppliesTo(entry, incident)
             ? entry.At + AttemptDuration
             : null;
 
@@ -170,7 +169,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
 
     static bool IsSameNotification(NotificationLogEntry entry, Incident incident) =>
-        entry.News == NotificationFingerprint.Of(incident) && AppliesTo(entry, incident);
+        entry.Fingerprint == NotificationFingerprint.Of(incident) && AppliesTo(entry, incident);
 
     /// <summary>
     /// Returns true if the entry belongs to this incident and not to an earlier one that has ended, possibly unnoticed.

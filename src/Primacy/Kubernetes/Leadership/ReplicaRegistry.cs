@@ -38,7 +38,6 @@ internal sealed record ReplicaRegistry(ImmutableSortedDictionary<string, long> H
     /// Returns the counters to write: with a new heartbeat of this replica and without replicas that are gone.
     /// </summary>
     /// <param name="identity">This replica.</param>
-    /// <param name="duration">The lease duration.</param>
     /// <param name="asOf">The last time at which all replicas were able to send heartbeats.</param>
     public ImmutableSortedDictionary<string, long> CountHeartbeat(string identity, TimeSpan duration, TimeSpan asOf) =>
         Heartbeats
@@ -46,9 +45,7 @@ internal sealed record ReplicaRegistry(ImmutableSortedDictionary<string, long> H
             .SetItem(identity, Heartbeats.GetValueOrDefault(identity) + 1);
 
     /// <summary>Returns the number of live replicas that notify before the given one.</summary>
-    /// <param name="identity">The replica.</param>
     /// <param name="holder">The holder of the Lease, which notifies first.</param>
-    /// <param name="duration">The lease duration.</param>
     /// <param name="asOf">The last time at which all replicas were able to send heartbeats.</param>
     public int Rank(string identity, string holder, TimeSpan duration, TimeSpan asOf) =>
         identity == holder

@@ -6,7 +6,6 @@ namespace Primacy.Kubernetes.Presets;
 /// CloudNativePG, and EDB Postgres for Kubernetes, which has the same objects with another prefix. The operator manages
 /// pods directly, without StatefulSets. See https://cloudnative-pg.io/documentation/current/labels_annotations/.
 /// </summary>
-/// <param name="name">The name of the preset.</param>
 /// <param name="manager">The display name of the operator.</param>
 /// <param name="prefix">The prefix of its labels.</param>
 /// <param name="resource">The kind of its Cluster resource.</param>

@@ -71,13 +71,11 @@ internal interface IPreset
     /// <summary>
     /// Returns the Secret in which the operator stores credentials for its instances; null if it creates none.
     /// </summary>
-    /// <param name="cluster">The name of the cluster.</param>
     /// <param name="statefulSets">The names of its StatefulSets.</param>
     SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) => null;
 }
 
 /// <summary>Selects the objects of one kind to watch.</summary>
-/// <param name="Kind">The kind of object.</param>
 /// <param name="Labels">A label selector in kubectl's syntax; null selects all objects of the kind.</param>
 internal sealed record ObjectSelector(ObjectKind Kind, string? Labels)
 {

@@ -17,7 +17,6 @@ internal abstract class ViewCollector : ICollector
     readonly ConcurrentDictionary<int, ViewQuery> _views = [];
 
     /// <summary>Declares the query and its metrics.</summary>
-    /// <param name="name">The collector's name.</param>
     /// <param name="from">The part of the query after FROM.</param>
     /// <param name="labels">The columns that identify a row.</param>
     /// <param name="measures">The metrics of each row; several of one name apply to different versions.</param>
@@ -82,7 +81,6 @@ internal abstract class ViewCollector : ICollector
 
 /// <summary>A numeric column of a view and the metric that it becomes.</summary>
 /// <param name="Name">The metric's name after the collector's prefix; empty if the prefix is the whole name.</param>
-/// <param name="Kind">The metric type.</param>
 /// <param name="Help">The HELP text, one sentence.</param>
 /// <param name="Sql">The SQL expression; null for the column of the metric's name.</param>
 internal sealed record ViewMetric(string Name, MetricType Kind, string Help, string? Sql)

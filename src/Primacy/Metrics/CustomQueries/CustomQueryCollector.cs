@@ -130,7 +130,6 @@ internal sealed class CustomQueryCollector : ICollector
 }
 
 /// <summary>A column that is exported as a metric.</summary>
-/// <param name="Column">The column's configuration.</param>
 /// <param name="Family">The metric family; null if its name belongs to another source.</param>
 internal sealed record CustomMetric(CustomColumn Column, MetricFamily? Family);
 

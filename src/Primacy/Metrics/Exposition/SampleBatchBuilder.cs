@@ -24,7 +24,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
     public int Count => _builder?.Count ?? _matching;
 
     /// <summary>Adds a sample. Returns false if the family already has one with the same labels.</summary>
-    /// <param name="family">The metric family.</param>
     /// <param name="value">The value; NaN if there is none.</param>
     /// <param name="labels">The values of the family's labels, in their order; null equals an empty value.</param>
     public bool Add(MetricFamily family, double value, params ReadOnlySpan<string?> labels)
@@ -40,7 +39,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
     }
 
     /// <summary>Adds a histogram. The "+Inf" bucket is added automatically.</summary>
-    /// <param name="family">The metric family.</param>
     /// <param name="buckets">The cumulative counts by upper bound, in ascending order.</param>
     /// <param name="sum">The sum of all observations.</param>
     /// <param name="count">The number of observations.</param>
@@ -107,7 +105,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
 }
 
 /// <summary>A series in the order in which samples were added.</summary>
-/// <param name="Family">Its metric family.</param>
 /// <param name="Texts">The index of its first label value.</param>
 /// <param name="Form">Its encoded labels and part.</param>
 internal readonly record struct AddedSeries(MetricFamily Family, int Texts, SeriesEntry Form);

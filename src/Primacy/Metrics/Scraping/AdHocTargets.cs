@@ -10,6 +10,7 @@ namespace Primacy.Metrics.Scraping;
 internal sealed class AdHocTargets(
     ConfiguredTargets configuredTargets,
     TargetResolver resolveTarget,
+    AdmissionControl admissionControl,
     TimeProvider time,
     ILogger<AdHocTargets> logger
 ) : IAsyncDisposable
@@ -97,8 +98,7 @@ internal sealed class AdHocTargets(
                     ),
                     IsLimitReached: true
                 );
-            var scraper =
-                entry?.Scraper ?? new Scraper(target, plan, configuredTargets.ConnectionThrottle, logger, time);
+            var scraper = entry?.Scraper ?? new Scraper(target, plan, admissionControl, logger, time);
             _targets[target] = new Entry(scraper, time.GetTimestamp());
             return new(target);
         }

@@ -8,9 +8,6 @@ namespace Primacy.Metrics.Scraping;
 /// <summary>
 /// The context of one run of a collector on one server: takes its queries and the samples that it exports.
 /// </summary>
-/// <param name="collector">The collector.</param>
-/// <param name="server">The scraped server.</param>
-/// <param name="builder">Builds the batch of samples.</param>
 /// <param name="limit">The time limit of the run.</param>
 internal sealed class CollectorContext(
     ICollector collector,

@@ -1,19 +1,20 @@
 using Primacy.Metrics.Exposition;
-using Primacy.Postgres.Pipelining;
+using Primacy.Postgres;
 
 namespace Primacy.Metrics.Scraping;
 
 /// <summary>Scrapes the configured servers; idle if no exporter is configured.</summary>
-internal sealed partial class ConfiguredTargets(TimeProvider time, ILogger<ConfiguredTargets> logger) : IAsyncDisposable
+internal sealed partial class ConfiguredTargets(
+    AdmissionControl admission,
+    TimeProvider time,
+    ILogger<ConfiguredTargets> logger
+) : IAsyncDisposable
 {
     readonly Lock _gate = new();
 
     /// <summary>Written under the lock, read without it.</summary>
     volatile State? _state;
     Task _disposing = Task.CompletedTask;
-
-    /// <summary>Limits concurrent connection attempts to all scraped servers, including ad hoc targets.</summary>
-    public ConnectionThrottle ConnectionThrottle { get; } = new();
 
     /// <summary>The collectors to run; null if no exporter is configured.</summary>
     public ScrapePlan? Plan => _state?.Plan;
@@ -94,7 +95,6 @@ internal sealed partial class ConfiguredTargets(TimeProvider time, ILogger<Confi
     {
         Configure(null, []);
         await _disposing;
-        ConnectionThrottle.Dispose();
     }
 
     ScrapePlan CreatePlan(ExporterOptions options)
@@ -110,11 +110,7 @@ internal sealed partial class ConfiguredTargets(TimeProvider time, ILogger<Confi
         var byTarget = existing.ToDictionary(scraper => scraper.Target);
         return new State(
             plan,
-            [
-                .. targets.Select(t =>
-                    byTarget.GetValueOrDefault(t) ?? new Scraper(t, plan, ConnectionThrottle, logger, time)
-                ),
-            ]
+            [.. targets.Select(t => byTarget.GetValueOrDefault(t) ?? new Scraper(t, plan, admission, logger, time))]
         );
     }
 

@@ -33,8 +33,6 @@ internal sealed record ExporterOptions
 
 /// <summary>Credentials that a scrape request selects by name; never returned to the caller.</summary>
 /// <param name="Name">The value of <c>auth_module</c> that selects it.</param>
-/// <param name="User">The PostgreSQL role.</param>
-/// <param name="Password">The role's password.</param>
 /// <param name="Options">Further libpq connection parameters.</param>
 internal sealed record AuthModule(string Name, string User, string Password, EquatableArray<AuthOption> Options)
 {

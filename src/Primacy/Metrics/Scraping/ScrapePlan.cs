@@ -5,7 +5,6 @@ using Primacy.Metrics.Exposition;
 namespace Primacy.Metrics.Scraping;
 
 /// <summary>The collectors to run on every server, created once for each configuration.</summary>
-/// <param name="Options">The configuration.</param>
 /// <param name="Collectors">The enabled collectors: built-in ones first, then custom queries.</param>
 internal sealed record ScrapePlan(ExporterOptions Options, IReadOnlyList<ICollector> Collectors)
 {
@@ -69,7 +68,6 @@ internal sealed class MetricNameRegistry
     /// Reserves a name for a metric family. Returns null if it is free or already reserved for this family, otherwise
     /// the owner that has it, which may be the same one with another family.
     /// </summary>
-    /// <param name="family">The name of the family.</param>
     /// <param name="owner">The source that exports it.</param>
     /// <param name="suffix">The suffix of a series of the family, such as "_count"; empty for the name itself.</param>
     public string? Reserve(string family, string owner, string suffix = "")

@@ -6,7 +6,6 @@ namespace Primacy.Metrics.Scraping;
 /// <param name="Cluster">Its cluster; empty for a server that is not configured.</param>
 /// <param name="Server">Its name within the cluster.</param>
 /// <param name="Host">Its host as configured.</param>
-/// <param name="Connection">The connection settings.</param>
 internal sealed record ScrapeTarget(string Cluster, string Server, string Host, ConnectionSettings Connection)
 {
     const int PortDefault = 5432;

@@ -1,17 +1,14 @@
+using Primacy.Postgres;
 using Primacy.Postgres.Pipelining;
 using Primacy.Topology;
 
 namespace Primacy.Metrics.Scraping;
 
 /// <summary>The state of a scraped server: its version and role, and a connection to each database.</summary>
-/// <param name="target">The server.</param>
-/// <param name="options">Selects the databases and sets the time limits.</param>
-/// <param name="throttle">Limits the number of concurrent connection attempts.</param>
-/// <param name="time">The clock.</param>
 internal sealed class ScrapedServer(
     ScrapeTarget target,
     ExporterOptions options,
-    ConnectionThrottle throttle,
+    AdmissionControl admission,
     TimeProvider time
 ) : IAsyncDisposable
 {
@@ -134,7 +131,7 @@ internal sealed class ScrapedServer(
                 },
                 target.ConnectTimeout,
                 options.Times.Collector,
-                throttle,
+                admission,
                 time
             );
 }

@@ -1,5 +1,5 @@
 using Primacy.Metrics.Exposition;
-using Primacy.Postgres.Pipelining;
+using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Metrics.Scraping;
@@ -25,11 +25,11 @@ internal sealed class Scraper : IAsyncDisposable
     long _scrapeCount;
     bool _isDisposed;
 
-    public Scraper(ScrapeTarget target, ScrapePlan plan, ConnectionThrottle throttle, ILogger logger, TimeProvider time)
+    public Scraper(ScrapeTarget target, ScrapePlan plan, AdmissionControl admission, ILogger logger, TimeProvider time)
     {
         (Target, _plan, _time) = (target, plan, time);
         _runs = new CollectorResult?[plan.Collectors.Count];
-        _server = new ScrapedServer(target, plan.Options, throttle, time);
+        _server = new ScrapedServer(target, plan.Options, admission, time);
         _labels = new CommonLabels([
             .. target.Labels,
             .. plan.Options.ConstantLabels.Select(label => (label.Name, label.Value)),

@@ -1,35 +1,44 @@
-using System.Globalization;
-
 namespace Primacy.Postgres.Pipelining;
 
 /// <summary>
 /// An open connection that sends all queries at once and reads their results one by one; a failed query does not affect
 /// the others.
 /// </summary>
-internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyncDisposable
+internal sealed class PipelinedConnection : IAsyncDisposable
 {
     const string UseCatalogPath = "SET search_path = pg_catalog";
 
     const string UseRolePath = "RESET search_path";
 
+    readonly PostgresConnection _connection;
+    readonly RowReader _rows;
     readonly Dictionary<string, PreparedQuery> _statements = [];
 
-    /// <summary>The queries before which the search_path is changed.</summary>
-    readonly HashSet<PipelinedQuery> _pathChanges = [];
-    readonly List<string> _statementsToClose = [];
-    readonly ResultRow _row = new();
-    int _statementCount;
+    /// <summary>The changes of the search_path, by the query before which they were sent.</summary>
+    readonly Dictionary<PipelinedQuery, PreparedQuery> _pathChanges = [];
     bool _usesRolePath = true;
+
+    public PipelinedConnection(PostgresConnection connection)
+    {
+        (_connection, _rows) = (connection, new RowReader(connection));
+        connection.MessageBytesMax = ResultTooLargeException.BytesMax;
+        connection.MessageTooLarge = _ => new ResultTooLargeException();
+    }
 
     /// <summary>Sends all queries. May block until results are read.</summary>
     public async Task SendAsync(IEnumerable<PipelinedQuery> queries)
     {
-        foreach (var name in _statementsToClose)
-            FrontendMessages.Close(connection.Output, name);
-        _statementsToClose.Clear();
         foreach (var query in queries)
-            Write(query);
-        await connection.SendAsync().ConfigureAwait(false);
+        {
+            if (query.UsesRolePath != _usesRolePath)
+            {
+                _usesRolePath = query.UsesRolePath;
+                _pathChanges[query] = PreparedQuery.Simple(_usesRolePath ? UseRolePath : UseCatalogPath);
+                _pathChanges[query].Write(_connection.Output);
+            }
+            StatementOf(query).Write(_connection.Output);
+        }
+        await _connection.SendAsync();
     }
 
     /// <summary>
@@ -37,69 +46,58 @@ internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyn
     /// </summary>
     public async ValueTask<Exception?> ReceiveAsync(PipelinedQuery query)
     {
-        if (_pathChanges.Remove(query))
-            await ReadPathChangeAsync().ConfigureAwait(false);
-        var statement = _statements[query.Name];
-        var wasPrepared = statement.Columns is { };
-        var answer = new ResultReader(query, statement, connection.Input, _row);
-        while (!answer.Read())
+        if (_pathChanges.Remove(query, out var pathChange))
         {
-            try
-            {
-                await connection.ReceiveAsync().ConfigureAwait(false);
-            }
-            catch (IOException) when (answer.ServerError is { })
-            {
-                // The server reported an error and closed the connection: its message is the better explanation.
-                throw answer.ServerError;
-            }
+            _rows.Expect(pathChange);
+            await _rows.SkipRestAsync();
         }
-        if (answer.ServerError is { } complaint)
-            DropStatement(query, statement, complaint, wasPrepared);
-        return answer.Failure;
+        var statement = _statements[query.Name];
+        var wasPrepared = statement.Columns is not null;
+        _rows.Expect(statement);
+        try
+        {
+            return await ProcessRowsAsync(query);
+        }
+        catch (ServerErrorException error) when (_rows.IsComplete)
+        {
+            PrepareAgain(query, statement, error, wasPrepared);
+            return error;
+        }
     }
 
     /// <summary>Releases the receive buffer between scrapes.</summary>
-    public void ReleaseBuffer() => connection.Input.Release();
+    public void ReleaseBuffer() => _connection.Input.Release();
 
     /// <inheritdoc cref="PostgresConnection.Abort"/>
-    public void Abort() => connection.Abort();
+    public void Abort() => _connection.Abort();
 
     /// <inheritdoc cref="PostgresConnection.AbortOn"/>
-    public CancellationTokenRegistration AbortOn(CancellationToken cancellation) => connection.AbortOn(cancellation);
+    public CancellationTokenRegistration AbortOn(CancellationToken cancellation) => _connection.AbortOn(cancellation);
 
-    public ValueTask DisposeAsync() => connection.DisposeAsync();
+    public ValueTask DisposeAsync() => _connection.DisposeAsync();
 
-    async Task ReadPathChangeAsync()
+    /// <summary>Passes the rows to the query. Returns the exception of its callback, which fails it alone.</summary>
+    async ValueTask<Exception?> ProcessRowsAsync(PipelinedQuery query)
     {
-        while (await connection.ReadMessageAsync().ConfigureAwait(false) is var type and not 'Z')
+        Exception? failure = null;
+        var bytes = 0L;
+        while (await _rows.ReadAsync() is { } row)
         {
-            if (type is 'E')
-                throw ServerErrorException.Parse(connection.Message.Span);
+            if (_rows.IsFirstResultOver || failure is not null)
+                continue;
+            bytes += _connection.Message.Length;
+            if (query.Rows == ResultTooLargeException.RowsMax || bytes > ResultTooLargeException.BytesMax)
+                throw new ResultTooLargeException();
+            try
+            {
+                query.ProcessRow(row);
+            }
+            catch (Exception e)
+            {
+                failure = e;
+            }
         }
-    }
-
-    void Write(PipelinedQuery query)
-    {
-        if (query.UsesRolePath != _usesRolePath)
-        {
-            FrontendMessages.Query(connection.Output, query.UsesRolePath ? UseRolePath : UseCatalogPath);
-            _usesRolePath = query.UsesRolePath;
-            _pathChanges.Add(query);
-        }
-        var statement = StatementOf(query);
-        if (statement.HasMultipleStatements)
-        {
-            FrontendMessages.Query(connection.Output, query.Sql);
-            return;
-        }
-        if (statement.Columns is null)
-        {
-            FrontendMessages.Parse(connection.Output, statement.Name, query.Sql);
-            FrontendMessages.Describe(connection.Output, statement.Name);
-        }
-        FrontendMessages.BindAndExecute(connection.Output, statement.Name);
-        FrontendMessages.Sync(connection.Output);
+        return failure;
     }
 
     /// <summary>Returns the prepared statement by the query's name, as two queries may have the same text.</summary>
@@ -107,28 +105,34 @@ internal sealed class PipelinedConnection(PostgresConnection connection) : IAsyn
     {
         if (_statements.TryGetValue(query.Name, out var known) && known.Sql == query.Sql)
             return known;
-        var name = string.Create(CultureInfo.InvariantCulture, $"scrape_{_statementCount++}");
-        return _statements[query.Name] = new PreparedQuery(name, query.Sql);
+        return _statements[query.Name] = new PreparedQuery(known?.Name ?? $"scrape_{_statements.Count}", query.Sql);
     }
 
     /// <summary>
-    /// Drops a statement that failed and requests another attempt if that can help: if a table was altered, so that the
-    /// cached plan has another result type, or if the text consists of several statements, which cannot be prepared.
+    /// Discards a statement that failed and requests another attempt if that can help: if a table was altered, so that
+    /// the cached plan has another result type, or if the text has several statements, which cannot be prepared.
     /// </summary>
-    void DropStatement(PipelinedQuery query, PreparedQuery statement, ServerErrorException complaint, bool wasPrepared)
+    static void PrepareAgain(
+        PipelinedQuery query,
+        PreparedQuery statement,
+        ServerErrorException error,
+        bool wasPrepared
+    )
     {
-        if (statement.HasMultipleStatements)
+        if (statement.IsSimple)
             return;
-        _statementsToClose.Add(statement.Name);
-        _statements.Remove(query.Name);
-        if (complaint.SqlState is SqlStates.SyntaxError && query.Sql.TrimEnd(' ', '\n', ';').Contains(';'))
-        {
-            _statements[query.Name] = new PreparedQuery(statement.Name, query.Sql) { HasMultipleStatements = true };
+        statement.Columns = null;
+        statement.IsSimple = error.SqlState is SqlStates.SyntaxError && query.Sql.TrimEnd(' ', '\n', ';').Contains(';');
+        if (statement.IsSimple || (wasPrepared && error.SqlState is SqlStates.FeatureNotSupported))
             query.RequestRetry();
-        }
-        else if (wasPrepared && complaint.SqlState is SqlStates.FeatureNotSupported)
-        {
-            query.RequestRetry();
-        }
     }
+}
+
+/// <summary>A result exceeds the size limit for metrics. The rest of it is not read.</summary>
+internal sealed class ResultTooLargeException()
+    : Exception(FormattableString.Invariant($"the result has more than {RowsMax} rows or {BytesMax} bytes"))
+{
+    public const int RowsMax = 100_000;
+
+    public const int BytesMax = 16 * 1024 * 1024;
 }

@@ -68,7 +68,6 @@ internal sealed class TimeBudget(TimeSpan limit)
 }
 
 /// <summary>The reason for which a query returned no result.</summary>
-/// <param name="Message">The error message.</param>
 internal sealed record QueryFailure(string Message)
 {
     /// <summary>True if the query timed out.</summary>

@@ -4,25 +4,20 @@ namespace Primacy.Postgres.Pipelining;
 /// A connection for several queries at once that may be slow; probes have their own. It is opened on demand, kept while
 /// idle, and closed when a query exceeds its time limit.
 /// </summary>
-/// <param name="settings">The connection settings, including the database.</param>
-/// <param name="connectTimeout">The time limit for connecting.</param>
 /// <param name="statementTimeout">The time limit for each statement, which the server enforces.</param>
-/// <param name="throttle">Limits the number of concurrent connection attempts.</param>
-/// <param name="time">The clock.</param>
 internal sealed class PipelinedSession(
     ConnectionSettings settings,
     TimeSpan connectTimeout,
     TimeSpan statementTimeout,
-    ConnectionThrottle throttle,
+    AdmissionControl admission,
     TimeProvider time
-) : IAsyncDisposable
+) : ReconnectingClient<PipelinedConnection, PipelinedSession.Batch, int>
 {
     /// <summary>
     /// The additional time after which the connection is closed if the server has not enforced the timeout.
     /// </summary>
     static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
-    PipelinedConnection? _connection;
     bool _hasFailed;
 
     /// <summary>The monotonic timestamp of the last attempt to connect; 0 if there was none.</summary>
@@ -34,46 +29,37 @@ internal sealed class PipelinedSession(
     public async Task ExecuteAsync(IEnumerable<PipelinedQuery> queries, CancellationToken cancellation)
     {
         var remaining = queries.Where(query => query.Budget.Remaining > TimeSpan.Zero).ToList();
-        // After a restart of the server the first query fails on the old connection, which says nothing about the
-        // query.
-        var mayBeStale = _connection is { };
-        while (remaining.Count > 0 && await GetConnectionAsync(remaining, cancellation) is { } connection)
+        while (remaining.Count > 0)
         {
-            var done = await ExchangeAsync(connection, remaining, mayBeStale, cancellation);
-            mayBeStale = false;
+            if (cancellation.IsCancellationRequested)
+            {
+                remaining.ForEach(query => query.Fail(QueryFailure.Cancelled));
+                break;
+            }
+            var done = await SendAsync(new Batch(remaining, cancellation));
             var retries = remaining.Take(done).Where(query => query.IsRetryRequested).ToArray();
             remaining.RemoveRange(0, done);
             remaining.AddRange(retries);
         }
-        _connection?.ReleaseBuffer();
+        Connection?.ReleaseBuffer();
     }
 
-    public async Task DisconnectAsync()
-    {
-        // Cleared first, so that a connection that fails to close is not used again.
-        if (Interlocked.Exchange(ref _connection, null) is { } connection)
-            await connection.DisposeAsync();
-    }
+    protected override Task<int> SendOnAsync(PipelinedConnection connection, Batch request) =>
+        ExchangeAsync(connection, request, isKept: true);
 
-    public async ValueTask DisposeAsync() => await DisconnectAsync();
-
-    /// <summary>
-    /// Returns the open connection; null if connecting failed, which is then recorded in all queries.
-    /// </summary>
-    async Task<PipelinedConnection?> GetConnectionAsync(List<PipelinedQuery> queries, CancellationToken cancellation)
+    /// <summary>A failure to connect is recorded in all queries.</summary>
+    protected override async Task<int> ConnectAndSendAsync(Batch request)
     {
-        if (cancellation.IsCancellationRequested)
-        {
-            queries.ForEach(query => query.Fail(QueryFailure.Cancelled));
-            return null;
-        }
-        if (_connection is { } existing)
-            return existing;
+        var (queries, cancellation) = request;
         try
         {
-            _connection = await ConnectAsync(cancellation);
+            using var permit = await (_hasFailed ? admission.ScrapeRetries : admission.ScrapeLogins).EnterAsync(
+                cancellation
+            );
+            LastConnectAttempt = time.GetTimestamp();
+            var session = new SessionParameters(SessionKind.Scraping, connectTimeout, statementTimeout);
+            Connection = new(await new ConnectionStartup(settings, session, time).OpenAsync(cancellation));
             _hasFailed = false;
-            return _connection;
         }
         catch (Exception e)
         {
@@ -82,35 +68,25 @@ internal sealed class PipelinedSession(
                 ? QueryFailure.Cancelled
                 : QueryFailure.Of(e, connectTimeout);
             queries.ForEach(query => query.Fail(failure));
-            return null;
+            return queries.Count;
         }
+        return await ExchangeAsync(Connection, request, isKept: false);
     }
 
-    async Task<PipelinedConnection> ConnectAsync(CancellationToken cancellation)
-    {
-        using var permit = await throttle.EnterAsync(_hasFailed, cancellation);
-        LastConnectAttempt = time.GetTimestamp();
-        var session = new SessionParameters(SessionKind.Scraping, connectTimeout, statementTimeout);
-        return new PipelinedConnection(await new ConnectionStartup(settings, session, time).OpenAsync(cancellation));
-    }
+    protected override bool MayBeStale(Exception error, Batch request) => error is ServerErrorException or IOException;
 
     /// <summary>Returns the number of queries that have completed: all, unless the connection was lost.</summary>
-    async Task<int> ExchangeAsync(
-        PipelinedConnection connection,
-        List<PipelinedQuery> queries,
-        bool mayBeStale,
-        CancellationToken cancellation
-    )
+    async Task<int> ExchangeAsync(PipelinedConnection connection, Batch batch, bool isKept)
     {
-        using var queryTimeout = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
-        await using var onTimeout = connection.AbortOn(queryTimeout.Token);
-        await using var onCancellation = connection.AbortOn(cancellation);
+        var (queries, cancellation) = batch;
+        using var deadline = new Deadline(Timeout.InfiniteTimeSpan, time, cancellation);
+        await using var abort = connection.AbortOn(deadline.Token);
         var sending = connection.SendAsync(queries);
         for (var i = 0; i < queries.Count; i++)
         {
             var query = queries[i];
             var startTimestamp = time.GetTimestamp();
-            queryTimeout.CancelAfter(query.Budget.Remaining + Grace);
+            deadline.Restart(query.Budget.Remaining + Grace);
             try
             {
                 var failure = await connection.ReceiveAsync(query);
@@ -122,32 +98,28 @@ internal sealed class PipelinedSession(
             }
             catch (Exception e)
             {
-                await DisconnectAsync(sending);
+                await AbortAsync(sending);
                 if (
-                    mayBeStale
+                    isKept
                     && i == 0
                     && query.Rows == 0
-                    && !queryTimeout.IsCancellationRequested
-                    && IsConnectionLoss(e, cancellation)
+                    && !deadline.Token.IsCancellationRequested
+                    && MayBeStale(e, batch)
                 )
-                    return 0;
+                    throw;
                 query.Budget.Spend(time.GetElapsedTime(startTimestamp));
-                query.Fail(
-                    cancellation.IsCancellationRequested
-                        ? QueryFailure.Cancelled with
-                        {
-                            IsTimeout = true,
-                            MayStillRun = true,
-                        }
-                    : queryTimeout.IsCancellationRequested ? QueryFailure.TimedOut(query.Budget.Limit)
-                    : QueryFailure.Of(e, query.Budget.Limit)
-                );
+                if (cancellation.IsCancellationRequested)
+                    query.Fail(QueryFailure.Cancelled with { IsTimeout = true, MayStillRun = true });
+                else if (deadline.HasExpired)
+                    query.Fail(QueryFailure.TimedOut(query.Budget.Limit));
+                else
+                    query.Fail(e);
                 return i + 1;
             }
             // The timeout struck when the result was already complete, so the next query is not at fault.
-            if (queryTimeout.IsCancellationRequested)
+            if (deadline.HasExpired)
             {
-                await DisconnectAsync(sending);
+                await AbortAsync(sending);
                 return i + 1;
             }
         }
@@ -155,50 +127,12 @@ internal sealed class PipelinedSession(
         return queries.Count;
     }
 
-    /// <summary>True if the connection was lost for a reason unrelated to the query.</summary>
-    static bool IsConnectionLoss(Exception failure, CancellationToken cancellation) =>
-        !cancellation.IsCancellationRequested && failure is (ServerErrorException or IOException);
-
-    async Task DisconnectAsync(Task sending)
+    async Task AbortAsync(Task sending)
     {
-        _connection?.Abort();
+        Connection?.Abort();
         await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await DisconnectAsync();
     }
-}
 
-/// <summary>
-/// Limits the number of connections that are opened at once, so that an outage of a site does not cause a storm of
-/// connection attempts. Servers whose last attempt failed have a limit of their own and do not delay the others.
-/// </summary>
-internal sealed class ConnectionThrottle : IDisposable
-{
-    public const int MaxConnecting = 16;
-
-    public const int MaxReconnecting = 8;
-
-    readonly SemaphoreSlim _connecting = new(MaxConnecting);
-    readonly SemaphoreSlim _reconnecting = new(MaxReconnecting);
-
-    /// <summary>Waits for permission to connect.</summary>
-    /// <param name="isRetry">Whether the last attempt to connect to this server failed.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
-    /// <returns>A permit to dispose of when the attempt has ended.</returns>
-    public async Task<IDisposable> EnterAsync(bool isRetry, CancellationToken cancellation)
-    {
-        var limit = isRetry ? _reconnecting : _connecting;
-        await limit.WaitAsync(cancellation);
-        return new Permit(limit);
-    }
-
-    public void Dispose()
-    {
-        _connecting.Dispose();
-        _reconnecting.Dispose();
-    }
-
-    sealed class Permit(SemaphoreSlim limit) : IDisposable
-    {
-        public void Dispose() => limit.Release();
-    }
+    internal sealed record Batch(List<PipelinedQuery> Queries, CancellationToken Cancellation);
 }

@@ -7,7 +7,7 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 public sealed class NotificationLogTests
 {
     static readonly DateTimeOffset Now = new(2026, 11, 23, 3, 0, 0, TimeSpan.Zero);
-    static readonly NotificationLogEntry Delivered = Entry("orders") with { IsTold = true };
+    static readonly NotificationLogEntry Delivered = Entry("orders") with { IsDelivered = true };
 
     [Fact]
     public void The_log_survives_serialization()
@@ -42,8 +42,10 @@ public sealed class NotificationLogTests
     {
         var log = NotificationLog.Empty.With([Delivered], Now);
 
-        Assert.True(log.With([Entry("orders")], Now).Find(Delivered.Subject)!.IsTold);
-        Assert.False(log.With([Entry("orders") with { News = "other" }], Now).Find(Delivered.Subject)!.IsTold);
+        Assert.True(log.With([Entry("orders")], Now).Find(Delivered.Subject)!.IsDelivered);
+        Assert.False(
+            log.With([Entry("orders") with { Fingerprint = "other" }], Now).Find(Delivered.Subject)!.IsDelivered
+        );
     }
 
     [Fact]
@@ -93,16 +95,16 @@ public sealed class NotificationLogTests
     {
         var cache = new NotificationLogCache();
         cache.ApplyRemote(NotificationLog.Empty.With([Delivered], Now), Now, wasCurrent: true);
-        cache.Record(Delivered with { IsOver = true, News = "over" });
-        var intent = Delivered with { By = "b", Key = "orders/2", IsTold = false };
+        cache.Record(Delivered with { IsOver = true, Fingerprint = "over" });
+        var intent = Delivered with { By = "b", Key = "orders/2", IsDelivered = false };
         cache.ApplyRemote(NotificationLog.Empty.With([intent], Now), Now, wasCurrent: true);
         Assert.True(cache.Find(Delivered.Subject)!.IsOver);
 
-        var next = intent with { IsTold = true };
+        var next = intent with { IsDelivered = true };
         cache.ApplyRemote(NotificationLog.Empty.With([next], Now), Now.AddSeconds(20), wasCurrent: false);
 
         Assert.Equal(next, cache.Merge(Now).Find(Delivered.Subject));
-        cache.Record(next with { By = "a", IsOver = true, News = "over" });
+        cache.Record(next with { By = "a", IsOver = true, Fingerprint = "over" });
         Assert.True(cache.Merge(Now).Find(Delivered.Subject)!.IsOver);
     }
 
@@ -117,7 +119,7 @@ public sealed class NotificationLogTests
         Assert.Equal(seen, cache.Find(fast.Subject)!.At);
         Assert.Equal(slow.At, cache.Find(slow.Subject)!.At);
 
-        var (deliveredFast, deliveredSlow) = (fast with { IsTold = true }, slow with { IsTold = true });
+        var (deliveredFast, deliveredSlow) = (fast with { IsDelivered = true }, slow with { IsDelivered = true });
         var later = NotificationLog.Empty.With([deliveredFast, deliveredSlow], Now);
         cache.ApplyRemote(later, seen.AddSeconds(1), wasCurrent: true);
         cache.ApplyRemote(later, seen.AddSeconds(2), wasCurrent: true);

@@ -35,7 +35,7 @@ public sealed class ReplicaNotificationPolicyTests
         {
             Assert.Equal(turn, Policy.FindDeferral(null, status, SplitIncident, Fired)?.Until);
             Assert.Null(Policy.FindDeferral(null, status, SplitIncident, turn));
-            var noted = Entry("over") with { IsOver = true, IsTold = true, At = Fired.AddSeconds(5) };
+            var noted = Entry("over") with { IsOver = true, IsDelivered = true, At = Fired.AddSeconds(5) };
             Assert.Equal(Fired.AddSeconds(5) + Delay, Policy.FindDeferral(noted, status, SplitIncident, Fired)?.Until);
         }
     }
@@ -72,7 +72,9 @@ public sealed class ReplicaNotificationPolicyTests
             Assert.Equal((Fired.AddSeconds(17), "a"), (wait?.Until, wait?.By));
             Assert.Null(Policy.FindDeferral(intent, first, SplitIncident, Fired.AddSeconds(17)));
             Assert.Null(Policy.FindDeferral(intent with { By = "b" }, first, SplitIncident, Fired.AddSeconds(16)));
-            Assert.Null(Policy.FindDeferral(intent with { IsTold = true }, first, SplitIncident, Fired.AddSeconds(16)));
+            Assert.Null(
+                Policy.FindDeferral(intent with { IsDelivered = true }, first, SplitIncident, Fired.AddSeconds(16))
+            );
             Assert.Null(
                 Policy.FindDeferral(intent with { MutedUntil = Fired }, first, SplitIncident, Fired.AddSeconds(16))
             );
@@ -142,11 +144,11 @@ public sealed class ReplicaNotificationPolicyTests
     public void Changes_and_resolutions_wait_for_the_next_leader()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsTold = true };
+        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsDelivered = true };
 
         Assert.NotNull(Policy.FindDeferral(notified, Follower, over, Fired.AddHours(1)));
         Assert.NotNull(
-            Policy.FindDeferral(notified with { News = "other" }, Follower, SplitIncident, Fired.AddHours(1))
+            Policy.FindDeferral(notified with { Fingerprint = "other" }, Follower, SplitIncident, Fired.AddHours(1))
         );
     }
 
@@ -154,7 +156,7 @@ public sealed class ReplicaNotificationPolicyTests
     public void Replica_that_notified_first_also_sends_the_changes_and_the_end_until_the_leader_takes_over()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var own = Entry("other") with { By = "b", IsTold = true };
+        var own = Entry("other") with { By = "b", IsDelivered = true };
 
         Assert.Null(Policy.FindDeferral(own, Follower, SplitIncident, Fired));
         Assert.Null(Policy.FindDeferral(own, Follower, over, Fired.AddMinutes(5)));
@@ -165,11 +167,11 @@ public sealed class ReplicaNotificationPolicyTests
     public void Only_delivered_notifications_of_other_replicas_count()
     {
         var intent = Entry(NotificationFingerprint.Of(SplitIncident));
-        var notified = intent with { IsTold = true };
+        var notified = intent with { IsDelivered = true };
 
         Assert.Null(Policy.FindNotifier(intent, Changed));
         Assert.Equal("a", Policy.FindNotifier(notified, Changed));
-        Assert.Null(Policy.FindNotifier(notified with { News = "other" }, Changed));
+        Assert.Null(Policy.FindNotifier(notified with { Fingerprint = "other" }, Changed));
         Assert.Null(Policy.FindNotifier(notified with { By = "b" }, Changed));
         Assert.Null(Policy.FindNotifier(null, Changed));
     }
@@ -177,7 +179,7 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void The_leader_and_the_replica_that_notified_last_repeat_notifications()
     {
-        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with { By = "b", IsTold = true };
+        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with { By = "b", IsDelivered = true };
 
         Assert.True(Policy.MayRepeat(null, Leader, SplitIncident));
         Assert.True(Policy.MayRepeat(own with { By = "a" }, LastLeader, SplitIncident));
@@ -185,7 +187,7 @@ public sealed class ReplicaNotificationPolicyTests
         Assert.True(Policy.MayRepeat(own, Unknown, SplitIncident));
         Assert.False(Policy.MayRepeat(own with { By = "a" }, Follower, SplitIncident));
         Assert.False(Policy.MayRepeat(own with { IsOver = true }, Follower, SplitIncident));
-        Assert.False(Policy.MayRepeat(own with { IsTold = false }, Follower, SplitIncident));
+        Assert.False(Policy.MayRepeat(own with { IsDelivered = false }, Follower, SplitIncident));
         Assert.False(Policy.MayRepeat(null, Follower, SplitIncident));
         Assert.True(Policy.MayRepeat(own with { IsOver = true }, Follower, TestIncidents.Resolved(SplitIncident)));
     }
@@ -193,10 +195,12 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void The_first_notification_is_sent_once_even_if_details_differ()
     {
-        var notified = Entry("other") with { IsTold = true };
+        var notified = Entry("other") with { IsDelivered = true };
 
         Assert.Equal("a", Policy.FindNotifier(notified, TestIncidents.FiredEvent(SplitIncident)));
-        Assert.Null(Policy.FindNotifier(notified with { IsTold = false }, TestIncidents.FiredEvent(SplitIncident)));
+        Assert.Null(
+            Policy.FindNotifier(notified with { IsDelivered = false }, TestIncidents.FiredEvent(SplitIncident))
+        );
         Assert.Null(
             Policy.FindNotifier(
                 notified with
@@ -212,7 +216,12 @@ public sealed class ReplicaNotificationPolicyTests
     public void The_resolution_of_an_earlier_incident_does_not_count()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var notified = Entry("over") with { IsTold = true, IsOver = true, At = SplitIncident.Since.AddSeconds(-1) };
+        var notified = Entry("over") with
+        {
+            IsDelivered = true,
+            IsOver = true,
+            At = SplitIncident.Since.AddSeconds(-1),
+        };
 
         Assert.Null(Policy.FindNotifier(notified, TestIncidents.ResolvedEvent(over)));
         Assert.Equal(
@@ -232,7 +241,7 @@ public sealed class ReplicaNotificationPolicyTests
     {
         var earlier = Entry(NotificationFingerprint.Of(SplitIncident)) with
         {
-            IsTold = true,
+            IsDelivered = true,
             At = SplitIncident.Since.AddMinutes(-2),
         };
 
@@ -248,7 +257,7 @@ public sealed class ReplicaNotificationPolicyTests
         var announced = Entry("other");
 
         Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced, TestIncidents.Resolved(SplitIncident)));
-        Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced with { IsTold = true }, SplitIncident));
+        Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced with { IsDelivered = true }, SplitIncident));
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(null, SplitIncident));
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(announced with { MutedUntil = Fired }, SplitIncident));
         Assert.False(
@@ -265,7 +274,7 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void A_receiver_gets_an_incident_under_the_key_of_the_first_notification()
     {
-        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsTold = true };
+        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsDelivered = true };
         var over = TestIncidents.Resolved(SplitIncident);
 
         Assert.Equal(SplitIncident.Key, ReplicaNotificationPolicy.KeyOf(null, SplitIncident));
@@ -273,11 +282,11 @@ public sealed class ReplicaNotificationPolicyTests
         Assert.Equal("a's", ReplicaNotificationPolicy.KeyOf(notified, over));
         Assert.Equal(
             SplitIncident.Key,
-            ReplicaNotificationPolicy.KeyOf(notified with { News = "over", IsOver = true }, SplitIncident)
+            ReplicaNotificationPolicy.KeyOf(notified with { Fingerprint = "over", IsOver = true }, SplitIncident)
         );
         Assert.Equal(
             SplitIncident.Key,
-            ReplicaNotificationPolicy.KeyOf(notified with { MutedUntil = Fired, News = "" }, SplitIncident)
+            ReplicaNotificationPolicy.KeyOf(notified with { MutedUntil = Fired, Fingerprint = "" }, SplitIncident)
         );
     }
 

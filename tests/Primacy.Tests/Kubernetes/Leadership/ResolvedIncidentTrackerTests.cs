@@ -27,7 +27,7 @@ public sealed class ResolvedIncidentTrackerTests
         At: First.Since.AddSeconds(1)
     )
     {
-        IsTold = true,
+        IsDelivered = true,
     };
 
     readonly ResolvedIncidentTracker _tracker = new();

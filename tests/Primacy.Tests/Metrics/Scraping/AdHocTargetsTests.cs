@@ -23,10 +23,11 @@ public sealed class AdHocTargetsTests : IAsyncDisposable
 
     public AdHocTargetsTests()
     {
-        _scrapers = new ConfiguredTargets(_time, NullLogger<ConfiguredTargets>.Instance);
+        _scrapers = new ConfiguredTargets(new(TimeProvider.System), _time, NullLogger<ConfiguredTargets>.Instance);
         _guests = new AdHocTargets(
             _scrapers,
             new ScrapeTargetReader(TestEnvironment.Nothing).Read,
+            new(_time),
             _time,
             NullLogger<AdHocTargets>.Instance
         );

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using Primacy.Metrics.Scraping;
 using Primacy.Postgres;
-using Primacy.Postgres.Pipelining;
 using Xunit;
 
 namespace Primacy.Tests.Metrics.Scraping;
@@ -135,6 +134,7 @@ public sealed class ScrapeIsolationTests(SharedServers servers) : IClassFixture<
         );
         var port = ((IPEndPoint)silent.LocalEndpoint).Port;
         await using var scrapers = new ConfiguredTargets(
+            new(TimeProvider.System),
             TimeProvider.System,
             new Microsoft.Extensions.Logging.Logger<ConfiguredTargets>(new LogLines())
         );
@@ -146,7 +146,7 @@ public sealed class ScrapeIsolationTests(SharedServers servers) : IClassFixture<
         var result = await scrapers.ScrapeAsync(null, TimeSpan.FromSeconds(20));
 
         Assert.Equal(Many, result!.Scrapes.Count);
-        Assert.InRange(most, 2, ConnectionThrottle.MaxConnecting);
+        Assert.InRange(most, 2, new AdmissionControl(TimeProvider.System).ScrapeLogins.Max);
         silent.Stop();
         open.ForEach(socket => socket.Dispose());
         await listening.ConfigureAwait(

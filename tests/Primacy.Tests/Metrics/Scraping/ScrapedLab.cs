@@ -25,7 +25,11 @@ internal sealed class ScrapedLab : IAsyncDisposable
     ScrapedLab(ProbeLab lab, bool isOurs)
     {
         (_lab, _isOurs, _count) = (lab, isOurs, lab.Lab.Instances.Count);
-        _scrapers = new ConfiguredTargets(TimeProvider.System, new Logger<ConfiguredTargets>(_log));
+        _scrapers = new ConfiguredTargets(
+            new(TimeProvider.System),
+            TimeProvider.System,
+            new Logger<ConfiguredTargets>(_log)
+        );
     }
 
     public ProbeLab Servers => _lab;

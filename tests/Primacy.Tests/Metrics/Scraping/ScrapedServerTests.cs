@@ -64,7 +64,11 @@ public sealed class ScrapedServerTests
             Port = 1,
             User = "nobody",
         };
-        await using var scrapers = new ConfiguredTargets(TimeProvider.System, new FailingLog(failures));
+        await using var scrapers = new ConfiguredTargets(
+            new(TimeProvider.System),
+            TimeProvider.System,
+            new FailingLog(failures)
+        );
         scrapers.Configure(
             ScrapedLab.Read($"customMetrics: {{ {Healthy} }}"),
             [new("orders", "a", "127.0.0.1", nowhere)]

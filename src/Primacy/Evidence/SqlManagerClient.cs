@@ -1,0 +1,59 @@
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Evidence;
+
+/// <summary>A client of a manager whose state is read with SQL, over a connection that is kept.</summary>
+/// <param name="source">The name of the server in reports; null for its host and port.</param>
+internal abstract class SqlManagerClient(
+    string manager,
+    string? source,
+    ConnectionSettings settings,
+    TimeSpan timeout,
+    TimeProvider time
+) : IManagerClient
+{
+    protected ReconnectingConnection Connection { get; } = new(settings, timeout, time);
+
+    protected ConnectionSettings Settings => settings;
+
+    protected TimeProvider Time => time;
+
+    public virtual async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    {
+        var empty = new ManagerReport
+        {
+            Manager = manager,
+            Source = source ?? $"{settings.Host}:{settings.Port}",
+            At = time.GetUtcNow(),
+            Members = [],
+        };
+        try
+        {
+            return await ReadAsync(empty, cancellation);
+        }
+        catch (Exception e) when (!cancellation.IsCancellationRequested)
+        {
+            return empty with { Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}" };
+        }
+    }
+
+    public ValueTask DisposeAsync() => Connection.DisposeAsync();
+
+    /// <summary>Queries the manager, and adds its members or an error to an empty report.</summary>
+    protected abstract Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation);
+
+    /// <summary>Returns the description of an error that has a remedy; null for others.</summary>
+    protected abstract string? Explain(Exception error);
+
+    protected static bool IsTableMissing(Exception error) =>
+        error is ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName };
+
+    /// <summary>Names the grants that are needed if a query was denied, and not the login; otherwise null.</summary>
+    protected string? ExplainDenial(Exception error, string schema, string table) =>
+        error is ServerErrorException { SqlState: SqlStates.InsufficientPrivilege, Routine: not "InitPostgres" }
+            ? $"cannot be queried, for lack of privileges in the database {settings.Database}: "
+                + $"GRANT USAGE ON SCHEMA {schema} TO {settings.QuotedUser}; "
+                + $"GRANT SELECT ON {schema}.{table} TO {settings.QuotedUser}"
+            : null;
+}

@@ -1,0 +1,87 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Primacy.Postgres;
+
+/// <summary>
+/// Limits the work that a service does at a time, so that thousands of servers do not make one another time out.
+/// Servers that fail have limits of their own and do not hold up the others. See docs/design/connections.md.
+/// </summary>
+internal sealed class AdmissionControl(TimeProvider time)
+{
+    /// <summary>The time for which a probe's login counts while the host is silent, which costs nothing.</summary>
+    public static readonly TimeSpan HandshakeTime = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The time for which it counts from the TCP handshake on.</summary>
+    public static readonly TimeSpan LoginTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>The first login of each probe.</summary>
+    public Limiter FirstLogins { get; } = new(128, time);
+
+    /// <summary>Logins of probes to servers that are slow or have rejected one.</summary>
+    public Limiter FailingLogins { get; } = new(32, time);
+
+    /// <summary>
+    /// Logins of probes to servers that are absent or have just closed the session. Each may return as a second
+    /// primary.
+    /// </summary>
+    public Limiter UrgentLogins { get; } = new(1024, time);
+
+    /// <summary>Logins of scrapes, including those of ad hoc targets.</summary>
+    public Limiter ScrapeLogins { get; } = new(16, time);
+
+    /// <summary>Logins of scrapes to servers whose last one failed.</summary>
+    public Limiter ScrapeRetries { get; } = new(8, time);
+
+    /// <summary>Clusters that are checked more often than usual. An outage may affect thousands.</summary>
+    public Limiter FastPolling { get; } = new(64, time);
+
+    /// <summary>Routine checks that are ahead of other work in the thread pool.</summary>
+    public Limiter RoutineChecks { get; } = new(8, time);
+
+    /// <summary>Timeline histories that are read in advance, as those of all servers are after a start.</summary>
+    public Limiter HistoryReads { get; } = new(128, time);
+}
+
+/// <summary>Hands out a limited number of permits.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle, and permits may outlive it.")]
+internal sealed class Limiter(int max, TimeProvider time)
+{
+    readonly SemaphoreSlim _free = new(max);
+
+    public int Max => max;
+
+    public async ValueTask<Permit> EnterAsync(CancellationToken cancellation)
+    {
+        await _free.WaitAsync(cancellation);
+        return new Permit(_free, time);
+    }
+
+    /// <summary>Returns null if no permit is free.</summary>
+    public Permit? TryEnter() => _free.Wait(0) ? new Permit(_free, time) : null;
+}
+
+/// <summary>A place in a <see cref="Limiter"/>, until it is disposed of or expires.</summary>
+internal sealed class Permit(SemaphoreSlim free, TimeProvider time) : IDisposable
+{
+    ITimer? _expiry;
+    bool _isReleased;
+
+    /// <summary>Frees the place after a time from now, so that the next task starts while this one continues.</summary>
+    public void ExpireAfter(TimeSpan lifetime)
+    {
+        _expiry ??= time.CreateTimer(_ => Release(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _expiry.Change(lifetime, Timeout.InfiniteTimeSpan);
+    }
+
+    public void Dispose()
+    {
+        _expiry?.Dispose();
+        Release();
+    }
+
+    void Release()
+    {
+        if (!Interlocked.Exchange(ref _isReleased, true))
+            free.Release();
+    }
+}
