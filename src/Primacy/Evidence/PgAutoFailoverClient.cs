@@ -19,7 +19,7 @@ internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSp
         $"""
         SELECT nodename, nodehost, nodeport, reportedstate, goalstate, health
           FROM pgautofailover.node
-         WHERE formationid = '{options.Formation.Replace("'", "''", StringComparison.Ordinal)}'
+         WHERE formationid = {SqlText.QuoteLiteral(options.Formation)}
            AND groupid = {options.Group}
          ORDER BY nodeid LIMIT {MembersMax}
         """

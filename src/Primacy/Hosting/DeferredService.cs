@@ -18,3 +18,20 @@ internal abstract class DeferredService(IHostApplicationLifetime lifetime) : Bac
         await RunAsync(stoppingToken);
     }
 }
+
+/// <summary>Registers the loop of a singleton as a <see cref="DeferredService"/>.</summary>
+internal static class BackgroundLoops
+{
+    public static void AddLoop<T>(this IServiceCollection services, Func<T, CancellationToken, Task> run)
+        where T : notnull =>
+        services.AddSingleton<IHostedService>(provider =>
+        {
+            var owner = provider.GetRequiredService<T>();
+            return new Loop(stop => run(owner, stop), provider.GetRequiredService<IHostApplicationLifetime>());
+        });
+
+    sealed class Loop(Func<CancellationToken, Task> run, IHostApplicationLifetime lifetime) : DeferredService(lifetime)
+    {
+        protected override Task RunAsync(CancellationToken stoppingToken) => run(stoppingToken);
+    }
+}

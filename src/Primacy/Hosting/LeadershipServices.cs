@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using Microsoft.Extensions.Hosting;
 using Primacy.Configuration;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
@@ -16,6 +15,8 @@ internal static class LeadershipServices
 {
     /// <summary>Time that a new leader has to send a notification before other replicas send it.</summary>
     static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
+
+    static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>
     /// Must be called before the notification services are registered. Services stop in reverse order, so pending
@@ -46,7 +47,7 @@ internal static class LeadershipServices
         services.AddSingleton(provider =>
             ShareProbes(provider.GetRequiredService<LeaderElector>(), leadership.BackupInterval)
         );
-        services.AddHostedService<LeadershipService>();
+        services.AddLoop<LeaderElector>(ElectAsync);
     }
 
     static LeaderElector CreateElector(
@@ -76,6 +77,14 @@ internal static class LeadershipServices
         return elector;
     }
 
+    /// <summary>Runs the leader election and releases the Lease on shutdown.</summary>
+    static async Task ElectAsync(LeaderElector elector, CancellationToken stop)
+    {
+        await elector.RunAsync(stop);
+        using var timeout = new CancellationTokenSource(ReleaseTimeout, TimeProvider.System);
+        await elector.ReleaseAsync(timeout.Token);
+    }
+
     static bool HasUnreachableMember(ClusterSnapshot snapshot) =>
         snapshot.View.Members.Any(member => member.Newest?.Failure is not null);
 
@@ -99,19 +108,5 @@ internal static class LeadershipServices
         };
         var leader = status.Holder is { Length: > 0 } holder ? holder : null;
         return new LeadershipReport(role, identity, leader, elector.Transitions, elector.Error);
-    }
-}
-
-/// <summary>Runs the leader election and releases the Lease on shutdown.</summary>
-internal sealed class LeadershipService(LeaderElector elector, IHostApplicationLifetime lifetime, TimeProvider time)
-    : DeferredService(lifetime)
-{
-    static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(3);
-
-    protected override async Task RunAsync(CancellationToken stoppingToken)
-    {
-        await elector.RunAsync(stoppingToken);
-        using var timeout = new CancellationTokenSource(ReleaseTimeout, time);
-        await elector.ReleaseAsync(timeout.Token);
     }
 }

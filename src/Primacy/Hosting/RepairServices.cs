@@ -66,7 +66,7 @@ internal static class RepairServices
         services.AddSingleton<SplitRowExport>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
         services.AddSingleton<SplitRecorder>();
-        services.AddHostedService<SplitRecordingService>();
+        services.AddLoop<SplitRecorder>((recorder, stop) => recorder.RunAsync(stop));
     }
 
     /// <summary>

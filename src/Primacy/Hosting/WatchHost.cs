@@ -285,10 +285,10 @@ internal sealed class WatchHost : IAsyncDisposable
             cluster => CreateWatcher(provider, cluster)
         );
         services.AddHostedService(provider => provider.GetRequiredService<ClusterSupervisor>());
-        services.AddHostedService<OutboxService>();
+        services.AddLoop<Outbox>((outbox, stop) => outbox.RunAsync(stop));
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
-        services.AddHostedService<DivergenceService>();
+        services.AddLoop<DivergenceMonitor>((monitor, stop) => monitor.RunAsync(stop));
         services.AddHostedService<RepairService>();
     }
 

@@ -8,7 +8,7 @@ namespace Primacy.Metrics;
 /// Serves <c>/metrics</c> for all servers or for one <c>target</c>, and <c>/probe</c> for one target, as
 /// postgres_exporter does.
 /// </summary>
-internal static class MetricsEndpoint
+internal sealed class MetricsEndpoint(MetricsPage page, ConfiguredTargets configuredTargets, AdHocTargets adHocTargets)
 {
     /// <summary>The header in which Prometheus sends its scrape timeout.</summary>
     const string TimeoutHeader = "X-Prometheus-Scrape-Timeout-Seconds";
@@ -19,26 +19,12 @@ internal static class MetricsEndpoint
     public static void Map(IEndpointRouteBuilder app)
     {
         // Created before the first scrape, so that counters include earlier events.
-        var page = app.ServiceProvider.GetRequiredService<MetricsPage>();
-        var configuredTargets = app.ServiceProvider.GetRequiredService<ConfiguredTargets>();
-        var adHocTargets = app.ServiceProvider.GetRequiredService<AdHocTargets>();
-        app.MapGet(
-            "/metrics",
-            context => ServeAsync(context, page, configuredTargets, adHocTargets, isTargetNeeded: false)
-        );
-        app.MapGet(
-            "/probe",
-            context => ServeAsync(context, page, configuredTargets, adHocTargets, isTargetNeeded: true)
-        );
+        var endpoint = ActivatorUtilities.CreateInstance<MetricsEndpoint>(app.ServiceProvider);
+        app.MapGet("/metrics", context => endpoint.ServeAsync(context, isTargetNeeded: false));
+        app.MapGet("/probe", context => endpoint.ServeAsync(context, isTargetNeeded: true));
     }
 
-    static async Task ServeAsync(
-        HttpContext context,
-        MetricsPage page,
-        ConfiguredTargets configuredTargets,
-        AdHocTargets adHocTargets,
-        bool isTargetNeeded
-    )
+    async Task ServeAsync(HttpContext context, bool isTargetNeeded)
     {
         var (query, response) = (context.Request.Query, context.Response);
         var (requested, timeout) = (query["target"].ToString(), ScrapeTimeout(context.Request));
@@ -47,10 +33,7 @@ internal static class MetricsEndpoint
             await RejectAsync(response, "'target' is required: /probe?target=HOST:PORT");
             return;
         }
-        var admission =
-            requested.Length == 0
-                ? null
-                : Admit(requested, query["auth_module"].ToString(), configuredTargets, adHocTargets);
+        var admission = requested.Length == 0 ? null : Admit(requested, query["auth_module"].ToString());
         if (admission is { Target: null })
         {
             await RejectAsync(response, $"{WithoutPassword(requested)} {admission.Refusal}", admission.IsLimitReached);
@@ -68,12 +51,7 @@ internal static class MetricsEndpoint
         await page.WriteAsync(response.BodyWriter, format, scraped, target, context.RequestAborted);
     }
 
-    static TargetAdmission Admit(
-        string requested,
-        string module,
-        ConfiguredTargets configuredTargets,
-        AdHocTargets adHocTargets
-    )
+    TargetAdmission Admit(string requested, string module)
     {
         var matches = configuredTargets.Find(requested);
         return matches.Count > 1

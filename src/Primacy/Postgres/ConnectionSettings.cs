@@ -26,9 +26,7 @@ internal sealed record ConnectionSettings
 
     /// <summary>The role as an identifier in SQL, quoted where necessary.</summary>
     public string QuotedUser =>
-        User.All(c => char.IsAsciiLetterLower(c) || c == '_')
-            ? User
-            : $"\"{User.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+        User.All(c => char.IsAsciiLetterLower(c) || c == '_') ? User : SqlText.QuoteIdentifier(User);
 
     public string Database { get; init; } = "postgres";
 

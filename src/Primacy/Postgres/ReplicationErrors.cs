@@ -15,7 +15,7 @@ internal static class ReplicationErrors
         {
             { SqlState: SqlStates.InsufficientPrivilege } => new(
                 HistoriesAndWal,
-                $"ALTER ROLE {Quote(settings.User)} REPLICATION"
+                $"ALTER ROLE {SqlText.QuoteIdentifier(settings.User)} REPLICATION"
             ),
             { SqlState: SqlStates.TooManyConnections } error
                 when error.MessageText.Contains("max_wal_senders", StringComparison.Ordinal) => new(
@@ -25,7 +25,7 @@ internal static class ReplicationErrors
             { SqlState: SqlStates.InvalidAuthorizationSpecification } error
                 when error.MessageText.Contains("pg_hba.conf", StringComparison.Ordinal) => new(
                 HistoriesAndWal,
-                $"host {settings.Database} {Quote(settings.User)} ADDRESS scram-sha-256, a line of pg_hba.conf"
+                $"host {settings.Database} {SqlText.QuoteIdentifier(settings.User)} ADDRESS scram-sha-256, a line of pg_hba.conf"
             ),
             _ => null,
         };
@@ -33,7 +33,10 @@ internal static class ReplicationErrors
     /// <summary>Returns the missing privilege that is needed to list WAL files; null for other errors.</summary>
     public static MissingPrivilege? FindMissingFileListPrivilege(Exception exception, ConnectionSettings settings) =>
         FindServerError(exception) is { SqlState: SqlStates.InsufficientPrivilege }
-            ? new("the modification time of the history file", $"GRANT pg_monitor TO {Quote(settings.User)}")
+            ? new(
+                "the modification time of the history file",
+                $"GRANT pg_monitor TO {SqlText.QuoteIdentifier(settings.User)}"
+            )
             : null;
 
     /// <summary>Returns whether the server has removed the requested WAL.</summary>
@@ -50,6 +53,4 @@ internal static class ReplicationErrors
             exception = exception.InnerException;
         return exception as ServerErrorException;
     }
-
-    static string Quote(string role) => $"\"{role.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 }

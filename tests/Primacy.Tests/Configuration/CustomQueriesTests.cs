@@ -1,5 +1,6 @@
 using Primacy.Configuration;
 using Primacy.Configuration.Yaml;
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
 using Primacy.Metrics.Scraping;
 using Xunit;

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Postgres;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;

@@ -1,3 +1,4 @@
+using Primacy.Postgres;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;

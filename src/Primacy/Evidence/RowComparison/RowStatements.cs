@@ -1,3 +1,5 @@
+using Primacy.Postgres;
+
 namespace Primacy.Evidence.RowComparison;
 
 /// <summary>Builds statements that repeat changes on another server, if the rows have their old values.</summary>

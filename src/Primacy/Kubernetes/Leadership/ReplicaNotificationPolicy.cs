@@ -86,7 +86,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
         status.NotifiesImmediately
         || (
             entry is { IsDelivered: true }
-            && entry.IsOver == incident.Phase is IncidentPhase.Resolved
+            && entry.IsOver == (incident.Phase == IncidentPhase.Resolved)
             && entry.By == identity
         );
 

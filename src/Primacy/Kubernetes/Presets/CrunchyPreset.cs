@@ -7,13 +7,11 @@ namespace Primacy.Kubernetes.Presets;
 /// one pod that runs Patroni. There is no Secret to use: the exporter's role may only connect from within the pod. See
 /// https://access.crunchydata.com/documentation/postgres-operator/latest.
 /// </summary>
-internal sealed class CrunchyPreset : IPreset
+internal sealed class CrunchyPreset : IPatroniPreset
 {
     const string Prefix = "postgres-operator.crunchydata.com/";
 
     public string Name => "crunchy";
-
-    public string Manager => "Patroni";
 
     public EquatableArray<ObjectSelector> Selectors { get; } =
         ObjectSelector.WithLabels(Prefix + "cluster", ObjectKind.StatefulSet, ObjectKind.ConfigMap);
@@ -36,8 +34,4 @@ internal sealed class CrunchyPreset : IPreset
     /// Patroni records the leader in the Endpoints of this Service; the "-primary" Service only refers to its address.
     /// </summary>
     public bool IsPrimaryService(string service, string cluster) => service == $"{cluster}-ha";
-
-    public LeaderRecord? GetLeader(KubernetesObject item) => PatroniLeaderKey.Of(item);
-
-    public bool IsStandbyCluster(KubernetesObject item) => PatroniConfiguration.IsStandbyCluster(item);
 }

@@ -152,5 +152,5 @@ internal static class BuiltInPresets
     ];
 
     /// <summary>The annotations that the presets read.</summary>
-    public static IReadOnlyList<string> Annotations { get; } = ["leader", "renewTime", PatroniConfiguration.Annotation];
+    public static IReadOnlyList<string> Annotations { get; } = ["leader", "renewTime", IPatroniPreset.ConfigAnnotation];
 }

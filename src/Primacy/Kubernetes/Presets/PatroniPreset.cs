@@ -7,13 +7,11 @@ namespace Primacy.Kubernetes.Presets;
 /// Patroni as deployed by its own examples and by charts based on them: the label cluster-name contains the scope, the
 /// label role the role. See https://patroni.readthedocs.io/en/latest/kubernetes.html.
 /// </summary>
-internal sealed class PatroniPreset : IPreset
+internal sealed class PatroniPreset : IPatroniPreset
 {
     const string Scope = "cluster-name";
 
     public string Name => "patroni";
-
-    public string Manager => "Patroni";
 
     public EquatableArray<ObjectSelector> Selectors { get; } =
         ObjectSelector.WithLabels(
@@ -31,46 +29,37 @@ internal sealed class PatroniPreset : IPreset
     /// <summary>
     /// The label cluster-name is common, so a Patroni member must also have a role or belong to a StatefulSet.
     /// </summary>
-    public string? GetSkipReason(Pod pod) =>
-        pod.Meta.Label("role") is { } role
-            ? RoleNames.Parse(role) is null
-                ? $"has the role {role}, which Patroni does not use"
-                : null
-            : pod.Meta.Label("application") == "patroni" || pod.Meta.Owner is { Kind: "StatefulSet" }
-                ? null
-                : "has no role label and does not belong to a StatefulSet";
-
-    public bool IsPrimaryService(string service, string cluster) => service == cluster;
-
-    public LeaderRecord? GetLeader(KubernetesObject item) => PatroniLeaderKey.Of(item);
-
-    public bool IsStandbyCluster(KubernetesObject item) => PatroniConfiguration.IsStandbyCluster(item);
+    public string? GetSkipReason(Pod pod)
+    {
+        if (pod.Meta.Label("role") is { } role)
+            return RoleNames.Parse(role) is null ? $"has the role {role}, which Patroni does not use" : null;
+        var isMember = pod.Meta.Label("application") == "patroni" || pod.Meta.Owner?.Kind == "StatefulSet";
+        return isMember ? null : "has no role label and does not belong to a StatefulSet";
+    }
 }
 
 /// <summary>
-/// Patroni's leader key when Kubernetes is its DCS: annotations of Endpoints or a ConfigMap. The renewal time comes
-/// from the leader's clock, so it is only compared with its own previous value. See
-/// https://patroni.readthedocs.io/en/latest/kubernetes.html.
+/// A preset whose clusters run Patroni with Kubernetes as its DCS, which keeps its state in annotations of Endpoints or
+/// ConfigMaps. See https://patroni.readthedocs.io/en/latest/kubernetes.html.
 /// </summary>
-internal static class PatroniLeaderKey
+internal interface IPatroniPreset : IPreset
 {
-    public static LeaderRecord? Of(KubernetesObject item) =>
+    const string ConfigAnnotation = "config";
+
+    string IPreset.Manager => "Patroni";
+
+    bool IPreset.IsPrimaryService(string service, string cluster) => service == cluster;
+
+    /// <summary>The renewal time is from the leader's clock, so it is only compared with its previous value.</summary>
+    LeaderRecord? IPreset.GetLeader(KubernetesObject item) =>
         item.Meta.Annotation("leader") is { Length: > 0 } leader
             ? new LeaderRecord(leader, "the holder of the leader key", item.Meta.Annotation("renewTime") ?? "")
             : null;
-}
 
-/// <summary>
-/// Patroni's dynamic configuration when Kubernetes is its DCS: an annotation of Endpoints or a ConfigMap. See
-/// https://patroni.readthedocs.io/en/latest/standby_cluster.html.
-/// </summary>
-internal static class PatroniConfiguration
-{
-    public const string Annotation = "config";
-
-    public static bool IsStandbyCluster(KubernetesObject item)
+    /// <summary>See https://patroni.readthedocs.io/en/latest/standby_cluster.html.</summary>
+    bool IPreset.IsStandbyCluster(KubernetesObject item)
     {
-        if (item.Meta.Annotation(Annotation) is not { } text)
+        if (item.Meta.Annotation(ConfigAnnotation) is not { } text)
             return false;
         try
         {

@@ -4,19 +4,16 @@ namespace Primacy.Kubernetes.Presets;
 
 /// <summary>
 /// StackGres: a StatefulSet with Patroni. With Envoy, other pods reach PostgreSQL at port 7433 and PgBouncer at port
-/// 7432;
-/// without it, PostgreSQL at port 5432. Without PgBouncer, only the port "pgport" is named. See
+/// 7432; without it, PostgreSQL at port 5432. Without PgBouncer, only the port "pgport" is named. See
 /// https://stackgres.io/doc/latest/.
 /// </summary>
-internal sealed class StackGresPreset : IPreset
+internal sealed class StackGresPreset : IPatroniPreset
 {
     const string Cluster = "stackgres.io/cluster-name";
 
     const int PortDefault = 7433;
 
     public string Name => "stackgres";
-
-    public string Manager => "Patroni";
 
     public EquatableArray<ObjectSelector> Selectors { get; } =
         ObjectSelector.WithLabels(Cluster, ObjectKind.StatefulSet, ObjectKind.ConfigMap);
@@ -34,12 +31,6 @@ internal sealed class StackGresPreset : IPreset
 
     public int GetPort(ObjectMeta meta, EquatableArray<NamedPort> ports) =>
         PostgresPorts.Named(ports, "pgreplication", "pgport") ?? PortDefault;
-
-    public bool IsPrimaryService(string service, string cluster) => service == cluster;
-
-    public LeaderRecord? GetLeader(KubernetesObject item) => PatroniLeaderKey.Of(item);
-
-    public bool IsStandbyCluster(KubernetesObject item) => PatroniConfiguration.IsStandbyCluster(item);
 
     public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
         new(cluster, "superuser-username", ["superuser-password"]) { User = "postgres" };

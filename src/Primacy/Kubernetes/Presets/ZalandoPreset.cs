@@ -6,13 +6,11 @@ namespace Primacy.Kubernetes.Presets;
 /// Zalando's Postgres Operator: a StatefulSet with Spilo, which includes Patroni. Pods of the connection pooler have
 /// the role label too. See https://postgres-operator.readthedocs.io/en/latest/reference/operator_parameters/.
 /// </summary>
-internal sealed class ZalandoPreset : IPreset
+internal sealed class ZalandoPreset : IPatroniPreset
 {
     const string ClusterLabel = "cluster-name";
 
     public string Name => "zalando";
-
-    public string Manager => "Patroni";
 
     public EquatableArray<ObjectSelector> Selectors { get; } =
         ObjectSelector.WithLabels(
@@ -36,12 +34,6 @@ internal sealed class ZalandoPreset : IPreset
         };
 
     public bool HasInstances(StatefulSet set) => set.Meta.Label("application") == "spilo";
-
-    public bool IsPrimaryService(string service, string cluster) => service == cluster;
-
-    public LeaderRecord? GetLeader(KubernetesObject item) => PatroniLeaderKey.Of(item);
-
-    public bool IsStandbyCluster(KubernetesObject item) => PatroniConfiguration.IsStandbyCluster(item);
 
     public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
         new($"postgres.{cluster}.credentials.postgresql.acid.zalan.do", "username", ["password"]);

@@ -1,5 +1,3 @@
-using Primacy.Metrics.Scraping;
-
 namespace Primacy.Metrics.Collectors;
 
 /// <summary>

@@ -1,5 +1,4 @@
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;
@@ -40,7 +39,7 @@ internal sealed class DatabaseCollector : ICollector
             row =>
             {
                 var name = row.Label(0);
-                if (context.IsExcluded(name))
+                if (context.Server.IsExcluded(name))
                     return;
                 context.Add(_limit, row.Number(1, otherwise: 0), name);
                 if (!row.IsNull(2))

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 
 namespace Primacy.Metrics.Collectors;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;

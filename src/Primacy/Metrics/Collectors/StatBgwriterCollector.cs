@@ -1,4 +1,3 @@
-using Primacy.Metrics.Scraping;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;

@@ -1,5 +1,4 @@
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 using Primacy.Postgres;
 
 namespace Primacy.Metrics.Collectors;
@@ -68,7 +67,7 @@ internal sealed class StatProgressVacuumCollector : ICollector
 
     public void Collect(CollectorContext context)
     {
-        var dead = context.Version.IsAtLeast(BytesSince)
+        var dead = context.Server.Version.IsAtLeast(BytesSince)
             ? "max_dead_tuple_bytes, dead_tuple_bytes"
             : "max_dead_tuples, num_dead_tuples";
         context.Query($"{Sql} {dead}{From}", row => AddSamples(row, context));

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
+using Primacy.Postgres;
 
 namespace Primacy.Metrics.Collectors;
 
@@ -41,7 +41,7 @@ internal sealed class StatStatementsCollector : ICollector
 
     public void Collect(CollectorContext context)
     {
-        var filter = context.Statements;
+        var filter = context.Server.Statements;
         var exported = new HashSet<string>();
         context.Query(
             Sql(filter, context),
@@ -65,7 +65,7 @@ internal sealed class StatStatementsCollector : ICollector
     /// </summary>
     static string Sql(StatementFilter filter, CollectorContext context)
     {
-        var shared = context.Version.IsAtLeast(SharedSince) ? "shared_" : "";
+        var shared = context.Server.Version.IsAtLeast(SharedSince) ? "shared_" : "";
         return string.Create(
             CultureInfo.InvariantCulture,
             $"""
@@ -86,7 +86,6 @@ internal sealed class StatStatementsCollector : ICollector
         );
     }
 
-    static string Array(IEnumerable<string> names) => $"ARRAY[{string.Join(", ", names.Select(Quoted))}]::name[]";
-
-    static string Quoted(string name) => $"'{name.Replace("'", "''", StringComparison.Ordinal)}'";
+    static string Array(IEnumerable<string> names) =>
+        $"ARRAY[{string.Join(", ", names.Select(SqlText.QuoteLiteral))}]::name[]";
 }

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 
 namespace Primacy.Metrics.Collectors;
 
@@ -45,12 +44,12 @@ internal abstract class ViewCollector : ICollector
 
     public void Collect(CollectorContext context)
     {
-        if (!context.Version.IsAtLeast(Since))
+        if (!context.Server.Version.IsAtLeast(Since))
             return;
         var view = _views.GetOrAdd(
-            context.Version.Major,
+            context.Server.Version.Major,
             static (_, asked) => asked.Self.CreateView(asked.Version),
-            (Self: this, context.Version)
+            (Self: this, context.Server.Version)
         );
         var labels = new string?[_labels.Length];
         context.Query(
@@ -112,16 +111,8 @@ internal sealed record ViewMetric(string Name, MetricType Kind, string Help, str
     public bool IsAvailableIn(ServerVersion version) => version.Major >= First && version.Major <= Last;
 
     /// <summary>Creates the metric family for a collector and its labels.</summary>
-    public MetricFamily ToFamily(string collector, string[] labels)
-    {
-        var name = Name.Length == 0 ? $"pg_{collector}" : $"pg_{collector}_{Name}";
-        return Kind switch
-        {
-            MetricType.Gauge => MetricFamily.Gauge(name, Help, labels),
-            MetricType.Counter => MetricFamily.Counter(name, Help, labels),
-            _ => MetricFamily.Unknown(name, Help, labels),
-        };
-    }
+    public MetricFamily ToFamily(string collector, string[] labels) =>
+        new(Name.Length == 0 ? $"pg_{collector}" : $"pg_{collector}_{Name}", Kind, Help, labels);
 }
 
 /// <summary>The query of a <see cref="ViewCollector"/> for one major version.</summary>

@@ -1,5 +1,4 @@
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;

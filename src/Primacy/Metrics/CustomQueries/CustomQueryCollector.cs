@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.Exposition;
-using Primacy.Metrics.Scraping;
 using Primacy.Postgres;
 
 namespace Primacy.Metrics.CustomQueries;
@@ -67,13 +67,13 @@ internal sealed class CustomQueryCollector : ICollector
 
     public void Collect(CollectorContext context)
     {
-        if (_query.Versions?.Contains(context.Version) is false)
+        if (_query.Versions?.Contains(context.Server.Version) is false)
             return;
         foreach (var label in _conflictingLabels)
             context.AddFault(label, CollectorFault.UnusableLabel);
         if (_conflictingLabels.Count > 0)
             return;
-        foreach (var database in _query.IsForMaster ? [context.Databases[0]] : context.Databases)
+        foreach (var database in _query.IsForMaster ? [context.Server.Databases[0]] : context.Server.Databases)
         {
             CustomQueryRowReader? rows = null;
             context.QueryAtomically(
@@ -150,7 +150,7 @@ internal sealed class CustomQueryRowReader
         foreach (var metric in query.Metrics)
         {
             configured.Add(metric.Column.Name);
-            if (metric.Column.Versions?.Contains(context.Version) is not false)
+            if (metric.Column.Versions?.Contains(context.Server.Version) is not false)
                 Add(FindColumn(row, metric.Column.Name), metric);
         }
         for (var index = 0; index < row.Count; index++)

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Metrics.Scraping;
+using Primacy.Metrics.Collectors;
 
 namespace Primacy.Metrics.CustomQueries;
 

@@ -4,29 +4,20 @@ namespace Primacy.Metrics.Exposition;
 /// A metric family: name, type, help text and label names of its samples. Create it once and reuse it; two instances
 /// are different families even if their names are equal.
 /// </summary>
-internal sealed class MetricFamily
+internal sealed class MetricFamily(string name, MetricType kind, string help, string[] labels)
 {
-    MetricFamily(string name, MetricType kind, string help, string[] labels)
-    {
-        Name = name;
-        Kind = kind;
-        Help = help;
-        Labels = labels;
-        HasLegacyNames =
-            MetricNames.IsLegacyName(name) && Array.TrueForAll(labels, label => MetricNames.IsLegacyLabelName(label));
-    }
+    public string Name { get; } = name;
 
-    public string Name { get; }
+    public MetricType Kind => kind;
 
-    public MetricType Kind { get; }
-
-    public string Help { get; }
+    public string Help => help;
 
     /// <summary>The names of its own labels, without those that all samples have.</summary>
-    public IReadOnlyList<string> Labels { get; }
+    public IReadOnlyList<string> Labels { get; } = labels;
 
     /// <summary>True if its name and its labels' names are valid for readers without UTF-8 support.</summary>
-    public bool HasLegacyNames { get; }
+    public bool HasLegacyNames { get; } =
+        MetricNames.IsLegacyName(name) && Array.TrueForAll(labels, label => MetricNames.IsLegacyLabelName(label));
 
     public static MetricFamily Gauge(string name, string help, params string[] labels) =>
         new(name, MetricType.Gauge, help, labels);

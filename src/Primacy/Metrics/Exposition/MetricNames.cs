@@ -9,15 +9,14 @@ namespace Primacy.Metrics.Exposition;
 /// </summary>
 internal static class MetricNames
 {
-    static readonly SearchValues<char> Word = SearchValues.Create(
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+    static readonly SearchValues<char> NameCharacters = SearchValues.Create(
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_:"
     );
 
     public static bool IsLegacyName(ReadOnlySpan<char> metric) =>
-        metric.Length > 0 && !char.IsAsciiDigit(metric[0]) && !HasOther(metric, ':');
+        metric.Length > 0 && !char.IsAsciiDigit(metric[0]) && !metric.ContainsAnyExcept(NameCharacters);
 
-    public static bool IsLegacyLabelName(ReadOnlySpan<char> label) =>
-        label.Length > 0 && !char.IsAsciiDigit(label[0]) && label.IndexOfAnyExcept(Word) < 0;
+    public static bool IsLegacyLabelName(ReadOnlySpan<char> label) => IsLegacyName(label) && !label.Contains(':');
 
     /// <summary>Escapes a metric's name for readers without UTF-8 support.</summary>
     public static string EscapeName(string name, NameEscaping escaping = NameEscaping.Underscores)
@@ -42,17 +41,6 @@ internal static class MetricNames
             (NameEscaping.Values, var code) => $"_{code:x}_",
             _ => "_",
         };
-
-    static bool HasOther(ReadOnlySpan<char> name, char allowed)
-    {
-        while (name.IndexOfAnyExcept(Word) is >= 0 and var at)
-        {
-            if (name[at] != allowed)
-                return true;
-            name = name[(at + 1)..];
-        }
-        return false;
-    }
 
     static bool IsAllowed(char c, int at) =>
         c is '_' or ':' || char.IsAsciiLetter(c) || (at > 0 && char.IsAsciiDigit(c));

@@ -1,4 +1,6 @@
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
+using Primacy.Metrics.Exposition;
 
 namespace Primacy.Metrics.Scraping;
 
@@ -85,23 +87,4 @@ internal sealed record ScrapeTimeouts
 
     /// <summary>The time after which an unused connection is closed.</summary>
     public TimeSpan Idle { get; init; } = TimeSpan.FromMinutes(5);
-}
-
-/// <summary>
-/// Selects the statements that the collector stat_statements exports, like the flags of postgres_exporter.
-/// </summary>
-internal sealed record StatementFilter
-{
-    /// <summary>True if the text of the statements is exported.</summary>
-    public bool HasText { get; init; }
-
-    /// <summary>The length to which the text is truncated.</summary>
-    public int TextLength { get; init; } = 120;
-
-    /// <summary>The maximum number of statements.</summary>
-    public int Limit { get; init; } = 100;
-
-    public EquatableArray<string> ExcludedDatabases { get; init; } = [];
-
-    public EquatableArray<string> ExcludedUsers { get; init; } = [];
 }

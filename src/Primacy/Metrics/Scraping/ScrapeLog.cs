@@ -1,3 +1,5 @@
+using Primacy.Metrics.Collectors;
+
 namespace Primacy.Metrics.Scraping;
 
 /// <summary>Logs the problems of scraping a server when they begin and when they end, not at every scrape.</summary>

@@ -1,3 +1,4 @@
+using Primacy.Metrics.Collectors;
 using Primacy.Postgres;
 using Primacy.Postgres.Pipelining;
 using Primacy.Topology;
@@ -10,7 +11,7 @@ internal sealed class ScrapedServer(
     ExporterOptions options,
     AdmissionControl admission,
     TimeProvider time
-) : IAsyncDisposable
+) : IScrapedServer, IAsyncDisposable
 {
     const string IdentificationSql =
         "SELECT current_setting('server_version_num'), CASE WHEN pg_catalog.pg_is_in_recovery() THEN 't' END";
@@ -29,7 +30,6 @@ internal sealed class ScrapedServer(
 
     public ServerRole Role { get; private set; }
 
-    /// <summary>The databases to scrape, starting with the configured one.</summary>
     public IReadOnlyList<string> Databases { get; private set; } = [target.Connection.Database];
 
     /// <summary>The monotonic timestamp of the last attempt to connect; 0 if there was none.</summary>
@@ -39,10 +39,6 @@ internal sealed class ScrapedServer(
 
     public bool IsExcluded(string database) => options.Databases.Exclude.Contains(database);
 
-    /// <summary>
-    /// Returns the schema of an extension in the configured database, as SQL. Without the extension, queries fail in
-    /// pg_catalog with the name of the missing function.
-    /// </summary>
     public string SchemaOf(string extension) => _extensionSchemas.GetValueOrDefault(extension, "pg_catalog");
 
     /// <summary>
@@ -134,16 +130,4 @@ internal sealed class ScrapedServer(
                 admission,
                 time
             );
-}
-
-/// <summary>A server version as in <c>server_version_num</c>: 180004 is 18.4.</summary>
-internal readonly record struct ServerVersion(int Number)
-{
-    public int Major => Number / 10_000;
-
-    public int Minor => Number % 10_000;
-
-    public bool IsAtLeast(int major) => Major >= major;
-
-    public override string ToString() => $"{Major}.{Minor}";
 }

@@ -1,3 +1,4 @@
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.Exposition;
 using Primacy.Postgres;
 using Primacy.Topology;

@@ -1,4 +1,5 @@
 using Primacy.Evidence.RowComparison;
+using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

@@ -2,6 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Configuration.PostgresExporter;
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.Scraping;
 using Primacy.Tests.Configuration;
 using Xunit;

@@ -1,6 +1,7 @@
 using System.Text;
+using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
-using Primacy.Metrics.Scraping;
+using Primacy.Metrics.Exposition;
 using Xunit;
 
 namespace Primacy.Tests.Metrics.Scraping;

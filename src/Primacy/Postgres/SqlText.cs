@@ -1,7 +1,7 @@
 using System.Text;
 using Primacy.RowComparison;
 
-namespace Primacy.Evidence.RowComparison;
+namespace Primacy.Postgres;
 
 /// <summary>Quotes names and values for SQL.</summary>
 internal static class SqlText

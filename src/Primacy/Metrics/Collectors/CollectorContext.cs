@@ -1,9 +1,8 @@
 using Primacy.Metrics.Exposition;
 using Primacy.Postgres;
 using Primacy.Postgres.Pipelining;
-using Primacy.Topology;
 
-namespace Primacy.Metrics.Scraping;
+namespace Primacy.Metrics.Collectors;
 
 /// <summary>
 /// The context of one run of a collector on one server: takes its queries and the samples that it exports.
@@ -11,7 +10,7 @@ namespace Primacy.Metrics.Scraping;
 /// <param name="limit">The time limit of the run.</param>
 internal sealed class CollectorContext(
     ICollector collector,
-    ScrapedServer server,
+    IScrapedServer server,
     SampleBatchBuilder builder,
     TimeSpan limit
 )
@@ -20,22 +19,7 @@ internal sealed class CollectorContext(
     readonly List<(string Database, PipelinedQuery Query)> _queries = [];
     readonly TimeBudget _budget = new(limit);
 
-    /// <summary>The server's version.</summary>
-    public ServerVersion Version => server.Version;
-
-    /// <summary>The server's role when the scrape began.</summary>
-    public ServerRole Role => server.Role;
-
-    /// <summary>
-    /// The databases to read, starting with the configured one; the others only if discovery is enabled.
-    /// </summary>
-    public IReadOnlyList<string> Databases => server.Databases;
-
-    /// <summary>Selects the statements that stat_statements exports.</summary>
-    public StatementFilter Statements => server.Statements;
-
-    /// <summary>True if a database is excluded from the metrics.</summary>
-    public bool IsExcluded(string database) => server.IsExcluded(database);
+    public IScrapedServer Server => server;
 
     /// <summary>Values that could not be exported although the collector succeeded.</summary>
     public IReadOnlyList<CollectorFault> Faults => _faults;

@@ -1,15 +1,8 @@
-using Microsoft.Extensions.Hosting;
 using Primacy.Configuration;
 using Primacy.Kubernetes.Events;
 using Primacy.Notifications;
 
 namespace Primacy.Hosting;
-
-/// <summary>Runs the outbox as a background service.</summary>
-internal sealed class OutboxService(Outbox outbox, IHostApplicationLifetime lifetime) : DeferredService(lifetime)
-{
-    protected override Task RunAsync(CancellationToken stoppingToken) => outbox.RunAsync(stoppingToken);
-}
 
 /// <summary>Adds the built-in notification receivers to the configured ones.</summary>
 internal static class BuiltInReceivers

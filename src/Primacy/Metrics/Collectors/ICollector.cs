@@ -1,7 +1,6 @@
-using Primacy.Metrics.Collectors;
 using Primacy.Metrics.Exposition;
 
-namespace Primacy.Metrics.Scraping;
+namespace Primacy.Metrics.Collectors;
 
 /// <summary>
 /// Reads one kind of statistics from a server and exports them as metrics. Stateless with regard to servers: one
