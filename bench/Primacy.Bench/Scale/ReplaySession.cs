@@ -34,7 +34,7 @@ internal sealed class ReplaySession(ReplayServer server, Socket socket)
     public async Task RunAsync()
     {
         // Messages have the same frame in both directions.
-        await using var client = new PostgresConnection(socket);
+        await using var client = new PostgresConnection(socket, TimeProvider.System);
         var startup = new byte[1024];
         await socket.ReceiveAsync(startup.AsMemory());
         var isReplication = startup.AsSpan().IndexOf("\0replication\0"u8) >= 0;
