@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace Primacy.Postgres;
 
 /// <summary>
@@ -15,49 +13,49 @@ internal sealed class AdmissionControl(TimeProvider time)
     public static readonly TimeSpan LoginTime = TimeSpan.FromSeconds(5);
 
     /// <summary>The first login of each probe.</summary>
-    public Limiter FirstLogins { get; } = new(128, time);
+    public Limiter FirstLogins { get; } = Limiter.Of(128, time);
 
     /// <summary>Logins of probes to servers that are slow or have rejected one.</summary>
-    public Limiter FailingLogins { get; } = new(32, time);
+    public Limiter FailingLogins { get; } = Limiter.Of(32, time);
 
     /// <summary>
     /// Logins of probes to servers that are absent or have just closed the session. Each may return as a second
     /// primary.
     /// </summary>
-    public Limiter UrgentLogins { get; } = new(1024, time);
+    public Limiter UrgentLogins { get; } = Limiter.Of(1024, time);
 
     /// <summary>Logins of scrapes, including those of ad hoc targets.</summary>
-    public Limiter ScrapeLogins { get; } = new(16, time);
+    public Limiter ScrapeLogins { get; } = Limiter.Of(16, time);
 
     /// <summary>Logins of scrapes to servers whose last one failed.</summary>
-    public Limiter ScrapeRetries { get; } = new(8, time);
+    public Limiter ScrapeRetries { get; } = Limiter.Of(8, time);
 
     /// <summary>Clusters that are checked more often than usual. An outage may affect thousands.</summary>
-    public Limiter FastPolling { get; } = new(64, time);
+    public Limiter FastPolling { get; } = Limiter.Of(64, time);
 
     /// <summary>Routine checks that are ahead of other work in the thread pool.</summary>
-    public Limiter RoutineChecks { get; } = new(8, time);
+    public Limiter RoutineChecks { get; } = Limiter.Of(8, time);
 
     /// <summary>Timeline histories that are read in advance, as those of all servers are after a start.</summary>
-    public Limiter HistoryReads { get; } = new(128, time);
+    public Limiter HistoryReads { get; } = Limiter.Of(128, time);
 }
 
 /// <summary>Hands out a limited number of permits.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle, and permits may outlive it.")]
-internal sealed class Limiter(int max, TimeProvider time)
+/// <param name="free">Never disposed of: it has no wait handle, and a permit may outlive the service.</param>
+internal sealed class Limiter(SemaphoreSlim free, TimeProvider time)
 {
-    readonly SemaphoreSlim _free = new(max);
+    public int Max { get; } = free.CurrentCount;
 
-    public int Max => max;
+    public static Limiter Of(int max, TimeProvider time) => new(new SemaphoreSlim(max), time);
 
     public async ValueTask<Permit> EnterAsync(CancellationToken cancellation)
     {
-        await _free.WaitAsync(cancellation);
-        return new Permit(_free, time);
+        await free.WaitAsync(cancellation);
+        return new Permit(free, time);
     }
 
     /// <summary>Returns null if no permit is free.</summary>
-    public Permit? TryEnter() => _free.Wait(0) ? new Permit(_free, time) : null;
+    public Permit? TryEnter() => free.Wait(0) ? new Permit(free, time) : null;
 }
 
 /// <summary>A place in a <see cref="Limiter"/>, until it is disposed of or expires.</summary>

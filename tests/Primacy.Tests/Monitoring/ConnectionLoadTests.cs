@@ -88,7 +88,7 @@ public sealed class ConnectionLoadTests
     [Fact]
     public void Limiter_PermitDisposedOfTwice_FreesOnePlace()
     {
-        var limiter = new Limiter(1, TimeProvider.System);
+        var limiter = Limiter.Of(1, TimeProvider.System);
         var first = limiter.TryEnter()!;
         Assert.Null(limiter.TryEnter());
 
@@ -102,7 +102,7 @@ public sealed class ConnectionLoadTests
     [Fact]
     public async Task BackgroundTask_NoPlaceFree_StartsWithALaterRequest()
     {
-        var places = new Limiter(1, TimeProvider.System);
+        var places = Limiter.Of(1, TimeProvider.System);
         var taken = places.TryEnter()!;
         var task = new ThrottledBackgroundTask<string>(_ => default, TimeProvider.System);
 
