@@ -34,11 +34,8 @@ internal sealed record ServerAccount(string Name, uint UserId, uint GroupId, boo
 
     /// <summary>
     /// Returns a command that runs under this account, with its own working directory and environment.
+    /// <paramref name="entrance"/> is a command prefix that still runs under the current account.
     /// </summary>
-    /// <param name="program">The program.</param>
-    /// <param name="arguments">Its arguments.</param>
-    /// <param name="directory">The working directory.</param>
-    /// <param name="entrance">A command prefix that still runs under the current account.</param>
     public Command Command(
         string program,
         IReadOnlyList<string> arguments,

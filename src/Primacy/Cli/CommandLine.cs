@@ -116,10 +116,9 @@ internal static class CommandLine
     /// <summary>Returns the error for a word that a command does not accept, and suggests a similar one.</summary>
     public static string UnknownWord(string word, Command command)
     {
-        var problem =
-            word.StartsWith('-') ? "unknown option"
-            : command.Subcommands.Count > 0 ? "unknown command"
-            : "unexpected argument";
+        var problem = command.Subcommands.Count > 0 ? "unknown command" : "unexpected argument";
+        if (word.StartsWith('-'))
+            problem = "unknown option";
         return $"{problem} '{word}'.{Spelling.Suggest(word, KnownWords(command))}";
     }
 
@@ -229,10 +228,7 @@ internal sealed record CliServices
         };
 }
 
-/// <summary>A command whose help has sections after the options.</summary>
-/// <param name="name">The name of the command.</param>
-/// <param name="description">One sentence, in the imperative.</param>
-/// <param name="sections">The sections of the help; examples come first.</param>
+/// <summary>A command whose help has sections after the options; examples come first.</summary>
 internal sealed class CliCommand(string name, string description, params HelpSection[] sections)
     : Command(name, description)
 {

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Text.Json;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
 using Primacy.Evidence.RowComparison;
@@ -116,12 +115,16 @@ internal static class DivergenceCommand
     static bool IsConnectionString(string cluster) =>
         cluster.Contains('=', StringComparison.Ordinal) || ConnectionStringParser.IsUri(cluster);
 
-    static DivergenceSource FindSource(ParseResult arguments) =>
-        arguments.GetValue(Export) is not null ? DivergenceSource.Export
-        : arguments.GetValue(At) is not null ? DivergenceSource.Record
-        : arguments.GetValue(Config) is not null || IsConnectionString(arguments.GetRequiredValue(Cluster))
-            ? DivergenceSource.Servers
-        : DivergenceSource.Service;
+    static DivergenceSource FindSource(ParseResult arguments)
+    {
+        if (arguments.GetValue(Export) is not null)
+            return DivergenceSource.Export;
+        if (arguments.GetValue(At) is not null)
+            return DivergenceSource.Record;
+        var hasServers =
+            arguments.GetValue(Config) is not null || IsConnectionString(arguments.GetRequiredValue(Cluster));
+        return hasServers ? DivergenceSource.Servers : DivergenceSource.Service;
+    }
 
     static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
@@ -131,14 +134,15 @@ internal static class DivergenceCommand
             : await RequestAsync(arguments, cancellation);
         if (report is null)
             return ExitCodes.Failed;
-        var output = arguments.InvocationConfiguration.Output;
-        if (SharedOptions.IsJson(arguments))
-            output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.RowComparisonReport));
-        else
-            DivergenceOutput.Write(new ConsoleOutput(output), report, source);
-        return !report.Complete ? ExitCodes.Incomplete
-            : report.Sides.Count == 0 ? ExitCodes.NotDiverged
-            : ExitCodes.Success;
+        ServiceClient.Show(
+            arguments,
+            report,
+            json => json.RowComparisonReport,
+            (screen, _) => DivergenceOutput.Write(screen, report, source)
+        );
+        if (!report.Complete)
+            return ExitCodes.Incomplete;
+        return report.Sides.Count == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;
     }
 
     static Task<RowComparisonReport?> RequestAsync(ParseResult arguments, CancellationToken cancellation)

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text;
 using System.Text.Json;
 using Primacy.Web.Api;
 
@@ -119,12 +118,7 @@ internal static class IncidentsShowCommand
         var format = arguments.GetValue(Output);
         if (format == "markdown")
         {
-            var text = await ServiceClient.RequestAsync(
-                arguments,
-                ServiceRequest.Get($"{path}.md"),
-                async (body, stop) => await new StreamReader(body, Encoding.UTF8).ReadToEndAsync(stop),
-                cancellation
-            );
+            var text = await ServiceClient.RequestTextAsync(arguments, ServiceRequest.Get($"{path}.md"), cancellation);
             output.Write(text);
             return text is null ? ExitCodes.Failed : ExitCodes.Success;
         }

@@ -41,24 +41,13 @@ internal static class McpCommand
         using var error = new StringWriter();
         try
         {
-            var body = await ServiceClient.RequestAsync(
-                arguments,
-                ServiceRequest.Get(path),
-                ReadAsync,
-                error,
-                cancellation
-            );
+            var request = ServiceRequest.Get(path) with { Errors = error };
+            var body = await ServiceClient.RequestTextAsync(arguments, request, cancellation);
             return new(body ?? error.ToString(), IsError: body is null);
         }
         catch (IOException fault)
         {
             return new(fault.Message, IsError: true);
         }
-    }
-
-    static async Task<string> ReadAsync(Stream body, CancellationToken cancellation)
-    {
-        using var reader = new StreamReader(body);
-        return await reader.ReadToEndAsync(cancellation);
     }
 }

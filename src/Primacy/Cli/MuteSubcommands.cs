@@ -134,7 +134,9 @@ internal sealed class MuteTimeOptions
     /// <summary>Reports an error unless exactly one of <c>--for</c> and <c>--until</c> is given.</summary>
     public void RequireEnd(System.CommandLine.Parsing.CommandResult result)
     {
-        if (result.GetResult(For) is null == result.GetResult(Until) is null)
+        var hasDuration = result.GetResult(For) is not null;
+        var hasEnd = result.GetResult(Until) is not null;
+        if (hasDuration == hasEnd)
             result.AddError("either --for TIME or --until TIME is required");
     }
 

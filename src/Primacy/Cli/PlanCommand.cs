@@ -88,15 +88,19 @@ internal static class PlanCommand
             SharedOptions.Output,
         };
         command.Validators.Add(Validate);
-        command.SetAction(
-            (arguments, cancellation) =>
-                arguments.GetValue(Execute) is { } hash ? ExecuteAsync(arguments, hash, services.Time, cancellation)
-                : arguments.GetValue(Readiness) ? ShowReadinessAsync(arguments, cancellation)
-                : Array.Find(Controls, option => IsGiven(arguments.CommandResult, option)) is { } control
-                    ? InstructAsync(arguments, control, cancellation)
-                : ShowAsync(arguments, cancellation)
-        );
+        command.SetAction((arguments, cancellation) => RunAsync(arguments, services.Time, cancellation));
         return command;
+    }
+
+    static Task<int> RunAsync(ParseResult arguments, TimeProvider time, CancellationToken cancellation)
+    {
+        if (arguments.GetValue(Execute) is { } hash)
+            return ExecuteAsync(arguments, hash, time, cancellation);
+        if (arguments.GetValue(Readiness))
+            return ShowReadinessAsync(arguments, cancellation);
+        if (Array.Find(Controls, option => IsGiven(arguments.CommandResult, option)) is { } control)
+            return InstructAsync(arguments, control, cancellation);
+        return ShowAsync(arguments, cancellation);
     }
 
     static Option OptionOf(RepairControl control) =>
@@ -129,23 +133,19 @@ internal static class PlanCommand
         var type = ApiJson.Readable.RepairReadinessReport;
         if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } report)
             return ExitCodes.Failed;
-        var output = arguments.InvocationConfiguration.Output;
-        if (SharedOptions.IsJson(arguments))
-            output.WriteLine(JsonSerializer.Serialize(report, type));
-        else
-            RepairReadinessOutput.Write(new ConsoleOutput(output), report);
+        ServiceClient.Show(arguments, report, json => json.RepairReadinessReport, RepairReadinessOutput.Write);
         return report.Ready ? ExitCodes.Success : ExitCodes.NoPlan;
     }
 
     static async Task<int> InstructAsync(ParseResult arguments, Option control, CancellationToken cancellation)
     {
-        var order = new RepairControlBody
+        var body = new RepairControlBody
         {
             Reason = arguments.GetValue(Reason) ?? "none given",
             Instance = control is Option<string> instance ? arguments.GetValue(instance) : arguments.GetValue(Keep),
         };
         var path = PathOf(arguments, $"repair/{control.Name.TrimStart('-')}");
-        var request = ServiceRequest.Send(HttpMethod.Post, path, order, ApiJson.Compact.RepairControlBody) with
+        var request = ServiceRequest.Send(HttpMethod.Post, path, body, ApiJson.Compact.RepairControlBody) with
         {
             Timeout = CommandTimeout,
         };
@@ -169,11 +169,12 @@ internal static class PlanCommand
         var type = ApiJson.Compact.PlanReport;
         if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } report)
             return ExitCodes.Failed;
-        var output = arguments.InvocationConfiguration.Output;
-        if (SharedOptions.IsJson(arguments))
-            output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.PlanReport));
-        else
-            PlanOutput.Write(new ConsoleOutput(output), report, keep);
+        ServiceClient.Show(
+            arguments,
+            report,
+            json => json.PlanReport,
+            (screen, _) => PlanOutput.Write(screen, report, keep)
+        );
         return report.Plan is null ? ExitCodes.NoPlan : ExitCodes.Success;
     }
 
@@ -184,20 +185,20 @@ internal static class PlanCommand
         CancellationToken cancellation
     )
     {
-        var order = new PlanApprovalBody
+        var body = new PlanApprovalBody
         {
             Hash = hash,
             Reason = arguments.GetRequiredValue(Reason)!,
             Keep = arguments.GetValue(Keep),
         };
-        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(arguments), order, ApiJson.Compact.PlanApprovalBody);
+        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(arguments), body, ApiJson.Compact.PlanApprovalBody);
         var type = ApiJson.Compact.RunReport;
         if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } started)
             return ExitCodes.Failed;
         var output = arguments.InvocationConfiguration.Output;
         var isJson = SharedOptions.IsJson(arguments);
         var progress = new RepairRunOutput(new ConsoleOutput(isJson ? TextWriter.Null : output));
-        if (await TryFollowAsync(arguments, started, progress, time, cancellation) is not { } ended)
+        if (await FollowAsync(arguments, started, progress, time, cancellation) is not { } ended)
         {
             // The service continues the repair, whether or not this command can follow it.
             var cluster = ConsoleOutput.Sanitize(started.Cluster);
@@ -212,25 +213,6 @@ internal static class PlanCommand
     }
 
     /// <summary>Returns the completed run; null when its result is unknown, also after an interruption.</summary>
-    static async Task<RunReport?> TryFollowAsync(
-        ParseResult arguments,
-        RunReport run,
-        RepairRunOutput progress,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
-    {
-        try
-        {
-            return await FollowAsync(arguments, run, progress, time, cancellation);
-        }
-        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>Returns the completed run; null when the service stops responding or another run has started.</summary>
     static async Task<RunReport?> FollowAsync(
         ParseResult arguments,
         RunReport run,
@@ -240,24 +222,36 @@ internal static class PlanCommand
     )
     {
         progress.Show(run);
-        var cluster = Uri.EscapeDataString(arguments.GetRequiredValue(Cluster));
-        var (request, type) = (ServiceRequest.Get($"/api/v1/clusters/{cluster}/repair"), ApiJson.Compact.RunReport);
-        while (run.State == "running")
+        var request = ServiceRequest.Get(PathOf(arguments, "repair"));
+        try
         {
-            await Task.Delay(PollInterval, time, cancellation);
-            if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } newest)
-                return null;
-            if (newest.Id != run.Id)
+            while (run.State == "running")
             {
-                arguments.InvocationConfiguration.Error.WriteLine(
-                    "primacy: another repair has started in the meantime"
+                await Task.Delay(PollInterval, time, cancellation);
+                var newest = await ServiceClient.RequestAsync(
+                    arguments,
+                    request,
+                    ApiJson.Compact.RunReport,
+                    cancellation
                 );
-                return null;
+                if (newest is null)
+                    return null;
+                if (newest.Id != run.Id)
+                {
+                    arguments.InvocationConfiguration.Error.WriteLine(
+                        "primacy: another repair has started in the meantime"
+                    );
+                    return null;
+                }
+                run = newest;
+                progress.Show(run);
             }
-            run = newest;
-            progress.Show(run);
+            return run;
         }
-        return run;
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            return null;
+        }
     }
 }
 

@@ -65,7 +65,7 @@ internal static class ServiceClient
         CancellationToken cancellation
     )
         where T : class =>
-        RequestAsync(
+        SendAsync(
             arguments,
             request,
             async (body, stop) =>
@@ -73,26 +73,22 @@ internal static class ServiceClient
             cancellation
         );
 
-    /// <summary>Returns a response that <paramref name="read"/> parses; null after printing an error.</summary>
-    public static Task<T?> RequestAsync<T>(
+    /// <summary>Returns the response as text; null after printing an error.</summary>
+    public static Task<string?> RequestTextAsync(
         ParseResult arguments,
         ServiceRequest request,
-        Func<Stream, CancellationToken, Task<T>> read,
         CancellationToken cancellation
-    )
-        where T : class =>
-        RequestAsync(arguments, request, read, arguments.InvocationConfiguration.Error, cancellation);
+    ) => SendAsync(arguments, request, (body, stop) => new StreamReader(body).ReadToEndAsync(stop), cancellation);
 
-    /// <summary>Returns the response; null after writing the error to <paramref name="error"/>.</summary>
-    public static async Task<T?> RequestAsync<T>(
+    static async Task<T?> SendAsync<T>(
         ParseResult arguments,
         ServiceRequest request,
         Func<Stream, CancellationToken, Task<T>> read,
-        TextWriter error,
         CancellationToken cancellation
     )
         where T : class
     {
+        var error = request.Errors ?? arguments.InvocationConfiguration.Error;
         var service = arguments.GetRequiredValue(SharedOptions.Url);
         using var client = ServiceConnection.Connect(arguments, request.Timeout);
         client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(arguments);
@@ -277,9 +273,7 @@ internal static class ServiceConnection
     }
 }
 
-/// <summary>A request to the API of a service.</summary>
-/// <param name="Method">The HTTP method.</param>
-/// <param name="Path">The path with its query.</param>
+/// <summary>A request to the API of a service. Its path includes the query.</summary>
 internal sealed record ServiceRequest(HttpMethod Method, string Path)
 {
     /// <summary>The JSON body; null for none.</summary>
@@ -287,6 +281,9 @@ internal sealed record ServiceRequest(HttpMethod Method, string Path)
 
     /// <summary>Time limit for the response.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Receives the errors instead of standard error.</summary>
+    public TextWriter? Errors { get; init; }
 
     public static ServiceRequest Get(string path) => new(HttpMethod.Get, path);
 
@@ -338,10 +335,12 @@ internal static class ServiceToken
         return token is { Length: > 0 } ? new AuthenticationHeaderValue("Bearer", token) : null;
     }
 
-    static string? FromEnvironment() =>
-        Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } token ? token.Trim()
-        : Environment.GetEnvironmentVariable(FileVariable) is { Length: > 0 } file ? Read(file)
-        : null;
+    static string? FromEnvironment()
+    {
+        if (Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } token)
+            return token.Trim();
+        return Environment.GetEnvironmentVariable(FileVariable) is { Length: > 0 } file ? Read(file) : null;
+    }
 
     static string Read(string file)
     {

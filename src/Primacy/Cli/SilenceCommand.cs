@@ -93,7 +93,7 @@ internal static class SilenceCommand
             && !await IsKnownAsync(arguments, name, cancellation)
         )
             return ExitCodes.Failed;
-        var order = new SilenceBody
+        var body = new SilenceBody
         {
             Matchers = [.. matchers.Select(text => MatcherSyntax.Parse(text) ?? MatcherSyntax.Cluster(text))],
             StartsAt = times.GetStart(arguments),
@@ -102,7 +102,7 @@ internal static class SilenceCommand
         };
         return await ServiceClient.ShowAsync(
             arguments,
-            ServiceRequest.Send(HttpMethod.Post, Path, order, ApiJson.Compact.SilenceBody),
+            ServiceRequest.Send(HttpMethod.Post, Path, body, ApiJson.Compact.SilenceBody),
             json => json.SilenceReport,
             (screen, silence) => screen.Line($"{silence.Id} until {IncidentsCommand.Time(silence.EndsAt)} UTC"),
             cancellation

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -41,15 +40,12 @@ internal static class StatusCommand
         if (code != ExitCodes.Success || SharedOptions.IsJson(arguments))
             return code;
         // Earlier versions do not have this route. Other errors were already reported for the first request.
-        var leadership = await ServiceClient.RequestAsync(
-            arguments,
-            ServiceRequest.Get("/api/v1/leadership"),
-            async (body, stop) =>
-                await JsonSerializer.DeserializeAsync(body, ApiJson.Compact.LeadershipReport, stop)
-                ?? throw new JsonException("null"),
-            TextWriter.Null,
-            cancellation
-        );
+        var request = ServiceRequest.Get("/api/v1/leadership") with
+        {
+            Errors = TextWriter.Null,
+        };
+        var type = ApiJson.Compact.LeadershipReport;
+        var leadership = await ServiceClient.RequestAsync(arguments, request, type, cancellation);
         if (leadership?.Sentence is { } sentence)
             new ConsoleOutput(arguments.InvocationConfiguration.Output).Line(sentence);
         return code;

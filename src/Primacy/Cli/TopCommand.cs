@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using Primacy.Analysis;
 using Primacy.Web.Api;
 
@@ -72,22 +71,16 @@ internal static class TopCommand
     {
         var service = arguments.GetRequiredValue(SharedOptions.Url);
         var state = new TopState(service, time);
+        var type = ApiJson.Compact.IReadOnlyListClusterReport;
         using var live = new LiveScreen(arguments.InvocationConfiguration.Output);
         try
         {
             while (true)
             {
                 using var error = new StringWriter();
+                var request = ServiceRequest.Get(Path) with { Errors = error };
                 var requested = time.GetTimestamp();
-                var clusters = await ServiceClient.RequestAsync(
-                    arguments,
-                    ServiceRequest.Get(Path),
-                    async (body, stop) =>
-                        await JsonSerializer.DeserializeAsync(body, ApiJson.Compact.IReadOnlyListClusterReport, stop)
-                        ?? throw new JsonException("null"),
-                    error,
-                    cancellation
-                );
+                var clusters = await ServiceClient.RequestAsync(arguments, request, type, cancellation);
                 state.Update(clusters, error.ToString());
                 // A slow service, for example one with thousands of clusters, is polled less often.
                 var pause = TopState.PollDelay(time.GetElapsedTime(requested));
@@ -253,10 +246,11 @@ internal static class TopLayout
 
     static TopLine Instance(ClusterReport cluster, InstanceReport one, int nameWidth)
     {
-        var mark =
-            one.Name == cluster.Keep ? "  keep"
-            : cluster.Keep is { } && cluster.Primaries.Contains(one.Name) ? "  stop"
-            : "";
+        var mark = "";
+        if (one.Name == cluster.Keep)
+            mark = "  keep";
+        else if (cluster.Keep is not null && cluster.Primaries.Contains(one.Name))
+            mark = "  stop";
         var details = one.Role is { } role
             ? string.Create(
                 CultureInfo.InvariantCulture,
