@@ -1,91 +1,67 @@
 using Primacy.Configuration.Libpq;
-using Primacy.Evidence;
 using Primacy.Monitoring;
-using Primacy.Repair;
 
 namespace Primacy.Configuration.Yaml;
 
-/// <summary>Reads an entry of <c>clusters:</c>.</summary>
-/// <param name="defaults">The default connection parameters of the file.</param>
-/// <param name="timingDefaults">The default timings of the file.</param>
-/// <param name="repairDefaults">The default repair settings of the file.</param>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="environment">The environment of the process.</param>
-/// <param name="problems">Receives the errors.</param>
-internal sealed class ClusterReader(
-    ConnectionLayer defaults,
-    ClusterTimings timingDefaults,
-    RepairSettings repairDefaults,
-    string directory,
-    ProcessEnvironment environment,
-    Problems problems
-)
+/// <summary>The settings that a cluster inherits from <c>defaults:</c> and can override.</summary>
+internal sealed record ClusterDefaults(ConnectionLayer Connection, ClusterTimings Timings, RepairSettings Repair)
 {
-    /// <summary>Returns the cluster and the position of its name; null when it has no valid name.</summary>
-    public (ClusterOptions Cluster, SourceLocation At)? Read(YamlNode item)
+    public static ClusterDefaults None => new(new ConnectionLayer(), new ClusterTimings(), RepairSettings.None);
+
+    /// <summary>Reads the keys of a mapping. The connection is only its own layer, above the inherited one.</summary>
+    public static ClusterDefaults Read(MappingReader reader, ClusterDefaults inherited) =>
+        new(
+            ConnectionKeysReader.Read(reader),
+            ClusterTimings.Read(reader).WithDefaults(inherited.Timings),
+            RepairSettings.Read(reader, inherited.Repair)
+        );
+}
+
+/// <summary>Reads an entry of <c>clusters:</c>.</summary>
+internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment environment, Problems problems)
+{
+    /// <summary>Adds the cluster to the list, unless it has no valid name.</summary>
+    public void Read(MappingReader reader, ClusterList clusters)
     {
-        if (MappingReader.Open(item, "a cluster", problems) is not { } reader)
-            return null;
         var name = ReadName(reader);
         var connection = ReadConnection(reader);
-        var parts = ConnectionKeysReader.Read(reader);
+        var (parts, timings, repair) = ClusterDefaults.Read(reader, defaults);
         if (reader.TakeText("host") is { } host)
             parts.Set("host", host);
         ConnectionKeysReader.ReportDuplicates(parts, connection, problems);
-        ConnectionKeysReader.ResolvePaths(parts, directory);
-        ConnectionKeysReader.ResolvePaths(connection, directory);
-        ConnectionLayer[] sources = [parts, connection.AddService(environment, problems), defaults];
+        ConnectionKeysReader.ResolvePaths(connection, reader.Directory);
+        ConnectionLayer[] sources = [parts, connection.AddService(environment, problems), defaults.Connection];
         var layers = new ConnectionLayers(sources, environment, problems);
         var servers = ReadServers(reader, layers);
-        var timings = ClusterTimings.Read(reader, problems).WithDefaults(timingDefaults);
-        var managers = new ManagersReader(directory, environment, problems).Read(reader.Take("managers"), sources);
-        var labels = ClusterLabelsReader.Read(reader.Take("labels"), problems);
-        var repair = RepairSettings.Read(reader, directory, problems, repairDefaults);
-        EquatableArray<string> otherStandbys = [.. reader.TakeTexts("otherStandbys").Select(other => other.Value)];
-        var isStandbyCluster = reader.TakeFlag("standbyCluster") ?? false;
-        reader.ReportUnknownKeys();
         var policy = timings.ToPolicy();
-        var members = ClusterMembers.Make(servers, ConnectionReader.Read(layers, problems), problems);
-        return name is null
-            ? null
-            : (
-                new ClusterOptions
-                {
-                    Name = name.Value,
-                    Instances = members,
-                    Labels = labels,
-                    Interval =
-                        timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
-                    Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
-                    Policy = policy with
-                    {
-                        Analysis = policy.Analysis with
-                        {
-                            OtherStandbys = otherStandbys,
-                            IsStandbyCluster = isStandbyCluster,
-                        },
-                    },
-                    Managers = managers,
-                    Repair = repair.Mode ?? RepairMode.Observe,
-                    RepairLogin = repair.Login,
-                    RepairOptions = repair.Options,
-                },
-                name.At
-            );
+        var analysis = policy.Analysis with
+        {
+            OtherStandbys = [.. reader.TakeTexts("otherStandbys").Select(other => other.Value)],
+            IsStandbyCluster = reader.TakeFlag("standbyCluster") ?? false,
+        };
+        var cluster = new ClusterOptions
+        {
+            Name = name?.Value ?? "",
+            Managers = new ManagersReader(sources, environment, problems).Read(reader),
+            Instances = ClusterMembers.Make(servers, ConnectionReader.Read(layers, problems), problems),
+            Labels = [.. reader.TakePairs("labels").Select(label => new ClusterLabel(label.Name, label.Value))],
+            Interval = timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
+            Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
+            Policy = policy with { Analysis = analysis },
+            Repair = repair.Mode,
+            RepairLogin = repair.Login,
+            RepairOptions = repair.Options,
+        };
+        if (name is not null)
+            clusters.Add(cluster, name.At);
     }
 
     Setting? ReadName(MappingReader reader)
     {
-        if (reader.TakeText("name") is { } name)
-        {
-            if (ClusterNames.FindError(name.Value) is not { } error)
-                return name;
-            problems.Add(name.At, error);
-        }
-        else if (!reader.Has("name"))
-        {
-            problems.Add(reader.At, "'name' is required");
-        }
+        var name = reader.TakeRequired("name");
+        if (name is null || ClusterNames.FindError(name.Value) is not { } error)
+            return name;
+        problems.Add(name.At, error);
         return null;
     }
 
@@ -104,29 +80,45 @@ internal sealed class ClusterReader(
         if (reader.Has("instances"))
             return list is null
                 ? []
-                : InstanceListReader.Read(list, ServerAddressReader.Port(layers, problems), problems);
+                : ReadInstances(reader, list, ServerAddressReader.Port(layers, problems));
         // A connection string without a host means libpq's default host.
         if (host is { } || reader.Has("connection"))
             return ServerAddressReader.Read(layers, problems);
         problems.Add(reader.At, "the cluster has no members: set 'connection', 'instances' or 'host'");
         return [];
     }
-}
 
-/// <summary>Reads the labels of a cluster: a mapping of any names to single values.</summary>
-internal static class ClusterLabelsReader
-{
-    public static EquatableArray<ClusterLabel> Read(YamlNode? item, Problems problems)
+    /// <summary>Reads a list of <c>host</c>, <c>host:port</c> or <c>{name, host, port}</c>.</summary>
+    List<ServerAddress> ReadInstances(MappingReader cluster, YamlNode.Sequence list, int portDefault)
     {
-        if (item is null || MappingReader.Open(item, "'labels'", problems) is not { } reader)
-            return [];
-        var labels = new List<ClusterLabel>();
-        foreach (var name in reader.Keys)
+        var servers = new List<ServerAddress?>();
+        foreach (var item in list.Items)
         {
-            if (reader.TakeText(name) is { } value)
-                labels.Add(new ClusterLabel(name, value.Value));
+            if (item is YamlNode.Text { Value.Length: > 0 } text)
+                servers.Add(ServerAddressReader.Parse(text.ToSetting(), portDefault, problems));
+            else if (item is YamlNode.Mapping)
+                servers.Add(ReadInstance(cluster.Open(item, "an instance")!, portDefault));
+            else
+                problems.Add(item.At, $"an instance must be host, host:port or {{name, host, port}}, got {item.Kind}");
         }
-        return labels.ToEquatableArray();
+        return [.. servers.OfType<ServerAddress>()];
+    }
+
+    ServerAddress? ReadInstance(MappingReader reader, int portDefault)
+    {
+        var name = reader.TakeText("name");
+        var host = reader.TakeRequired("host");
+        var port = reader.TakeText("port");
+        if (name is { } && name.Value.Any(c => char.IsWhiteSpace(c) || char.IsControl(c)))
+            problems.Add(name.At, "the name of an instance must not contain spaces");
+        var number = port is null
+            ? portDefault
+            : ServerAddressReader.Port(port.Value, port.At, problems) ?? portDefault;
+        if (host is null || ServerAddressReader.Parse(host, number, problems) is not { } server)
+            return null;
+        if (port is { } && server.Port != number)
+            problems.Add(port.At, "'host' has another port: set it once");
+        return server with { Name = name?.Value, At = (name ?? host).At };
     }
 }
 
@@ -167,6 +159,7 @@ internal static class ConnectionKeysReader
             if (reader.TakeText(key) is { } setting)
                 layer.Set(keyword, setting);
         }
+        ResolvePaths(layer, reader.Directory);
         return layer;
     }
 
@@ -189,42 +182,5 @@ internal static class ConnectionKeysReader
             if (parts[keyword] is { } part && connection[keyword] is { Value.Length: > 0 })
                 problems.Add(part.At, $"'{key}' is also set in 'connection': set it once");
         }
-    }
-}
-
-/// <summary>Reads <c>instances:</c>, a list of <c>host</c>, <c>host:port</c> or <c>{name, host, port}</c>.</summary>
-internal static class InstanceListReader
-{
-    public static IReadOnlyList<ServerAddress> Read(YamlNode.Sequence list, int portDefault, Problems problems) =>
-        [.. list.Items.Select(item => Read(item, portDefault, problems)).OfType<ServerAddress>()];
-
-    static ServerAddress? Read(YamlNode item, int portDefault, Problems problems)
-    {
-        if (item is YamlNode.Text { Value.Length: > 0 } text)
-            return ServerAddressReader.Parse(new Setting(text.Value, text.At), portDefault, problems);
-        if (item is YamlNode.Mapping)
-            return FromMapping(MappingReader.Open(item, "an instance", problems)!, portDefault, problems);
-        problems.Add(item.At, $"an instance must be host, host:port or {{name, host, port}}, got {item.Kind}");
-        return null;
-    }
-
-    static ServerAddress? FromMapping(MappingReader reader, int portDefault, Problems problems)
-    {
-        var name = reader.TakeText("name");
-        var host = reader.TakeText("host");
-        var port = reader.TakeText("port");
-        reader.ReportUnknownKeys();
-        if (!reader.Has("host"))
-            problems.Add(reader.At, "'host' is required");
-        if (name is { } && name.Value.Any(c => char.IsWhiteSpace(c) || char.IsControl(c)))
-            problems.Add(name.At, "the name of an instance must not contain spaces");
-        var number = port is null
-            ? portDefault
-            : ServerAddressReader.Port(port.Value, port.At, problems) ?? portDefault;
-        if (host is null || ServerAddressReader.Parse(host, number, problems) is not { } server)
-            return null;
-        if (port is { } && server.Port != number)
-            problems.Add(port.At, "'host' has another port: set it once");
-        return server with { Name = name?.Value, At = (name ?? host).At };
     }
 }

@@ -24,14 +24,14 @@ internal sealed record ClusterTimings
 
     public EquatableArray<VerdictDuration> Waits { get; init; }
 
-    public static ClusterTimings Read(MappingReader reader, Problems problems) =>
+    public static ClusterTimings Read(MappingReader reader) =>
         new()
         {
-            Interval = ReadInterval("interval", reader.TakeText("interval"), problems),
-            Timeout = ReadTimeout("timeout", reader.TakeText("timeout"), problems),
-            SwitchoverTolerance = ReadWait(reader, "switchoverTolerance", TimeSpan.FromHours(1), problems),
-            Keeps = ReadWaits(reader.Take("keepFiringFor"), "keepFiringFor", problems),
-            Waits = ReadWaits(reader.Take("for"), "for", problems),
+            Interval = reader.TakeDuration("interval", ProbeMin, IntervalMax),
+            Timeout = reader.TakeDuration("timeout", ProbeMin, TimeoutMax),
+            SwitchoverTolerance = reader.TakeDuration("switchoverTolerance", TimeSpan.Zero, TimeSpan.FromHours(1)),
+            Keeps = ReadWaits(reader, "keepFiringFor"),
+            Waits = ReadWaits(reader, "for"),
         };
 
     public static TimeSpan? ReadInterval(string name, Setting? setting, Problems problems) =>
@@ -64,35 +64,25 @@ internal sealed record ClusterTimings
         };
     }
 
-    static TimeSpan? ReadWait(MappingReader reader, string key, TimeSpan max, Problems problems) =>
-        DurationSyntax.Read(key, reader.TakeText(key), TimeSpan.Zero, max, problems);
-
     static EquatableArray<VerdictDuration> WithDefaults(
         EquatableArray<VerdictDuration> own,
         EquatableArray<VerdictDuration> defaults
     ) => [.. own, .. defaults.Where(other => !own.Any(one => one.Code == other.Code))];
 
     /// <summary>Reads one duration for all verdicts, or a mapping of verdicts to durations.</summary>
-    static EquatableArray<VerdictDuration> ReadWaits(YamlNode? item, string name, Problems problems)
+    static EquatableArray<VerdictDuration> ReadWaits(MappingReader reader, string key)
     {
         // Only verdicts that send notifications have these durations.
         var codes = VerdictCodes.All.Where(code => code.Severity >= Severity.Warning);
-        if (item is YamlNode.Text { Value.Length: > 0 } text)
-        {
-            return
-                DurationSyntax.Read(name, new Setting(text.Value, text.At), TimeSpan.Zero, WaitMax, problems) is { } all
-                ? [.. codes.Select(code => new VerdictDuration(code, all))]
-                : [];
-        }
-        if (item is null || MappingReader.Open(item, $"'{name}'", problems) is not { } reader)
-            return [];
+        var isForAll = reader.Take(key) is YamlNode.Text { Value.Length: > 0 };
+        var all = isForAll ? reader.TakeDuration(key, TimeSpan.Zero, WaitMax) : null;
+        var each = isForAll ? null : reader.TakeMapping(key);
         var waits = new List<VerdictDuration>();
         foreach (var code in codes)
         {
-            if (ReadWait(reader, code.Slug, WaitMax, problems) is { } wait)
+            if ((all ?? each?.TakeDuration(code.Slug, TimeSpan.Zero, WaitMax)) is { } wait)
                 waits.Add(new VerdictDuration(code, wait));
         }
-        reader.ReportUnknownKeys();
         return waits.ToEquatableArray();
     }
 }

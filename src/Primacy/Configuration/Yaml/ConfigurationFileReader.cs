@@ -1,4 +1,3 @@
-using Primacy.Configuration.Libpq;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Metrics.Scraping;
@@ -13,9 +12,6 @@ using Primacy.Web.Security;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads a configuration file and reports all of its errors.</summary>
-/// <param name="path">The file, as messages name it.</param>
-/// <param name="environment">The environment of the process.</param>
-/// <param name="problems">Receives the errors.</param>
 internal sealed class ConfigurationFileReader(string path, ProcessEnvironment environment, Problems problems)
 {
     readonly string _directory = Path.GetDirectoryName(Path.GetFullPath(path, environment.CurrentDirectory))!;
@@ -30,88 +26,60 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
                 problems.Add(start, "the file is empty: add 'clusters' with at least one cluster");
             return null;
         }
-        if (MappingReader.Open(root, "the file", problems) is not { } reader)
+        if (MappingReader.Open(root, "the file", _directory, problems) is not { } reader)
             return null;
-        var (defaults, timings, repair) = ReadDefaults(reader);
+        var defaults = reader.TakeOptionalMapping("defaults") is { } keys ? ClusterDefaults.Read(keys, ClusterDefaults.None) : ClusterDefaults.None;
+        var clusters = ReadClusters(reader, new ClusterReader(defaults, environment, problems));
+        var discovery = new KubernetesReader(defaults, environment, problems).Read(reader);
         var file = new ConfigurationFile
         {
-            Listen = ReadListen(reader),
+            Listen = reader.TakeText("listen") is { } listen ? ListenAddress.Read("listen", listen, problems) : null,
             Web = reader.TakeText("webConfigFile") is { } web ? WebFileLoader.Read(web, _directory, problems) : null,
-            State = reader.TakeText("state") is { } state ? Path.GetFullPath(state.Value, _directory) : null,
-            Splits = SplitsReader.Read(reader.Take("splits"), problems),
+            State = reader.TakePath("state"),
+            Splits = reader.TakeMapping("splits") is { } splits ? ReadSplits(splits) : null,
             Webhooks = ReadWebhooks(reader),
-            Notifications = new NotificationsReader(_directory, problems).Read(reader),
+            Notifications = NotificationsReader.Read(reader),
             Exporter = new ExporterReader(_directory, problems).Read(reader.Take("exporter")),
-            IsRepairOff = RepairSettings.IsOff(reader, problems),
-            Leadership = new LeadershipReader(problems).Read(reader.Take("leadership")),
-            Clusters = ReadClusters(
-                reader,
-                new ClusterReader(defaults, timings, repair, _directory, environment, problems)
-            ),
-        };
-        var discovery = new KubernetesReader(defaults, timings, repair, _directory, environment, problems).Read(
-            reader.Take("kubernetes")
-        );
-        file = file with
-        {
+            IsRepairOff = RepairSettings.IsOff(reader),
+            Leadership = LeadershipReader.Read(reader),
+            Clusters = clusters,
             Kubernetes = discovery?.Kubernetes,
             Discovered = discovery?.Defaults,
-            Access = new WebReader(_directory, problems).Read(reader.Take("web")),
-            Maintenance = new MaintenanceReader(problems).Read(
-                reader.TakeList("maintenance"),
-                [.. file.Clusters.Select(cluster => cluster.Name)],
-                isDiscoveryOn: discovery is not null
-            ),
+            Access = WebReader.Read(reader),
+            Maintenance = MaintenanceReader.Read(reader, [.. clusters.Select(one => one.Name)], isDiscoveryOn: discovery is not null),
         };
         reader.ReportUnknownKeys();
         return file;
     }
 
-    (ConnectionLayer, ClusterTimings, RepairSettings) ReadDefaults(MappingReader reader)
+    SplitOptions ReadSplits(MappingReader reader)
     {
-        if (
-            reader.Take("defaults") is not ({ } item and not YamlNode.Text { Value: "" })
-            || MappingReader.Open(item, "'defaults'", problems) is not { } defaults
-        )
-            return (new ConnectionLayer(), new ClusterTimings(), RepairSettings.None);
-        var layer = ConnectionKeysReader.Read(defaults);
-        ConnectionKeysReader.ResolvePaths(layer, _directory);
-        var timings = ClusterTimings.Read(defaults, problems);
-        var repair = RepairSettings.Read(defaults, _directory, problems, RepairSettings.None);
-        defaults.ReportUnknownKeys();
-        return (layer, timings, repair);
+        var options = new SplitOptions { ExportsRows = reader.TakeFlag("exportRows") ?? false };
+        if (reader.TakeNumber("maxMiB", 0u, "a whole number without a unit") is not { } mebibytes)
+            return options;
+        if (mebibytes == 0 && options.ExportsRows)
+            problems.Add(reader.Take("maxMiB")!.At, "'maxMiB' must be more than 0 with 'exportRows'");
+        return options with { BytesMax = (long)mebibytes << 20 };
     }
-
-    ListenAddress? ReadListen(MappingReader reader) =>
-        reader.TakeText("listen") is { } listen ? ListenAddress.Read("listen", listen, problems) : null;
 
     List<WebhookOptions> ReadWebhooks(MappingReader reader)
     {
         var webhooks = new List<WebhookOptions>();
-        foreach (var item in reader.TakeList("notify")?.Items ?? [])
+        foreach (var entry in reader.TakeMappings("notify"))
         {
-            if (MappingReader.Open(item, "an entry of 'notify'", problems) is not { } entry)
-                continue;
-            if (entry.TakeText("webhook") is { } url)
+            if (entry.TakeRequired("webhook", "the URL that receives alerts") is { } url)
                 WebhookReader.Add(webhooks, url, problems);
-            else if (!entry.Has("webhook"))
-                problems.Add(entry.At, "'webhook' is required: the URL that receives alerts");
-            entry.ReportUnknownKeys();
         }
         return webhooks;
     }
 
     List<ClusterOptions> ReadClusters(MappingReader reader, ClusterReader clusterReader)
     {
-        var list = reader.TakeList("clusters");
         if (!reader.Has("clusters") && !reader.Has("kubernetes"))
             problems.Add(reader.At, "no clusters to monitor: set 'clusters' or 'kubernetes'");
         var clusters = new ClusterList(problems);
-        foreach (var item in list?.Items ?? [])
-        {
-            if (clusterReader.Read(item) is var (cluster, at))
-                clusters.Add(cluster, at);
-        }
+        foreach (var entry in reader.TakeMappings("clusters", "a cluster"))
+            clusterReader.Read(entry, clusters);
         return [.. clusters.All];
     }
 }

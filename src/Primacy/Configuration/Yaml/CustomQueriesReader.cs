@@ -18,7 +18,7 @@ internal sealed class CustomQueriesReader(Problems problems)
             problems.Add(inner.At, "these are the values of a Helm chart: use only the content of 'customMetrics'");
             return queries;
         }
-        foreach (var (name, item) in LenientMappingReader.Open(root, "the query file", problems).Entries)
+        foreach (var (name, item) in MappingReader.OpenLenient(root, "the query file", problems).Entries)
         {
             if (ReadQuery(name, item) is { } query)
                 queries.Add(query);
@@ -31,7 +31,7 @@ internal sealed class CustomQueriesReader(Problems problems)
 
     CustomQuery? ReadQuery(YamlNode.Text name, YamlNode item)
     {
-        var reader = LenientMappingReader.Open(item, $"the query '{name.Value}'", problems);
+        var reader = MappingReader.OpenLenient(item, $"the query '{name.Value}'", problems);
         var sql = reader.TakeText("query");
         var columns = ReadColumns(reader.Take("metrics"));
         var query = new CustomQuery
@@ -39,13 +39,13 @@ internal sealed class CustomQueriesReader(Problems problems)
             Name = name.Value,
             Sql = sql?.Value ?? "",
             Columns = columns,
-            IsForMaster = reader.TakeFlag("master"),
-            CacheFor = ReadSeconds(reader.TakeText("cache_seconds")),
-            Versions = ReadVersions("runonserver", reader.TakeText("runonserver")),
+            IsForMaster = reader.TakeFlag("master") ?? false,
+            CacheFor = TimeSpan.FromSeconds(reader.TakeNumber("cache_seconds", 0u, "a whole number") ?? 0),
+            Versions = ReadVersions(reader, "runonserver"),
             Origin = string.Create(CultureInfo.InvariantCulture, $"{name.At.Source}:{name.At.Line}"),
         };
         reader.ReportUnknownKeys();
-        if (sql is { } && reader.Take("metrics") is null or YamlNode.Text { Value: "" })
+        if (sql is { } && MappingReader.IsEmpty(reader.Take("metrics")))
             problems.Warn(name.At, $"'{name.Value}' has no 'metrics': list its columns there, each with its 'usage'");
         if (sql is { })
             return query;
@@ -72,11 +72,8 @@ internal sealed class CustomQueriesReader(Problems problems)
                         problems.Add(usage.At, "'usage' belongs under the name of its column: indent it further");
                         continue;
                     }
-                    foreach (
-                        var (name, column) in LenientMappingReader
-                            .Open(entry, "an entry of 'metrics'", problems)
-                            .Entries
-                    )
+                    var entries = MappingReader.OpenLenient(entry, "an entry of 'metrics'", problems).Entries;
+ foreach (var (name, column) in entries)
                         columns[name.Value] = ReadColumn(name, column);
                 }
                 break;
@@ -89,7 +86,7 @@ internal sealed class CustomQueriesReader(Problems problems)
 
     CustomColumn ReadColumn(YamlNode.Text name, YamlNode item)
     {
-        var reader = LenientMappingReader.Open(item, $"the column '{name.Value}'", problems);
+        var reader = MappingReader.OpenLenient(item, $"the column '{name.Value}'", problems);
         var column = new CustomColumn
         {
             Name = name.Value,
@@ -97,8 +94,8 @@ internal sealed class CustomQueriesReader(Problems problems)
             Description = reader.TakeText("description")?.Value ?? "",
             Mapping = [.. ReadMapping(reader.Take("metric_mapping"))],
             Versions =
-                ReadVersions("supported_versions", reader.TakeText("supported_versions"))
-                ?? ReadVersions("pg_version", reader.TakeText("pg_version")),
+                ReadVersions(reader, "supported_versions")
+                ?? ReadVersions(reader, "pg_version"),
         };
         reader.ReportUnknownKeys();
         return column;
@@ -131,9 +128,9 @@ internal sealed class CustomQueriesReader(Problems problems)
 
     IEnumerable<MappedValue> ReadMapping(YamlNode? item)
     {
-        if (item is null or YamlNode.Text { Value: "" })
+        if (MappingReader.IsEmpty(item))
             yield break;
-        foreach (var (text, value) in LenientMappingReader.Open(item, "'metric_mapping'", problems).Entries)
+        foreach (var (text, value) in MappingReader.OpenLenient(item, "'metric_mapping'", problems).Entries)
         {
             if (
                 value is YamlNode.Text number
@@ -145,19 +142,9 @@ internal sealed class CustomQueriesReader(Problems problems)
         }
     }
 
-    TimeSpan ReadSeconds(Setting? setting)
+    VersionRange? ReadVersions(MappingReader reader, string key)
     {
-        if (setting is null)
-            return TimeSpan.Zero;
-        if (uint.TryParse(setting.Value, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds))
-            return TimeSpan.FromSeconds(seconds);
-        problems.Add(setting.At, $"'cache_seconds' must be a whole number, got '{setting.Value}'");
-        return TimeSpan.Zero;
-    }
-
-    VersionRange? ReadVersions(string key, Setting? setting)
-    {
-        if (setting is null)
+        if (reader.TakeText(key) is not { } setting)
             return null;
         var range = VersionRange.Parse(setting.Value);
         if (range is null)

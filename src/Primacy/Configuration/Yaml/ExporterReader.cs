@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Primacy.Configuration.PostgresExporter;
 using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
 using Primacy.Metrics.Exposition;
@@ -10,8 +8,6 @@ using Primacy.Metrics.Scraping;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>exporter:</c>, whose keys are named like postgres_exporter's flags.</summary>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="problems">Receives the errors.</param>
 internal sealed class ExporterReader(string directory, Problems problems)
 {
     static readonly TimeSpan TimeoutMin = TimeSpan.FromMilliseconds(100);
@@ -27,26 +23,26 @@ internal sealed class ExporterReader(string directory, Problems problems)
         // An empty value enables the defaults.
         if (item is YamlNode.Text { Value: "" or "true" })
             return new ExporterOptions();
-        if (MappingReader.Open(item, "'exporter'", problems) is not { } reader)
+        if (MappingReader.Open(item, "'exporter'", directory, problems) is not { } reader)
             return null;
         var (queries, files) = (new List<CustomQuery>(), new List<CustomQueryFile>());
-        foreach (var path in Texts(reader.Take("queries"), "queries", isSplit: false))
+        foreach (var path in ReadTexts(reader, "queries"))
             ReadFile(path, queries, files);
         ReadBlock(reader.Take("customMetrics"), queries);
         var times = new ScrapeTimeouts();
-        var timeout = DurationSyntax.Read("timeout", reader.TakeText("timeout"), TimeoutMin, TimeoutMax, problems);
-        var (collectors, statements) = ReadCollectors(reader.Take("collectors"));
+        var timeout = reader.TakeDuration("timeout", TimeoutMin, TimeoutMax);
+        var collectors = reader.TakeMapping("collectors");
         var options = new ExporterOptions
         {
-            Collectors = [.. collectors],
-            Statements = statements,
+            Collectors = collectors is null ? [] : [.. ReadCollectors(collectors)],
+            Statements = collectors is null ? new StatementFilter() : ReadStatements(collectors),
             Queries = [.. queries],
             Files = [.. files],
             Databases = new DatabaseFilter
             {
                 IsDiscoveryEnabled = reader.TakeFlag("autoDiscoverDatabases") ?? false,
-                Include = [.. Texts(reader.Take("includeDatabases"), "includeDatabases").Select(s => s.Value)],
-                Exclude = [.. Texts(reader.Take("excludeDatabases"), "excludeDatabases").Select(s => s.Value)],
+                Include = ReadNames(reader, "includeDatabases"),
+                Exclude = ReadNames(reader, "excludeDatabases"),
             },
             ConstantLabels = [.. ReadLabels(reader.Take("constantLabels"))],
             AuthModules = [.. new AuthModulesReader(directory, problems).Read(reader.Take("authModules"))],
@@ -102,22 +98,9 @@ internal sealed class ExporterReader(string directory, Problems problems)
         queries.AddRange(more);
     }
 
-    (List<CollectorSwitch> Collectors, StatementFilter Statements) ReadCollectors(YamlNode? item)
-    {
-        var collectors = new List<CollectorSwitch>();
-        if (item is null || MappingReader.Open(item, "'collectors'", problems) is not { } reader)
-            return (collectors, new StatementFilter());
-        foreach (var collector in BuiltInCollectors.All)
-        {
-            if (reader.Has(collector.Name))
-                collectors.Add(new CollectorSwitch(collector.Name, reader.TakeFlag(collector.Name) ?? false));
-            else
-                reader.Take(collector.Name);
-        }
-        var statements = ReadStatements(reader);
-        reader.ReportUnknownKeys();
-        return (collectors, statements);
-    }
+    static IEnumerable<CollectorSwitch> ReadCollectors(MappingReader reader) =>
+        BuiltInCollectors.All.Where(collector => reader.Take(collector.Name) is not null)
+            .Select(collector => new CollectorSwitch(collector.Name, reader.TakeFlag(collector.Name) ?? false));
 
     StatementFilter ReadStatements(MappingReader reader)
     {
@@ -126,22 +109,11 @@ internal sealed class ExporterReader(string directory, Problems problems)
         return new StatementFilter
         {
             HasText = reader.TakeFlag(of + "include_query") ?? false,
-            TextLength = ReadNumber(reader, of + "query_length") ?? defaults.TextLength,
-            Limit = ReadNumber(reader, of + "limit") ?? defaults.Limit,
-            ExcludedDatabases = [.. Names(of + "exclude_databases")],
-            ExcludedUsers = [.. Names(of + "exclude_users")],
+            TextLength = reader.TakeNumber(of + "query_length", 1, "a positive number") ?? defaults.TextLength,
+            Limit = reader.TakeNumber(of + "limit", 1, "a positive number") ?? defaults.Limit,
+            ExcludedDatabases = ReadNames(reader, of + "exclude_databases"),
+            ExcludedUsers = ReadNames(reader, of + "exclude_users"),
         };
-        IEnumerable<string> Names(string key) => Texts(reader.Take(key), key).Select(name => name.Value);
-    }
-
-    int? ReadNumber(MappingReader reader, string key)
-    {
-        if (reader.TakeText(key) is not { } setting)
-            return null;
-        if (int.TryParse(setting.Value, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0)
-            return number;
-        problems.Add(setting.At, $"'{key}' must be a positive number, got '{setting.Value}'");
-        return null;
     }
 
     /// <summary>Reads a mapping, or "a=b,c=d" as in postgres_exporter's flag.</summary>
@@ -176,22 +148,21 @@ internal sealed class ExporterReader(string directory, Problems problems)
         }
     }
 
-    /// <summary>Reads a single value, a comma-separated string, or a list.</summary>
-    List<Setting> Texts(YamlNode? item, string key, bool isSplit = true)
+    /// <summary>Reads a comma-separated string or a list.</summary>
+    EquatableArray<string> ReadNames(MappingReader reader, string key) =>
+        reader.Take(key) is YamlNode.Text { Value.Length: > 0 } text
+            ? [.. text.Value.Split(',', StringSplitOptions.TrimEntries)]
+            : [.. ReadTexts(reader, key).Select(name => name.Value)];
+
+    /// <summary>Reads a single value or a list, which may be empty.</summary>
+    List<Setting> ReadTexts(MappingReader reader, string key)
     {
-        switch (item)
-        {
-            case null:
-                return [];
-            case YamlNode.Text { Value.Length: > 0 } text:
-                return isSplit
-                    ? [.. text.Value.Split(',', StringSplitOptions.TrimEntries).Select(s => new Setting(s, text.At))]
-                    : [new Setting(text.Value, text.At)];
-            case YamlNode.Sequence list when list.Items.All(one => one is YamlNode.Text { Value.Length: > 0 }):
-                return [.. list.Items.Cast<YamlNode.Text>().Select(text => new Setting(text.Value, text.At))];
-            default:
-                problems.Add(item.At, $"'{key}' must be a single value or a list of values");
-                return [];
-        }
+        var item = reader.Take(key);
+        if (item is YamlNode.Text { Value.Length: > 0 } text)
+            return [text.ToSetting()];
+        var texts = (item as YamlNode.Sequence)?.ToSettings();
+        if (item is not null && texts is null)
+            problems.Add(item.At, $"'{key}' must be a single value or a list of values");
+        return texts ?? [];
     }
 }

@@ -1,87 +1,53 @@
-using System.Globalization;
 using Primacy.Configuration.Libpq;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.Repair;
 
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>kubernetes:</c>, the discovery of clusters.</summary>
-/// <param name="defaults">The default connection parameters of the file.</param>
-/// <param name="timingDefaults">The default timings of the file.</param>
-/// <param name="repairDefaults">The default repair settings of the file.</param>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="environment">The environment of the process.</param>
-/// <param name="problems">Receives the errors.</param>
-internal sealed class KubernetesReader(
-    ConnectionLayer defaults,
-    ClusterTimings timingDefaults,
-    RepairSettings repairDefaults,
-    string directory,
-    ProcessEnvironment environment,
-    Problems problems
-)
+internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironment environment, Problems problems)
 {
     static readonly TimeSpan ForgetMax = TimeSpan.FromDays(365);
 
-    /// <param name="item">The value of the key; null turns discovery off.</param>
-    public (KubernetesOptions Kubernetes, DiscoveredClusterDefaults Defaults)? Read(YamlNode? item)
+    /// <summary>Returns null if discovery is off.</summary>
+    public (KubernetesOptions Kubernetes, DiscoveredClusterDefaults Defaults)? Read(MappingReader file)
     {
-        switch (item)
-        {
-            case null or YamlNode.Text { Value: "false" }:
-                return null;
-            case YamlNode.Text { Value: "true" }:
-                var discovered = Defaults(new ConnectionLayer(), timingDefaults);
-                WarnAboutPassword(item.At, new KubernetesOptions(), discovered.Connection);
-                return (new KubernetesOptions(), discovered);
-            case YamlNode.Mapping:
-                return Read(MappingReader.Open(item, "'kubernetes'", problems)!);
-            default:
-                problems.Add(item.At, "'kubernetes' must be true, false or a mapping");
-                return null;
-        }
-    }
-
-    (KubernetesOptions, DiscoveredClusterDefaults) Read(MappingReader reader)
-    {
-        var parts = ConnectionKeysReader.Read(reader);
-        ConnectionKeysReader.ResolvePaths(parts, directory);
-        var timings = ClusterTimings.Read(reader, problems).WithDefaults(timingDefaults);
-        var (patroni, repmgr) = (reader.TakeFlag("patroniApi"), reader.TakeFlag("repmgr"));
-        var pgpool = reader.TakeFlag("pgpool");
+        if (file.TakeFeature("kubernetes") is not { } reader)
+            return null;
+        var (parts, timings, repair) = ClusterDefaults.Read(reader, defaults);
         var options = new KubernetesOptions
         {
-            Kubeconfig = reader.TakeText("kubeconfig") is { } file ? Path.GetFullPath(file.Value, directory) : null,
+            Kubeconfig = reader.TakePath("kubeconfig"),
             Context = reader.TakeText("context")?.Value,
-            TokenFile = reader.TakeText("tokenFile") is { } token ? Path.GetFullPath(token.Value, directory) : null,
+            TokenFile = reader.TakePath("tokenFile"),
             Namespaces = ReadNamespaces(reader.TakeTexts("namespaces")),
             Excluded = ReadExcluded(reader.TakeTexts("exclude")),
             Presets = ReadPresets(reader),
-            Selectors = ReadSelectors(reader.TakeList("selectors")),
-            Forget =
-                DurationSyntax.Read("forget", reader.TakeText("forget"), TimeSpan.Zero, ForgetMax, problems)
-                ?? KubernetesOptions.ForgetDefault,
-            Secret = ReadSecret(reader.Take("secret")),
+            Selectors = ReadSelectors(reader),
+            Forget = reader.TakeDuration("forget", TimeSpan.Zero, ForgetMax) ?? KubernetesOptions.ForgetDefault,
+            Secret = ReadSecret(reader),
             WritesEvents = reader.TakeFlag("events") ?? true,
         };
-        var repair = RepairSettings.Read(reader, directory, problems, repairDefaults);
-        var defaults = Defaults(parts, timings) with
+        var layers = new ConnectionLayers([parts, defaults.Connection], environment, problems);
+        var discovered = new DiscoveredClusterDefaults
         {
-            QueriesPatroni = patroni ?? true,
-            QueriesRepmgr = repmgr,
-            QueriesPgpool = pgpool,
+            Connection = ConnectionReader.Read(layers, problems),
+            Interval = timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
+            Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
+            Policy = timings.ToPolicy(),
+            QueriesPatroni = reader.TakeFlag("patroniApi") ?? true,
+            QueriesRepmgr = reader.TakeFlag("repmgr"),
+            QueriesPgpool = reader.TakeFlag("pgpool"),
             TrustedNamespaces = options.Namespaces,
-            Repair = repair.Mode ?? RepairMode.Observe,
+            Repair = repair.Mode,
             RepairLogin = repair.Login,
             RepairOptions = repair.Options,
         };
-        WarnAboutPassword(reader.At, options, defaults.Connection);
-        reader.ReportUnknownKeys();
-        return (options, defaults);
+        WarnAboutPassword(reader.At, options, discovered.Connection);
+        return (options, discovered);
     }
 
     void WarnAboutPassword(SourceLocation at, KubernetesOptions options, ConnectionSettings connection)
@@ -95,21 +61,6 @@ internal sealed class KubernetesReader(
                 "discovered servers do not get the configured password: name the 'namespaces' that may have it, or use 'secret'"
             );
     }
-
-    DiscoveredClusterDefaults Defaults(ConnectionLayer parts, ClusterTimings timings) =>
-        new()
-        {
-            Connection = ConnectionReader.Read(
-                new ConnectionLayers([parts, defaults], environment, problems),
-                problems
-            ),
-            Interval = timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
-            Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
-            Policy = timings.ToPolicy(),
-            Repair = repairDefaults.Mode ?? RepairMode.Observe,
-            RepairLogin = repairDefaults.Login,
-            RepairOptions = repairDefaults.Options,
-        };
 
     EquatableArray<string> ReadNamespaces(IReadOnlyList<Setting> settings)
     {
@@ -125,14 +76,12 @@ internal sealed class KubernetesReader(
         return [.. settings.Select(setting => setting.Value).Distinct()];
     }
 
-    EquatableArray<string> ReadPresets(MappingReader reader)
+    /// <summary>Returns null for all presets.</summary>
+    EquatableArray<string>? ReadPresets(MappingReader reader)
     {
         string[] known = [.. BuiltInPresets.All.Select(preset => preset.Name)];
-        if (!reader.Has("presets"))
-        {
-            reader.Take("presets");
-            return [.. known];
-        }
+        if (reader.Take("presets") is null)
+            return null;
         if (reader.Take("presets") is YamlNode.Text { Value: "none" })
             return [];
         var settings = reader.TakeTexts("presets");
@@ -141,27 +90,20 @@ internal sealed class KubernetesReader(
         return [.. known.Where(name => settings.Any(setting => setting.Value == name))];
     }
 
-    EquatableArray<SelectorOptions> ReadSelectors(YamlNode.Sequence? list)
+    EquatableArray<SelectorOptions> ReadSelectors(MappingReader kubernetes)
     {
         var selectors = new List<SelectorOptions>();
-        foreach (var item in list?.Items ?? [])
+        foreach (var reader in kubernetes.TakeMappings("selectors"))
         {
-            if (MappingReader.Open(item, "an entry of 'selectors'", problems) is not { } reader)
-                continue;
-            var (name, pods, cluster) = (
-                ReadRequired(reader, "name"),
-                ReadRequired(reader, "pods"),
-                ReadRequired(reader, "cluster")
-            );
+            var name = reader.TakeRequired("name");
             var selector = new SelectorOptions
             {
                 Name = name?.Value ?? "",
-                Pods = pods?.Value ?? "",
-                Cluster = cluster?.Value ?? "",
+                Pods = reader.TakeRequired("pods")?.Value ?? "",
+                Cluster = reader.TakeRequired("cluster")?.Value ?? "",
                 Port = reader.TakeText("port")?.Value,
                 RoleLabel = reader.TakeText("role")?.Value,
             };
-            reader.ReportUnknownKeys();
             if (name is { } && (selectors.Exists(s => s.Name == name.Value) || IsPreset(name.Value)))
                 problems.Add(name.At, $"duplicate name '{name.Value}' of a selector or preset");
             selectors.Add(selector);
@@ -169,17 +111,10 @@ internal sealed class KubernetesReader(
         return [.. selectors];
     }
 
-    Setting? ReadRequired(MappingReader reader, string key)
-    {
-        var setting = reader.TakeText(key);
-        if (!reader.Has(key))
-            problems.Add(reader.At, $"'{key}' is required");
-        return setting;
-    }
-
     /// <summary>Reads <c>secret: preset</c> or <c>secret: {name, userKey, passwordKey}</c>.</summary>
-    SecretOptions? ReadSecret(YamlNode? item)
+    SecretOptions? ReadSecret(MappingReader kubernetes)
     {
+        var item = kubernetes.Take("secret");
         if (item is null or YamlNode.Text { Value: "none" })
             return null;
         if (item is YamlNode.Text { Value: "preset" })
@@ -192,10 +127,8 @@ internal sealed class KubernetesReader(
             );
             return null;
         }
-        var reader = MappingReader.Open(item, "'secret'", problems)!;
-        var (name, user) = (reader.TakeText("name"), reader.TakeText("userKey"));
-        var password = reader.TakeText("passwordKey");
-        reader.ReportUnknownKeys();
+        var reader = kubernetes.TakeMapping("secret")!;
+        var (name, user, password) = (reader.TakeText("name"), reader.TakeText("userKey"), reader.TakeText("passwordKey"));
         if (!reader.Has("name"))
             problems.Add(reader.At, "'name' of the Secret is required, such as {cluster}-primacy");
         return new SecretOptions(new SecretReference(name?.Value ?? "", user?.Value, [password?.Value ?? "password"]));
@@ -208,7 +141,7 @@ internal sealed class KubernetesReader(
 }
 
 /// <summary>Reads <c>leadership:</c>, the coordination of several replicas.</summary>
-internal sealed class LeadershipReader(Problems problems)
+internal static class LeadershipReader
 {
     static readonly TimeSpan DurationMin = TimeSpan.FromSeconds(5);
     static readonly TimeSpan DurationMax = TimeSpan.FromMinutes(2);
@@ -217,57 +150,29 @@ internal sealed class LeadershipReader(Problems problems)
     /// <summary>Well below the 30 s after which a cluster counts as no longer checked.</summary>
     static readonly TimeSpan BackupMax = TimeSpan.FromSeconds(10);
 
-    /// <param name="item">The value of the key; null means that there is only one replica.</param>
-    public LeadershipOptions? Read(YamlNode? item)
+    /// <summary>Returns null if there is only one replica.</summary>
+    public static LeadershipOptions? Read(MappingReader file)
     {
-        switch (item)
-        {
-            case null or YamlNode.Text { Value: "false" }:
-                return null;
-            case YamlNode.Text { Value: "true" }:
-                return new LeadershipOptions();
-            case YamlNode.Mapping:
-                return Read(MappingReader.Open(item, "'leadership'", problems)!);
-            default:
-                problems.Add(item.At, "'leadership' must be true, false or a mapping");
-                return null;
-        }
-    }
-
-    LeadershipOptions Read(MappingReader reader)
-    {
-        var options = new LeadershipOptions();
-        options = options with
-        {
-            Lease = Name(reader.TakeText("lease")) ?? options.Lease,
-            Namespace = Name(reader.TakeText("namespace")),
-            Duration =
-                DurationSyntax.Read("duration", reader.TakeText("duration"), DurationMin, DurationMax, problems)
-                ?? options.Duration,
-            ReplicasPerCluster = ReadReplicas(reader.TakeText("replicasPerCluster")),
-            BackupInterval =
-                DurationSyntax.Read("backupInterval", reader.TakeText("backupInterval"), BackupMin, BackupMax, problems)
-                ?? options.BackupInterval,
-        };
-        reader.ReportUnknownKeys();
-        return options;
-    }
-
-    int? ReadReplicas(Setting? setting)
-    {
-        if (setting is null or { Value: "all" })
+        if (file.TakeFeature("leadership") is not { } reader)
             return null;
-        if (int.TryParse(setting.Value, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0)
-            return count;
-        problems.Add(setting.At, $"'replicasPerCluster' must be a number from 1, or all, got '{setting.Value}'");
-        return null;
+        var options = new LeadershipOptions();
+        var isAll = reader.Take("replicasPerCluster") is YamlNode.Text { Value: "all" };
+        return options with
+        {
+            Lease = ReadName(reader, "lease") ?? options.Lease,
+            Namespace = ReadName(reader, "namespace"),
+            Duration = reader.TakeDuration("duration", DurationMin, DurationMax) ?? options.Duration,
+            ReplicasPerCluster = isAll ? null : reader.TakeNumber("replicasPerCluster", 1, "a number from 1, or all"),
+            BackupInterval = reader.TakeDuration("backupInterval", BackupMin, BackupMax) ?? options.BackupInterval,
+        };
     }
 
-    string? Name(Setting? setting)
+    static string? ReadName(MappingReader reader, string key)
     {
+        var setting = reader.TakeText(key);
         if (setting is null || IsName(setting.Value))
             return setting?.Value;
-        problems.Add(setting.At, $"invalid Kubernetes name '{setting.Value}': use up to 63 of a-z, 0-9, '-' and '.'");
+        reader.Problems.Add(setting.At, $"invalid Kubernetes name '{setting.Value}': use up to 63 of a-z, 0-9, '-' and '.'");
         return null;
     }
 

@@ -6,10 +6,8 @@ using Primacy.Postgres;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>managers:</c> of a cluster.</summary>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="environment">The environment of the process.</param>
-/// <param name="problems">Receives the errors.</param>
-internal sealed class ManagersReader(string directory, ProcessEnvironment environment, Problems problems)
+/// <remarks>The layers are the connection parameters of the members, in order of precedence.</remarks>
+internal sealed class ManagersReader(IReadOnlyList<ConnectionLayer> layers, ProcessEnvironment environment, Problems problems)
 {
     /// <summary>The default port of pgpool, whose host may also run PostgreSQL.</summary>
     const string PgpoolPortDefault = "9999";
@@ -17,10 +15,9 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
     /// <summary>Parameters that a pgpool does not inherit from the members of the cluster.</summary>
     static readonly string[] AddressKeywords = ["host", "hostaddr", "port"];
 
-    /// <param name="item">The value of the key; null when it is missing.</param>
-    /// <param name="layers">The connection parameters of the members, in order of precedence.</param>
-    public ManagerOptions Read(YamlNode? item, IReadOnlyList<ConnectionLayer> layers)
+    public ManagerOptions Read(MappingReader cluster)
     {
+        var item = cluster.Take("managers");
         if (item is YamlNode.Text { Value: "none" })
             return new ManagerOptions { IsNone = true };
         if (item is YamlNode.Text { Value: var value })
@@ -28,143 +25,96 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
             problems.Add(item.At, $"'managers' must be none, or a mapping such as {{ repmgr: true }}, got '{value}'");
             return ManagerOptions.None;
         }
-        if (item is null || MappingReader.Open(item, "'managers'", problems) is not { } reader)
+        if (cluster.TakeMapping("managers") is not { } reader)
             return ManagerOptions.None;
-        var managers = new ManagerOptions
+        var pgpools = ReadPgpools(reader);
+        return new ManagerOptions
         {
-            Patroni = ReadPatroni(reader.Take("patroni")),
-            Repmgr = ReadRepmgr(reader.Take("repmgr")),
-            Pgpools = ReadPgpools(reader.TakeList("pgpool"), layers),
-            PgAutoFailover = ReadPgAutoFailover(reader.Take("pgAutoFailover"), layers),
+            Patroni = ReadPatroni(reader),
+            Repmgr = ReadRepmgr(reader),
+            Pgpools = pgpools,
+            PgAutoFailover = ReadPgAutoFailover(reader),
+            Pcp = ReadPcp(reader, pgpools),
         };
-        var pcp = ReadPcp(reader.Take("pcp"), reader.Has("pgpool"), managers.Pgpools);
-        reader.ReportUnknownKeys();
-        return managers with { Pcp = pcp };
     }
 
-    PcpOptions? ReadPcp(YamlNode? item, bool hasPgpool, EquatableArray<ConnectionSettings> pgpools)
+    PcpOptions? ReadPcp(MappingReader managers, EquatableArray<ConnectionSettings> pgpools)
     {
-        if (item is null || MappingReader.Open(item, "'pcp'", problems) is not { } reader)
+        if (managers.TakeMapping("pcp") is not { } reader)
             return null;
-        if (!hasPgpool)
+        if (!managers.Has("pgpool"))
             problems.Add(reader.At, "'pcp' requires 'pgpool', which lists the hosts");
         else if (pgpools.DistinctBy(pgpool => pgpool.Host).Count() < pgpools.Count)
             problems.Add(reader.At, "'pcp' has one port, so each pgpool must have a host of its own");
-        var (port, user, file) = (reader.TakeText("port"), reader.TakeText("user"), reader.TakeText("passwordFile"));
-        reader.ReportUnknownKeys();
-        ushort number = PcpOptions.PortDefault;
-        if (port is { } && !(ushort.TryParse(port.Value, CultureInfo.InvariantCulture, out number) && number > 0))
-            problems.Add(port.At, $"'port' must be a number from 1 to 65535, got '{port.Value}'");
+        var port = reader.TakeValue("port", "a number from 1 to 65535", ParsePort) ?? PcpOptions.PortDefault;
+        var (user, file) = (reader.TakeText("user"), reader.TakePath("passwordFile"));
         if (!reader.Has("user") || !reader.Has("passwordFile"))
             problems.Add(reader.At, "'pcp' requires 'user' and 'passwordFile': a login in pgpool's pcp.conf");
-        return user is null || file is null ? null : new PcpOptions(number, user.Value, Absolute(file)!);
+        return user is null || file is null ? null : new PcpOptions(port, user.Value, file);
     }
 
-    PatroniOptions? ReadPatroni(YamlNode? item)
+    static ushort? ParsePort(string text) => ushort.TryParse(text, CultureInfo.InvariantCulture, out var port) && port > 0 ? port : null;
+
+    PatroniOptions? ReadPatroni(MappingReader managers)
     {
-        if (item is null)
+        if (managers.Take("patroni") is YamlNode.Sequence)
+            return new PatroniOptions { Urls = ReadUrls(managers, "patroni") };
+        if (managers.TakeMapping("patroni") is not { } reader)
             return null;
-        if (item is YamlNode.Sequence list)
-            return new PatroniOptions { Urls = ReadUrls(list) };
-        if (MappingReader.Open(item, "'patroni'", problems) is not { } reader)
-            return null;
-        var urls = reader.TakeList("urls");
-        if (!reader.Has("urls"))
-            problems.Add(reader.At, "'urls' is required: a list such as [http://db1:8008, http://db2:8008]");
+        reader.Require("urls", "a list such as [http://db1:8008, http://db2:8008]");
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
         if (username is null != passwordFile is null)
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
-        var (certificate, key) = (reader.TakeText("cert"), reader.TakeText("key"));
+        var (certificate, key) = (reader.TakePath("cert"), reader.TakeText("key"));
         if (key is { } && certificate is null)
             problems.Add(key.At, "'key' requires 'cert'");
-        var options = new PatroniOptions
+        return new PatroniOptions
         {
-            Urls = urls is null ? [] : ReadUrls(urls),
-            AuthorityFile = Absolute(reader.TakeText("ca")),
-            CertificateFile = Absolute(certificate),
-            KeyFile = Absolute(key),
+            Urls = ReadUrls(reader, "urls"),
+            AuthorityFile = reader.TakePath("ca"),
+            CertificateFile = certificate,
+            KeyFile = reader.ToPath(key),
             Username = username?.Value,
-            PasswordFile = Absolute(passwordFile),
+            PasswordFile = reader.ToPath(passwordFile),
         };
-        reader.ReportUnknownKeys();
-        return options;
     }
 
-    EquatableArray<Uri> ReadUrls(YamlNode.Sequence list)
+    EquatableArray<Uri> ReadUrls(MappingReader reader, string key)
     {
-        if (list.Items.Count == 0)
-            problems.Add(list.At, "'patroni' must not be empty");
         var urls = new List<Uri>();
-        foreach (var setting in Texts(list, "a URL of Patroni"))
+        foreach (var setting in reader.ToTexts(reader.TakeList(key), "a URL of Patroni"))
             PatroniUrlReader.Add(urls, setting, problems);
         return [.. urls];
     }
 
-    /// <summary>Reads <c>repmgr: true</c> or <c>repmgr: {database: …}</c>.</summary>
-    RepmgrOptions? ReadRepmgr(YamlNode? item)
-    {
-        switch (item)
-        {
-            case null or YamlNode.Text { Value: "false" }:
-                return null;
-            case YamlNode.Text { Value: "true" }:
-                return new RepmgrOptions(RepmgrOptions.DatabaseDefault);
-            case YamlNode.Mapping:
-                var reader = MappingReader.Open(item, "'repmgr'", problems)!;
-                var database = reader.TakeText("database");
-                reader.ReportUnknownKeys();
-                return new RepmgrOptions(database?.Value ?? RepmgrOptions.DatabaseDefault);
-            default:
-                problems.Add(item.At, "'repmgr' must be true, false, or a mapping with the 'database' of its metadata");
-                return null;
-        }
-    }
+    static RepmgrOptions? ReadRepmgr(MappingReader managers) =>
+        managers.TakeFeature("repmgr", "true, false, or a mapping with the 'database' of its metadata") is { } reader
+            ? new RepmgrOptions(reader.TakeText("database")?.Value ?? RepmgrOptions.DatabaseDefault)
+            : null;
 
-    EquatableArray<ConnectionSettings> ReadPgpools(YamlNode.Sequence? list, IReadOnlyList<ConnectionLayer> layers)
+    EquatableArray<ConnectionSettings> ReadPgpools(MappingReader managers)
     {
-        if (list is null)
+        if (managers.TakeList("pgpool") is not { } list)
             return [];
         var port = new ConnectionLayer();
         port.Set("port", new Setting(PgpoolPortDefault, list.At));
         ConnectionLayer[] inherited = [.. layers.Select(layer => layer.Without(AddressKeywords)), port];
-        return
-        [
-            .. Texts(list, "a pgpool")
-                .SelectMany(text => ReadConnections(text, inherited, "pgpool", "host=pool1 port=9999")),
-        ];
+        var texts = managers.ToTexts(list, "a pgpool");
+        return [.. texts.SelectMany(text => ReadConnections(managers, text, inherited, "pgpool", "host=pool1 port=9999"))];
     }
 
     /// <summary>Reads <c>pgAutoFailover: host=monitor</c>, or a mapping with further keys.</summary>
-    PgAutoFailoverOptions? ReadPgAutoFailover(YamlNode? item, IReadOnlyList<ConnectionLayer> layers)
+    PgAutoFailoverOptions? ReadPgAutoFailover(MappingReader managers)
     {
-        if (item is null)
+        if (managers.TakeMapping("pgAutoFailover", shorthandKey: "monitor") is not { } reader)
             return null;
-        if (item is YamlNode.Text { Value.Length: > 0 } text)
-            return CreatePgAutoFailover(new Setting(text.Value, text.At), null, null, layers);
-        if (MappingReader.Open(item, "'pgAutoFailover'", problems) is not { } reader)
+        var formation = reader.TakeText("formation")?.Value ?? PgAutoFailoverOptions.FormationDefault;
+        var group = reader.TakeNumber("group", 0, "a whole number") ?? 0;
+        if (reader.TakeText("monitor") is not { } monitor)
+        {
+            problems.Add(reader.At, "'monitor' is required: a connection string such as 'host=monitor'");
             return null;
-        var (monitor, formation, group) = (
-            reader.TakeText("monitor"),
-            reader.TakeText("formation"),
-            reader.TakeText("group")
-        );
-        reader.ReportUnknownKeys();
-        if (monitor is { })
-            return CreatePgAutoFailover(monitor, formation, group, layers);
-        problems.Add(reader.At, "'monitor' is required: a connection string such as 'host=monitor'");
-        return null;
-    }
-
-    PgAutoFailoverOptions? CreatePgAutoFailover(
-        Setting monitor,
-        Setting? formation,
-        Setting? group,
-        IReadOnlyList<ConnectionLayer> layers
-    )
-    {
-        var number = 0;
-        if (group is { } && !int.TryParse(group.Value, NumberStyles.None, CultureInfo.InvariantCulture, out number))
-            problems.Add(group.At, $"'group' must be a whole number, got '{group.Value}'");
+        }
         var database = new ConnectionLayer();
         database.Set("dbname", new Setting(PgAutoFailoverOptions.DatabaseDefault, monitor.At));
         ConnectionLayer[] inherited =
@@ -172,33 +122,31 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
             .. layers.Select(layer => layer.Without([.. AddressKeywords, "dbname"])),
             database,
         ];
-        ConnectionSettings[] servers = [.. ReadConnections(monitor, inherited, "the monitor", "host=monitor")];
+        ConnectionSettings[] servers = [.. ReadConnections(reader, monitor, inherited, "the monitor", "host=monitor")];
         if (servers.Length > 1)
             problems.Add(monitor.At, "pg_auto_failover has one monitor: give one host");
-        return servers is [var server, ..]
-            ? new PgAutoFailoverOptions(server, formation?.Value ?? PgAutoFailoverOptions.FormationDefault, number)
-            : null;
+        return servers.Length == 0 ? null : new PgAutoFailoverOptions(servers[0], formation, group);
     }
 
     /// <summary>Reads the servers of a connection string, which overrides the settings of the cluster.</summary>
     IEnumerable<ConnectionSettings> ReadConnections(
-        Setting text,
+        MappingReader reader, Setting text,
         ConnectionLayer[] inherited,
         string name,
         string example
     )
     {
         var own = ConnectionLayer.FromString(text, problems);
-        ConnectionKeysReader.ResolvePaths(own, directory);
-        var layers = new ConnectionLayers([own.AddService(environment, problems), .. inherited], environment, problems);
-        if (layers.FindExplicit("host") is null && layers.FindExplicit("hostaddr") is null)
+        ConnectionKeysReader.ResolvePaths(own, reader.Directory);
+        var all = new ConnectionLayers([own.AddService(environment, problems), .. inherited], environment, problems);
+        if (all.FindExplicit("host") is null && all.FindExplicit("hostaddr") is null)
         {
             problems.Add(text.At, $"the host of {name} is required: use a connection string such as '{example}'");
             return [];
         }
-        var settings = ConnectionReader.Read(layers, problems);
+        var settings = ConnectionReader.Read(all, problems);
         return ServerAddressReader
-            .Read(layers, problems)
+            .Read(all, problems)
             .Select(server =>
                 settings with
                 {
@@ -208,21 +156,6 @@ internal sealed class ManagersReader(string directory, ProcessEnvironment enviro
                 }
             );
     }
-
-    List<Setting> Texts(YamlNode.Sequence list, string name)
-    {
-        var texts = new List<Setting>();
-        foreach (var item in list.Items)
-        {
-            if (item is YamlNode.Text { Value.Length: > 0 } text)
-                texts.Add(new Setting(text.Value, text.At));
-            else
-                problems.Add(item.At, $"{name} must be a single value, got {item.Kind}");
-        }
-        return texts;
-    }
-
-    string? Absolute(Setting? path) => path is null ? null : Path.GetFullPath(path.Value, directory);
 }
 
 /// <summary>Reads the URLs of Patroni's REST API.</summary>

@@ -1,74 +1,127 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Numerics;
+
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>
 /// Reads the keys of a mapping one by one. Keys that are never read are unknown, so the valid keys are listed only
-/// once, where they are read.
+/// once, where they are read. A value is null when its key is missing or, with an error, when it is invalid.
 /// </summary>
+/// <remarks>
+/// A lenient reader follows postgres_exporter: an empty value counts as missing, unknown keys are ignored with a
+/// warning, the last of duplicate keys is used, and merged keys ("&lt;&lt;: *anchor") apply where the merge is written.
+/// </remarks>
 internal sealed class MappingReader
 {
-    readonly Dictionary<string, YamlNode> _values = [];
-    readonly List<YamlNode.Text> _keys = [];
+    readonly OrderedDictionary<string, (YamlNode.Text Key, YamlNode Value)> _entries = [];
     readonly SortedSet<string> _known = new(StringComparer.Ordinal);
-    readonly Problems _problems;
+    readonly List<MappingReader> _children = [];
+    readonly bool _isLenient;
 
-    MappingReader(YamlNode.Mapping mapping, Problems problems)
+    MappingReader(YamlNode item, string directory, Problems problems, bool isLenient)
     {
-        _problems = problems;
-        At = mapping.At;
-        foreach (var (key, value) in mapping.Entries)
+        (At, Directory, Problems, _isLenient) = (item.At, directory, problems, isLenient);
+        var seen = new HashSet<string>();
+        foreach (var (key, value, isMerged) in Flatten(item as YamlNode.Mapping))
         {
-            if (_values.TryAdd(key.Value, value))
-                _keys.Add(key);
-            else
+            var isDuplicate = !isMerged && !seen.Add(key.Value);
+            if (isDuplicate && !isLenient)
+            {
                 problems.Add(key.At, $"duplicate key '{key.Value}'");
+                continue;
+            }
+            if (isDuplicate)
+                problems.Warn(key.At, $"duplicate key '{key.Value}': the last one is used");
+            _entries[key.Value] = (key, value);
         }
     }
 
     public SourceLocation At { get; }
 
+    /// <summary>The directory of the file, for relative paths.</summary>
+    public string Directory { get; }
+
+    public Problems Problems { get; }
+
+    /// <summary>The entries in order, for a mapping with arbitrary keys.</summary>
+    public IEnumerable<(YamlNode.Text Key, YamlNode Value)> Entries => _entries.Values;
+
     /// <summary>Returns a reader of a mapping; null, with an error, for any other item.</summary>
-    public static MappingReader? Open(YamlNode item, string name, Problems problems)
+    public static MappingReader? Open(YamlNode item, string name, string directory, Problems problems) =>
+        IsMapping(item, name, problems) ? new MappingReader(item, directory, problems, isLenient: false) : null;
+
+    /// <summary>Returns a lenient reader, which is empty for an empty item or, with an error, an invalid one.</summary>
+    public static MappingReader OpenLenient(YamlNode item, string name, Problems problems)
     {
-        if (item is YamlNode.Mapping mapping)
-            return new MappingReader(mapping, problems);
-        problems.Add(item.At, $"{name} must be a mapping, got {item.Kind}");
-        return null;
+        if (!IsEmpty(item))
+            IsMapping(item, name, problems);
+        return new MappingReader(item, "", problems, isLenient: true);
     }
 
-    /// <summary>The keys in order, for a mapping with arbitrary keys.</summary>
-    public IReadOnlyList<string> Keys => [.. _keys.Select(key => key.Value)];
+    public static bool IsEmpty([NotNullWhen(false)] YamlNode? item) => item is null or YamlNode.Text { Value: "" };
 
-    public bool Has(string key) => _values.ContainsKey(key);
+    /// <summary>Returns a reader of a nested mapping, whose unknown keys are reported with those of this one.</summary>
+    public MappingReader? Open(YamlNode item, string name) => IsMapping(item, name, Problems) ? AddChild(item) : null;
+
+    public bool Has(string key) => _entries.ContainsKey(key);
+
+    /// <summary>Reports a missing key, with a hint about its value. Returns this reader.</summary>
+    public MappingReader Require(string key, string? hint = null)
+    {
+        if (!Has(key))
+            Problems.Add(At, hint is null ? $"'{key}' is required" : $"'{key}' is required: {hint}");
+        return this;
+    }
 
     public YamlNode? Take(string key)
     {
         _known.Add(key);
-        return _values.GetValueOrDefault(key);
+        return _entries.GetValueOrDefault(key).Value;
     }
 
-    /// <summary>
-    /// Returns a single value; null when it is missing, or, with an error, when it is something else.
-    /// </summary>
-    public Setting? TakeText(string key)
+    public Setting? TakeText(string key) =>
+        Take(key) is { } item && !(_isLenient && IsEmpty(item)) ? ToText(item, $"'{key}'") : null;
+
+    public Setting? TakeRequired(string key, string? hint = null) => Require(key, hint).TakeText(key);
+
+    /// <summary>Returns a single value; an empty one counts as missing.</summary>
+    public Setting? TakeOptional(string key) => IsEmpty(Take(key)) ? null : TakeText(key);
+
+    /// <summary>Returns an absolute path.</summary>
+    public string? TakePath(string key) => ToPath(TakeText(key));
+
+    /// <summary>Parses a single value. The error says that it "must be" what is expected.</summary>
+    public T? TakeValue<T>(string key, string expected, Func<string, T?> parse)
+        where T : struct
     {
-        switch (Take(key))
-        {
-            case null:
-                return null;
-            case YamlNode.Text { Value.Length: > 0 } text:
-                return new Setting(text.Value, text.At);
-            case var other:
-                _problems.Add(other.At, $"'{key}' must be a single value, got {other.Kind}");
-                return null;
-        }
+        if (TakeText(key) is not { } setting)
+            return null;
+        var value = parse(setting.Value);
+        if (value is null)
+            Problems.Add(setting.At, $"'{key}' must be {expected}, got '{setting.Value}'");
+        return value;
     }
 
-    /// <summary>Returns a boolean; null when it is missing or, with an error, invalid.</summary>
-    public bool? TakeFlag(string key) => YamlBoolean.Read(key, TakeText(key), _problems);
+    public bool? TakeFlag(string key) => TakeValue(key, "true or false", YamlBoolean.Parse);
 
-    /// <summary>
-    /// Returns the values of a list, or a single value as a list; empty, with an error, for anything else.
-    /// </summary>
+    public T? TakeNumber<T>(string key, T min, string expected)
+        where T : struct, IBinaryInteger<T> =>
+        TakeValue<T>(key, expected, text =>
+            T.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min ? number : null);
+
+    public T? TakeChoice<T>(string key, params (string Word, T Value)[] choices)
+        where T : struct
+    {
+        string[] words = [.. choices.Select(choice => choice.Word)];
+        return TakeValue<T>(key, $"{string.Join(", ", words[..^1])} or {words[^1]}",
+            text => words.Contains(text) ? choices[words.IndexOf(text)].Value : null);
+    }
+
+    public TimeSpan? TakeDuration(string key, TimeSpan min, TimeSpan max) =>
+        DurationSyntax.Read(key, TakeText(key), min, max, Problems);
+
+    /// <summary>Returns the values of a list, or a single value as a list.</summary>
     public IReadOnlyList<Setting> TakeTexts(string key)
     {
         switch (Take(key))
@@ -76,51 +129,129 @@ internal sealed class MappingReader
             case null:
                 return [];
             case YamlNode.Text { Value.Length: > 0 } text:
-                return [new Setting(text.Value, text.At)];
-            case YamlNode.Sequence { Items.Count: > 0 } list:
-                foreach (var item in list.Items.Where(item => item is not YamlNode.Text { Value.Length: > 0 }))
-                    _problems.Add(item.At, $"'{key}' must be a list of single values, got {item.Kind} in it");
-                return [.. list.Items.OfType<YamlNode.Text>().Select(text => new Setting(text.Value, text.At))];
-            case YamlNode.Sequence empty:
-                _problems.Add(empty.At, $"'{key}' must not be empty");
-                return [];
+                return [text.ToSetting()];
+            case YamlNode.Sequence:
+                var items = TakeList(key)?.Items ?? [];
+                foreach (var item in items.Where(item => item is not YamlNode.Text { Value.Length: > 0 }))
+                    Problems.Add(item.At, $"'{key}' must be a list of single values, got {item.Kind} in it");
+                return [.. items.OfType<YamlNode.Text>().Select(text => text.ToSetting())];
             case var other:
-                _problems.Add(other.At, $"'{key}' must be a list of single values, got {other.Kind}");
+                Problems.Add(other.At, $"'{key}' must be a list of single values, got {other.Kind}");
                 return [];
         }
     }
 
-    /// <summary>
-    /// Returns a list; null when it is missing, or, with an error, when it is empty or something else.
-    /// </summary>
+    /// <summary>Returns a list that is not empty.</summary>
     public YamlNode.Sequence? TakeList(string key)
     {
-        switch (Take(key))
-        {
-            case null:
-                return null;
-            case YamlNode.Sequence { Items.Count: > 0 } list:
-                return list;
-            case YamlNode.Sequence empty:
-                _problems.Add(empty.At, $"'{key}' must not be empty");
-                return null;
-            case var other:
-                _problems.Add(other.At, $"'{key}' must be a list (lines that start with '- '), got {other.Kind}");
-                return null;
-        }
+        var item = Take(key);
+        if (item is YamlNode.Sequence { Items.Count: > 0 } list)
+            return list;
+        if (item is YamlNode.Sequence)
+            Problems.Add(item.At, $"'{key}' must not be empty");
+        else if (item is not null)
+            Problems.Add(item.At, $"'{key}' must be a list (lines that start with '- '), got {item.Kind}");
+        return null;
     }
 
-    /// <summary>Reports keys that were never read.</summary>
+    /// <summary>Returns a mapping. With a shorthand key, a single value stands for a mapping with only that key.</summary>
+    public MappingReader? TakeMapping(string key, string? shorthandKey = null)
+    {
+        var item = Take(key);
+        if (item is YamlNode.Text { Value.Length: > 0 } text && shorthandKey is not null)
+            item = new YamlNode.Mapping([new(new YamlNode.Text(shorthandKey, text.At), text)], text.At);
+        return item is null ? null : Open(item, $"'{key}'");
+    }
+
+    /// <summary>Returns a mapping; an empty value, as Helm charts leave it, counts as missing.</summary>
+    public MappingReader? TakeOptionalMapping(string key) => IsEmpty(Take(key)) ? null : TakeMapping(key);
+
+    /// <summary>Returns the mappings of a list. Errors call each by the given name, or "an entry" of the key.</summary>
+    public IReadOnlyList<MappingReader> TakeMappings(string key, string? name = null) =>
+        [.. (TakeList(key)?.Items ?? []).Select(item => Open(item, name ?? $"an entry of '{key}'")).OfType<MappingReader>()];
+
+    /// <summary>Returns the settings of a feature: null for <c>false</c>, an empty mapping for <c>true</c>.</summary>
+    public MappingReader? TakeFeature(string key, string expected = "true, false or a mapping")
+    {
+        var item = Take(key);
+        if (item is YamlNode.Mapping or YamlNode.Text { Value: "true" })
+            return AddChild(item);
+        if (item is not (null or YamlNode.Text { Value: "false" }))
+            Problems.Add(item.At, $"'{key}' must be {expected}");
+        return null;
+    }
+
+    /// <summary>Returns a mapping of any names to single values.</summary>
+    public IReadOnlyList<(string Name, string Value)> TakePairs(string key)
+    {
+        var mapping = TakeMapping(key);
+        return
+        [
+            .. from entry in mapping?.Entries ?? []
+            let value = mapping!.TakeText(entry.Key.Value)
+            where value is not null
+            select (entry.Key.Value, value.Value),
+        ];
+    }
+
+    /// <summary>Returns the single values of a list. Errors call each by the given name.</summary>
+    public IReadOnlyList<Setting> ToTexts(YamlNode.Sequence? list, string name) =>
+        [.. (list?.Items ?? []).Select(item => ToText(item, name)).OfType<Setting>()];
+
+    public string? ToPath(Setting? path) => path is null ? null : Path.GetFullPath(path.Value, Directory);
+
+    /// <summary>Reports keys that were never read, here and in nested mappings.</summary>
     public void ReportUnknownKeys()
     {
-        foreach (var key in _keys.Where(key => !_known.Contains(key.Value)))
-            _problems.Add(key.At, $"unknown key '{key.Value}'.{Hint(key.Value)}");
+        foreach (var (key, _) in Entries.Where(entry => !_known.Contains(entry.Key.Value)))
+        {
+            var hint = Spelling.Suggest(key.Value, _known);
+            if (_isLenient)
+                Problems.Warn(key.At, $"ignored unknown key '{key.Value}'.{hint}");
+            else if (hint.Length > 0)
+                Problems.Add(key.At, $"unknown key '{key.Value}'.{hint}");
+            else
+                Problems.Add(key.At, $"unknown key '{key.Value}'. Known keys: {string.Join(", ", _known)}.");
+        }
+        _children.ForEach(child => child.ReportUnknownKeys());
     }
 
-    string Hint(string key) =>
-        Spelling.Suggest(key, _known) is { Length: > 0 } suggestion
-            ? suggestion
-            : $" Known keys: {string.Join(", ", _known)}.";
+    static bool IsMapping(YamlNode item, string name, Problems problems)
+    {
+        if (item is not YamlNode.Mapping)
+            problems.Add(item.At, $"{name} must be a mapping, got {item.Kind}");
+        return item is YamlNode.Mapping;
+    }
+
+    MappingReader AddChild(YamlNode item)
+    {
+        _children.Add(new MappingReader(item, Directory, Problems, _isLenient));
+        return _children[^1];
+    }
+
+    Setting? ToText(YamlNode item, string name)
+    {
+        if (item is YamlNode.Text { Value.Length: > 0 } text)
+            return text.ToSetting();
+        Problems.Add(item.At, $"{name} must be a single value, got {item.Kind}");
+        return null;
+    }
+
+    IEnumerable<(YamlNode.Text Key, YamlNode Value, bool IsMerged)> Flatten(YamlNode.Mapping? mapping)
+    {
+        foreach (var (key, value) in mapping?.Entries ?? [])
+        {
+            if (!_isLenient || key.Value != "<<")
+            {
+                yield return (key, value, false);
+                continue;
+            }
+            // In reverse, since the first mapping of a merge list takes precedence.
+            var merged = ((value as YamlNode.Sequence)?.Items ?? [value]).OfType<YamlNode.Mapping>().Reverse();
+            foreach (var entry in merged.SelectMany(Flatten))
+                yield return entry with { IsMerged = true };
+        }
+    }
 }
 
 /// <summary>Booleans with all spellings of YAML 1.1. See https://yaml.org/type/bool.html.</summary>
@@ -133,109 +264,4 @@ internal static class YamlBoolean
             "false" or "no" or "n" or "off" => false,
             _ => null,
         };
-
-    /// <summary>Reads a boolean; null, with an error, when it is invalid.</summary>
-    public static bool? Read(string key, Setting? setting, Problems problems)
-    {
-        if (setting is null)
-            return null;
-        var flag = Parse(setting.Value);
-        if (flag is null)
-            problems.Add(setting.At, $"'{key}' must be true or false, got '{setting.Value}'");
-        return flag;
-    }
-}
-
-/// <summary>
-/// Reads mappings in postgres_exporter's format as that program does: unknown keys are ignored, with a warning, and the
-/// last of duplicate keys is used. Merged keys ("&lt;&lt;: *anchor") are applied where the merge is written.
-/// </summary>
-internal sealed class LenientMappingReader
-{
-    const string Merge = "<<";
-
-    readonly Dictionary<string, (YamlNode.Text Key, YamlNode Value)> _values = [];
-    readonly List<string> _order = [];
-    readonly SortedSet<string> _known = new(StringComparer.Ordinal);
-    readonly Problems _problems;
-
-    LenientMappingReader(YamlNode.Mapping? mapping, Problems problems)
-    {
-        _problems = problems;
-        var seen = new HashSet<string>();
-        foreach (var (key, value, isMerged) in Unmerged(mapping))
-        {
-            if (!isMerged && !seen.Add(key.Value))
-                problems.Warn(key.At, $"duplicate key '{key.Value}': the last one is used");
-            if (!_values.ContainsKey(key.Value))
-                _order.Add(key.Value);
-            _values[key.Value] = (key, value);
-        }
-    }
-
-    public IEnumerable<(YamlNode.Text Key, YamlNode Value)> Entries => _order.Select(key => _values[key]);
-
-    /// <summary>
-    /// Returns a reader of the item. An empty item is an empty mapping; for anything else an error is reported.
-    /// </summary>
-    public static LenientMappingReader Open(YamlNode item, string name, Problems problems)
-    {
-        if (item is not (YamlNode.Mapping or YamlNode.Text { Value: "" }))
-            problems.Add(item.At, $"{name} must be a mapping, got {item.Kind}");
-        return new LenientMappingReader(item as YamlNode.Mapping, problems);
-    }
-
-    public YamlNode? Take(string key)
-    {
-        _known.Add(key);
-        return _values.GetValueOrDefault(key).Value;
-    }
-
-    /// <summary>Returns a single value; null when it is missing or empty.</summary>
-    public Setting? TakeText(string key)
-    {
-        switch (Take(key))
-        {
-            case null or YamlNode.Text { Value: "" }:
-                return null;
-            case YamlNode.Text text:
-                return new Setting(text.Value, text.At);
-            case var other:
-                _problems.Add(other.At, $"'{key}' must be a single value, got {other.Kind}");
-                return null;
-        }
-    }
-
-    /// <summary>Returns a boolean; false when it is missing.</summary>
-    public bool TakeFlag(string key) => YamlBoolean.Read(key, TakeText(key), _problems) ?? false;
-
-    static IEnumerable<(YamlNode.Text Key, YamlNode Value, bool IsMerged)> Unmerged(YamlNode.Mapping? mapping)
-    {
-        foreach (var (key, value) in mapping?.Entries ?? [])
-        {
-            if (key.Value != Merge)
-                yield return (key, value, false);
-            else
-            {
-                foreach (var (innerKey, innerValue, _) in Merged(value).SelectMany(Unmerged))
-                    yield return (innerKey, innerValue, true);
-            }
-        }
-    }
-
-    /// <summary>Reverses the list, since the first mapping of a merge list takes precedence.</summary>
-    static IEnumerable<YamlNode.Mapping> Merged(YamlNode value) =>
-        value switch
-        {
-            YamlNode.Mapping one => [one],
-            YamlNode.Sequence several => several.Items.OfType<YamlNode.Mapping>().Reverse(),
-            _ => [],
-        };
-
-    /// <summary>Warns about keys that were never read.</summary>
-    public void ReportUnknownKeys()
-    {
-        foreach (var (key, _) in Entries.Where(entry => !_known.Contains(entry.Key.Value)))
-            _problems.Warn(key.At, $"ignored unknown key '{key.Value}'.{Spelling.Suggest(key.Value, _known)}");
-    }
 }

@@ -7,49 +7,47 @@ using Primacy.Notifications.Webhook;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>receivers:</c>, <c>routes:</c> and <c>externalUrl:</c>.</summary>
-internal sealed class NotificationsReader(string directory, Problems problems)
+internal static class NotificationsReader
 {
-    public NotificationOptions Read(MappingReader file)
+    public static NotificationOptions Read(MappingReader file)
     {
-        var external = file.TakeText("externalUrl");
-        var url = external is null ? null : HttpUrl.Parse(external.Value);
-        if (external is { } && url is null)
-            problems.Add(external.At, "'externalUrl' must be a URL that starts with http:// or https://");
-        var reader = new ReceiverReader(directory, problems);
-        var receivers = ReadReceivers(file.TakeList("receivers"), reader);
-        var routes = ReadRoutes(file.TakeList("routes"), [.. receivers.Select(one => one.Name)]);
+        var reader = new ReceiverReader(file.Problems);
+        var receivers = new List<(Setting Name, Receiver? Receiver)>();
+        foreach (var entry in file.TakeMappings("receivers"))
+        {
+            if (reader.Read(entry) is not { } one)
+                continue;
+            if (receivers.Exists(other => other.Name.Value == one.Name.Value))
+                file.Problems.Add(one.Name.At, $"duplicate receiver '{one.Name.Value}'");
+            else
+                receivers.Add(one);
+        }
         return new NotificationOptions
         {
             Receivers = [.. receivers.Select(one => one.Receiver).OfType<Receiver>()],
-            Routes = routes,
-            ExternalUrl = url,
+            Routes = ReadRoutes(file, [.. receivers.Select(one => one.Name)]),
+            ExternalUrl = ParseUrl("externalUrl", file.TakeText("externalUrl"), file.Problems),
             HasInlineSecret = reader.HasSecretInPlace,
         };
     }
 
-    List<(Setting Name, Receiver? Receiver)> ReadReceivers(YamlNode.Sequence? list, ReceiverReader reader)
+    /// <summary>Parses a URL. The error does not repeat it, as it may contain a secret.</summary>
+    public static Uri? ParseUrl(string key, Setting? setting, Problems problems)
     {
-        var receivers = new List<(Setting Name, Receiver? Receiver)>();
-        foreach (var item in list?.Items ?? [])
-        {
-            if (reader.Read(item) is not { } one)
-                continue;
-            if (receivers.Exists(other => other.Name.Value == one.Name.Value))
-                problems.Add(one.Name.At, $"duplicate receiver '{one.Name.Value}'");
-            else
-                receivers.Add(one);
-        }
-        return receivers;
+        var url = setting is null ? null : HttpUrl.Parse(setting.Value);
+        if (setting is not null && url is null)
+            problems.Add(setting.At, $"'{key}' must be a URL that starts with http:// or https://");
+        return url;
     }
 
-    List<AlertRoute> ReadRoutes(YamlNode.Sequence? list, IReadOnlyList<Setting> names)
+    static List<AlertRoute> ReadRoutes(MappingReader file, IReadOnlyList<Setting> names)
     {
-        if (list is null)
+        if (file.TakeList("routes") is null)
             return [];
-        var reader = new RouteReader([.. names.Select(name => name.Value)], problems);
-        var routes = list.Items.Select(reader.Read).OfType<AlertRoute>().ToList();
+        var reader = new RouteReader([.. names.Select(name => name.Value)], file.Problems);
+        var routes = file.TakeMappings("routes").Select(reader.Read).OfType<AlertRoute>().ToList();
         foreach (var name in names.Where(name => !routes.Exists(route => route.Receivers.Contains(name.Value))))
-            problems.Warn(name.At, $"no route refers to receiver '{name.Value}', so it never gets notifications");
+            file.Problems.Warn(name.At, $"no route refers to receiver '{name.Value}', so it never gets notifications");
         return routes;
     }
 }
@@ -59,9 +57,9 @@ internal static class WebhookReader
 {
     public static void Add(List<WebhookOptions> webhooks, Setting url, Problems problems)
     {
-        if (HttpUrl.Parse(url.Value) is not { } uri)
-            problems.Add(url.At, "'webhook' must be a URL that starts with http:// or https://");
-        else if (webhooks.Contains(new WebhookOptions(uri)))
+        if (NotificationsReader.ParseUrl("webhook", url, problems) is not { } uri)
+            return;
+        if (webhooks.Contains(new WebhookOptions(uri)))
             problems.Add(url.At, "duplicate webhook");
         else
             webhooks.Add(new WebhookOptions(uri));
@@ -69,58 +67,33 @@ internal static class WebhookReader
 }
 
 /// <summary>Reads an entry of <c>routes:</c>.</summary>
-/// <param name="receivers">The names of all receivers.</param>
-/// <param name="problems">Receives the errors.</param>
 internal sealed class RouteReader(IReadOnlyList<string> receivers, Problems problems)
 {
     static readonly TimeSpan RepeatMin = TimeSpan.FromSeconds(10);
     static readonly TimeSpan RepeatMax = TimeSpan.FromDays(7);
 
-    public AlertRoute? Read(YamlNode item)
+    public AlertRoute? Read(MappingReader entry)
     {
-        if (MappingReader.Open(item, "an entry of 'routes'", problems) is not { } entry)
-            return null;
+        entry.Require("receivers", "the names of receivers");
         var route = new AlertRoute
         {
             Clusters = [.. entry.TakeTexts("clusters").Select(pattern => new Glob(pattern.Value))],
-            Labels = ReadLabels(entry.Take("labels")),
-            MinimumSeverity = ReadSeverity(entry.TakeText("severity")),
+            Labels = [.. entry.TakePairs("labels").Select(label => new LabelPattern(label.Name, new Glob(label.Value)))],
+            MinimumSeverity = entry.TakeValue("severity", "warning (and above) or critical", ParseSeverity) ?? Severity.Warning,
             Verdicts = [.. entry.TakeTexts("verdicts").Select(ReadVerdict).OfType<VerdictCode>()],
             Receivers = [.. entry.TakeTexts("receivers").Select(ReadReceiver).OfType<string>()],
-            RepeatInterval = DurationSyntax.Read("repeat", entry.TakeText("repeat"), RepeatMin, RepeatMax, problems),
+            RepeatInterval = entry.TakeDuration("repeat", RepeatMin, RepeatMax),
         };
-        if (!entry.Has("receivers"))
-            problems.Add(entry.At, "'receivers' is required: the names of receivers");
-        entry.ReportUnknownKeys();
         return route.Receivers.Count == 0 ? null : route;
     }
 
-    EquatableArray<LabelPattern> ReadLabels(YamlNode? item)
-    {
-        if (item is null || MappingReader.Open(item, "'labels'", problems) is not { } reader)
-            return [];
-        return
-        [
-            .. reader
-                .Keys.Select(name => (name, Value: reader.TakeText(name)))
-                .Where(label => label.Value is { })
-                .Select(label => new LabelPattern(label.name, new Glob(label.Value!.Value))),
-        ];
-    }
-
-    Severity ReadSeverity(Setting? setting)
-    {
-        switch (setting?.Value)
+    static Severity? ParseSeverity(string text) =>
+        text switch
         {
-            case null or "warning":
-                return Severity.Warning;
-            case "critical":
-                return Severity.Critical;
-            default:
-                problems.Add(setting.At, $"'severity' must be warning (and above) or critical, got '{setting.Value}'");
-                return Severity.Warning;
-        }
-    }
+            "warning" => Severity.Warning,
+            "critical" => Severity.Critical,
+            _ => null,
+        };
 
     VerdictCode? ReadVerdict(Setting setting)
     {

@@ -1,83 +1,104 @@
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Wal;
 
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>
 /// The value of <c>repair</c> in a cluster or the defaults: the mode, or a mapping with mode, role and options.
 /// </summary>
-/// <param name="Mode">The mode; null when it is not set.</param>
+/// <param name="Mode">The mode.</param>
 /// <param name="Login">The role that stops servers by SQL; null when it is not set.</param>
-internal sealed record RepairSettings(RepairMode? Mode, RepairLogin? Login)
+/// <param name="Options">The commands and limits.</param>
+internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, RepairOptions Options)
 {
-    public static RepairSettings None { get; } = new(null, null);
-
-    public RepairOptions Options { get; init; } = RepairOptions.Default;
+    public static RepairSettings None { get; } = new(RepairMode.Observe, null, RepairOptions.Default);
 
     /// <summary>Reads the settings of a cluster, of discovered clusters or of the defaults.</summary>
-    public static RepairSettings Read(
-        MappingReader reader,
-        string directory,
-        Problems problems,
-        RepairSettings defaults
-    )
+    public static RepairSettings Read(MappingReader reader, RepairSettings defaults)
     {
-        if (reader.Take("repair") is not YamlNode.Mapping mapping)
-            return defaults with { Mode = ReadMode("repair", reader.TakeText("repair"), problems) ?? defaults.Mode };
-        var keys = MappingReader.Open(mapping, "'repair'", problems)!;
-        var mode = ReadMode("mode", keys.TakeText("mode"), problems);
+        if (reader.Take("repair") is not YamlNode.Mapping)
+            return defaults with { Mode = ReadMode(reader, "repair") ?? defaults.Mode };
+        var keys = reader.TakeMapping("repair")!;
         var (user, file) = (keys.TakeText("user"), keys.TakeText("passwordFile"));
-        var options = new RepairOptionsReader(keys, directory, problems).Read(defaults.Options);
-        keys.ReportUnknownKeys();
         if (file is { } && !keys.Has("user"))
-            problems.Add(file.At, "'passwordFile' requires 'user', the role that stops servers");
+            keys.Problems.Add(file.At, "'passwordFile' requires 'user', the role that stops servers");
         return new RepairSettings(
-            mode ?? defaults.Mode,
-            user is null
-                ? defaults.Login
-                : new RepairLogin(user.Value, file is null ? null : Path.GetFullPath(file.Value, directory))
-        )
-        {
-            Options = options,
-        };
+            ReadMode(keys, "mode") ?? defaults.Mode,
+            user is null ? defaults.Login : new RepairLogin(user.Value, keys.ToPath(file)),
+            ReadOptions(keys, defaults.Options)
+        );
     }
 
     /// <summary>Reads the global switch, which overrides the modes of all clusters.</summary>
-    public static bool IsOff(MappingReader reader, Problems problems)
+    public static bool IsOff(MappingReader reader)
     {
         if (reader.TakeText("repair") is not { } setting)
             return false;
         if (YamlBoolean.Parse(setting.Value) is { } isOn)
             return !isOn;
-        problems.Add(
+        reader.Problems.Add(
             setting.At,
             $"'repair' must be on or off, got '{setting.Value}': set the mode of all clusters under 'defaults'"
         );
         return false;
     }
 
-    static RepairMode? ReadMode(string key, Setting? setting, Problems problems)
-    {
-        switch (setting?.Value)
+    static RepairMode? ReadMode(MappingReader reader, string key) =>
+        reader.TakeChoice(key, ("observe", RepairMode.Observe), ("propose", RepairMode.Propose), ("protect", RepairMode.Protect), ("fence", RepairMode.Fence), ("rejoin", RepairMode.Rejoin));
+
+    static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults) =>
+        new()
         {
-            case null:
-                return null;
-            case "observe":
-                return RepairMode.Observe;
-            case "propose":
-                return RepairMode.Propose;
-            case "protect":
-                return RepairMode.Protect;
-            case "fence":
-                return RepairMode.Fence;
-            case "rejoin":
-                return RepairMode.Rejoin;
-            default:
-                problems.Add(
+            IsShadow = keys.TakeFlag("shadow") ?? defaults.IsShadow,
+            VetoTime = keys.TakeDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
+            RouterTime = keys.TakeDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
+            Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,
+            MaxLostTransactions = keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,
+            FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
+            RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
+            StopCommand = ReadCommand(keys, "stopCommand", RepairCommand.ServerPlaceholders) ?? defaults.StopCommand,
+            RejoinCommand = ReadCommand(keys, "rejoinCommand", RepairCommand.AllPlaceholders) ?? defaults.RejoinCommand,
+            CheckCommand = ReadCommand(keys, "checkCommand", RepairCommand.ServerPlaceholders) ?? defaults.CheckCommand,
+            RejoinTimeout =
+                keys.TakeDuration("rejoinTimeout", TimeSpan.FromSeconds(1), TimeSpan.FromDays(7)) ?? defaults.RejoinTimeout,
+        };
+
+    static EquatableArray<TablePattern>? ReadTables(MappingReader keys, string key)
+    {
+        List<TablePattern> tables = [];
+        foreach (var setting in keys.TakeTexts(key))
+        {
+            if (TablePattern.Parse(setting.Value) is { } table)
+                tables.Add(table);
+            else
+                keys.Problems.Add(
                     setting.At,
-                    $"'{key}' must be observe, propose, protect, fence or rejoin, got '{setting.Value}'"
+                    $"'{key}' must list SCHEMA.TABLE, SCHEMA.* or DATABASE.SCHEMA.TABLE, got '{setting.Value}'"
                 );
-                return null;
         }
+        return keys.Has(key) ? tables.ToEquatableArray() : (EquatableArray<TablePattern>?)null;
+    }
+
+    static EquatableArray<string>? ReadCommand(MappingReader keys, string key, IReadOnlyList<string> known)
+    {
+        if (keys.TakeTexts(key) is not [var program, ..] words)
+            return null;
+        var used = words.SelectMany(word => RepairCommand.FindPlaceholders(word.Value)).ToArray();
+        if (words.Count == 1 && program.Value.Contains(' '))
+            keys.Problems.Add(
+                program.At,
+                $"'{key}' must be a list of the program and its arguments, as it runs without a shell"
+            );
+        else if (used.Except(known).FirstOrDefault() is { } unknown)
+            keys.Problems.Add(
+                program.At,
+                $"'{key}' has the unknown placeholder {{{unknown}}}. Known: {string.Join(", ", known)}"
+            );
+        // Such a command would act on the same server, whichever one has lost.
+        else if (!used.Any(name => name is "instance" or "host" or "port"))
+            keys.Problems.Add(program.At, $"'{key}' must name the server with {{instance}}, {{host}} or {{port}}");
+        var path = program.Value.Contains('/') ? keys.ToPath(program)! : program.Value;
+        return [path, .. words.Skip(1).Select(word => word.Value)];
     }
 }

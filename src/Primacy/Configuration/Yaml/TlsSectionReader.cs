@@ -5,9 +5,7 @@ using Primacy.Web.Security;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>tls_server_config</c> of a web configuration file.</summary>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="problems">Receives the errors.</param>
-internal sealed class TlsSectionReader(string directory, Problems problems)
+internal sealed class TlsSectionReader(MappingReader reader, Problems problems)
 {
     /// <summary>The suites that Go supports and considers secure, which have the same names in .NET.</summary>
     static readonly TlsCipherSuite[] Suites =
@@ -27,18 +25,17 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
         TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
     ];
 
-    public TlsOptions? Read(MappingReader reader)
+    public TlsOptions? Read()
     {
-        var certificate = ReadPem(reader, "cert", "cert_file");
-        var key = ReadPem(reader, "key", "key_file");
-        var authorities = ReadPem(reader, "client_ca", "client_ca_file");
-        var clients = ReadClients(reader, authorities is { });
-        var names = ReadNames(reader, clients);
-        var protocols = ReadProtocols(reader);
-        string[] suites = [.. ReadSuites(reader)];
-        ReportUnsupported(reader);
-        reader.ReportUnknownKeys();
-        if (certificate is null && key is null && authorities is null && Text(reader, "client_auth_type") is null)
+        var certificate = ReadPem("cert", "cert_file");
+        var key = ReadPem("key", "key_file");
+        var authorities = ReadPem("client_ca", "client_ca_file");
+        var clients = ReadClients(authorities is { });
+        var names = ReadNames(clients);
+        var protocols = ReadProtocols();
+        string[] suites = [.. ReadSuites()];
+        ReportUnsupported();
+        if (certificate is null && key is null && authorities is null && reader.TakeOptional("client_auth_type") is null)
         {
             // As in Prometheus exporters, where such a section leaves TLS off.
             problems.Warn(reader.At, "'tls_server_config' has no 'cert_file' and 'key_file', so TLS is off");
@@ -81,19 +78,19 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
         }
     }
 
-    PemSource? ReadPem(MappingReader reader, string inline, string file)
+    PemSource? ReadPem(string inline, string file)
     {
-        var (text, path) = (Text(reader, inline), Text(reader, file));
+        var (text, path) = (reader.TakeOptional(inline), reader.TakeOptional(file));
         if (text is { } && path is { })
             problems.Add(text.At, $"'{inline}' and '{file}' are mutually exclusive");
-        return path is { } ? PemSource.FromFile(Path.GetFullPath(path.Value, directory))
+        return path is { } ? PemSource.FromFile(reader.ToPath(path)!)
             : text is { } ? PemSource.FromText(text.Value)
             : null;
     }
 
-    ClientCertificateMode ReadClients(MappingReader reader, bool hasAuthorities)
+    ClientCertificateMode ReadClients(bool hasAuthorities)
     {
-        var setting = Text(reader, "client_auth_type");
+        var setting = reader.TakeOptional("client_auth_type");
         var clients = setting?.Value switch
         {
             null => ClientCertificateMode.NoClientCert,
@@ -117,9 +114,9 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
         return clients ?? ClientCertificateMode.NoClientCert;
     }
 
-    List<string> ReadNames(MappingReader reader, ClientCertificateMode clients)
+    List<string> ReadNames(ClientCertificateMode clients)
     {
-        var names = Texts(reader, "client_allowed_sans");
+        var names = Texts("client_allowed_sans");
         if (
             names.Count > 0
             && clients
@@ -132,9 +129,9 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
         return [.. names.Select(name => name.Value)];
     }
 
-    SslProtocols ReadProtocols(MappingReader reader)
+    SslProtocols ReadProtocols()
     {
-        var (min, max) = (Text(reader, "min_version"), Text(reader, "max_version"));
+        var (min, max) = (reader.TakeOptional("min_version"), reader.TakeOptional("max_version"));
         var from = Version(min, "min_version") ?? SslProtocols.Tls12;
         var to = Version(max, "max_version") ?? SslProtocols.Tls13;
         if (from > to)
@@ -164,9 +161,9 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
         }
     }
 
-    IEnumerable<string> ReadSuites(MappingReader reader)
+    IEnumerable<string> ReadSuites()
     {
-        foreach (var name in Texts(reader, "cipher_suites"))
+        foreach (var name in Texts("cipher_suites"))
         {
             if (Array.Exists(Suites, suite => suite.ToString() == name.Value))
                 yield return name.Value;
@@ -180,32 +177,23 @@ internal sealed class TlsSectionReader(string directory, Problems problems)
     }
 
     /// <summary>Reports settings that .NET does not support.</summary>
-    void ReportUnsupported(MappingReader reader)
+    void ReportUnsupported()
     {
-        if (Text(reader, "prefer_server_cipher_suites") is { } order && YamlBoolean.Parse(order.Value) is not true)
+        if (reader.TakeOptional("prefer_server_cipher_suites") is { } order && YamlBoolean.Parse(order.Value) is not true)
             problems.Add(order.At, "'prefer_server_cipher_suites' is always true: remove it");
-        if (Texts(reader, "curve_preferences") is [var curve, ..])
+        if (Texts("curve_preferences") is [var curve, ..])
             problems.Add(
                 curve.At,
                 "'curve_preferences' is not supported: remove it, or set Groups in the system's openssl.cnf"
             );
     }
 
-    /// <summary>Returns a single value; null when it is missing or empty.</summary>
-    static Setting? Text(MappingReader reader, string key) =>
-        reader.Take(key) is null or YamlNode.Text { Value: "" } ? null : reader.TakeText(key);
-
-    List<Setting> Texts(MappingReader reader, string key)
+    List<Setting> Texts(string key)
     {
-        switch (reader.Take(key))
-        {
-            case null or YamlNode.Text { Value: "" }:
-                return [];
-            case YamlNode.Sequence list when list.Items.All(item => item is YamlNode.Text { Value.Length: > 0 }):
-                return [.. list.Items.Cast<YamlNode.Text>().Select(text => new Setting(text.Value, text.At))];
-            case var other:
-                problems.Add(other.At, $"'{key}' must be a list of single values");
-                return [];
-        }
+        var item = reader.Take(key);
+        var texts = (item as YamlNode.Sequence)?.ToSettings();
+        if (texts is null && !MappingReader.IsEmpty(item))
+            problems.Add(item.At, $"'{key}' must be a list of single values");
+        return texts ?? [];
     }
 }

@@ -8,9 +8,6 @@ namespace Primacy.Configuration.Yaml;
 /// listener is never less protected than configured. See
 /// https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md.
 /// </summary>
-/// <param name="path">The file, as messages name it.</param>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="problems">Receives the errors.</param>
 internal sealed partial class WebFileReader(string path, string directory, Problems problems)
 {
     static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(1);
@@ -42,35 +39,27 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
                 );
             return new WebOptions();
         }
-        if (MappingReader.Open(root, "a web configuration file", problems) is not { } reader)
+        if (MappingReader.Open(root, "a web configuration file", directory, problems) is not { } reader)
             return new WebOptions();
-        var tls = Section(reader, "tls_server_config");
-        var http = Section(reader, "http_server_config");
+        var tls = reader.TakeOptionalMapping("tls_server_config");
+        var http = reader.TakeOptionalMapping("http_server_config");
         var options = new WebOptions
         {
-            Tls = tls is null ? null : new TlsSectionReader(directory, problems).Read(tls),
-            HasHttp2 = http is null || (http.TakeFlag("http2") ?? true),
-            Headers = http is null ? [] : [.. ReadHeaders(Section(http, "headers"))],
+            Tls = tls is null ? null : new TlsSectionReader(tls, problems).Read(),
+            HasHttp2 = http?.TakeFlag("http2") ?? true,
+            Headers = [.. ReadHeaders(http?.TakeOptionalMapping("headers"))],
             Users = [.. ReadUsers(reader.Take("basic_auth_users"))],
-            Rate = ReadRate(Section(reader, "rate_limit")),
+            Rate = reader.TakeOptionalMapping("rate_limit") is { } rate ? ReadRate(rate) : null,
         };
-        http?.ReportUnknownKeys();
         reader.ReportUnknownKeys();
         return options;
     }
-
-    /// <summary>Returns a mapping; null when it is missing, or empty, as Helm charts leave it.</summary>
-    MappingReader? Section(MappingReader reader, string key) =>
-        reader.Take(key) is { } item and not YamlNode.Text { Value: "" }
-            ? MappingReader.Open(item, $"'{key}'", problems)
-            : null;
 
     IEnumerable<WebHeader> ReadHeaders(MappingReader? reader)
     {
         foreach (var (name, values) in Headers)
         {
-            // An empty value counts as not set.
-            if (reader?.Take(name) is null or YamlNode.Text { Value: "" } || reader.TakeText(name) is not { } setting)
+            if (reader?.TakeOptional(name) is not { } setting)
                 continue;
             if (values.Length > 0 && !values.Contains(setting.Value))
                 problems.Add(
@@ -82,12 +71,11 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
             else
                 yield return new WebHeader(name, setting.Value);
         }
-        reader?.ReportUnknownKeys();
     }
 
     IEnumerable<WebUser> ReadUsers(YamlNode? item)
     {
-        if (item is null or YamlNode.Text { Value: "" })
+        if (MappingReader.IsEmpty(item))
             yield break;
         if (item is not YamlNode.Mapping users)
         {
@@ -113,21 +101,15 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
         }
     }
 
-    RateLimit? ReadRate(MappingReader? reader)
+    RateLimit? ReadRate(MappingReader reader)
     {
-        if (reader is null)
-            return null;
-        var interval = reader.TakeText("interval");
-        var burst = reader.TakeText("burst");
-        reader.ReportUnknownKeys();
+        var (interval, burst) = (reader.TakeText("interval"), reader.TakeText("burst"));
         if (interval is null or { Value: "0" or "0s" })
             return null;
         var number = 0;
         if (burst is null || !int.TryParse(burst.Value, out number) || number < 1)
             problems.Add((burst ?? interval).At, "'burst' of 'rate_limit' must be a positive number");
-        return DurationSyntax.Read("interval", interval, IntervalMin, IntervalMax, problems) is { } time
-            ? new RateLimit(time, number)
-            : null;
+        return reader.TakeDuration("interval", IntervalMin, IntervalMax) is { } time ? new RateLimit(time, number) : null;
     }
 
     /// <summary>Version, cost from 4 to 31, salt and checksum.</summary>
@@ -139,9 +121,6 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
 internal static class WebFileLoader
 {
     /// <summary>Loads a file that can be reloaded later; null, with errors, when it is invalid.</summary>
-    /// <param name="name">The path as configured.</param>
-    /// <param name="directory">The directory for relative paths.</param>
-    /// <param name="problems">Receives the errors.</param>
     public static WebConfigSource? Read(Setting name, string directory, Problems problems)
     {
         var path = Path.GetFullPath(name.Value, directory);

@@ -5,139 +5,71 @@ using Primacy.Web.Access;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>web:</c>, the authentication and authorization of HTTP requests.</summary>
-/// <param name="directory">The directory of the file, for relative paths.</param>
-/// <param name="problems">Receives the errors.</param>
-internal sealed class WebReader(string directory, Problems problems)
+internal static class WebReader
 {
-    public WebAccessSection? Read(YamlNode? item)
+    public static WebAccessSection? Read(MappingReader file)
     {
-        if (item is null || MappingReader.Open(item, "'web'", problems) is not { } reader)
+        if (file.TakeMapping("web") is not { } reader)
             return null;
-        var tokens = ReadTokens(reader.TakeList("tokens"));
+        var tokens = ReadTokens(reader);
         var approvers = ReadNames(reader, "approvers");
         var options = new AccessOptions
         {
-            IsLoginRequiredToRead =
-                ReadChoice(reader.TakeText("read"), "read", ("open", false), ("login", true)) ?? false,
-            Proxy = ReadProxy(reader.Take("proxy")),
+            IsLoginRequiredToRead = reader.TakeChoice("read", ("open", false), ("login", true)) ?? false,
+            Proxy = reader.TakeMapping("proxy") is { } proxy ? ReadProxy(proxy) : null,
             Actors = ReadNames(reader, "actors"),
             Approvers = reader.Has("approvers") ? approvers : null,
         };
         if (options is { IsLoginRequiredToRead: true, Proxy: null } && tokens.Count == 0)
-            problems.Warn(
+            reader.Problems.Warn(
                 reader.At,
                 "'read: login' without 'tokens' or 'proxy' admits only users of the web configuration file"
             );
-        reader.ReportUnknownKeys();
         return new WebAccessSection(options, tokens);
     }
 
-    List<AccessTokenSource> ReadTokens(YamlNode.Sequence? list)
+    static List<AccessTokenSource> ReadTokens(MappingReader web)
     {
         var tokens = new List<AccessTokenSource>();
-        foreach (var item in list?.Items ?? [])
+        foreach (var reader in web.TakeMappings("tokens", "a token"))
         {
-            if (MappingReader.Open(item, "a token", problems) is not { } reader)
-                continue;
-            var (name, file, variable) = (
-                reader.TakeText("name"),
-                reader.TakeText("file"),
-                reader.TakeText("variable")
-            );
+            var (name, file, variable) = (reader.TakeText("name"), reader.TakePath("file"), reader.TakeText("variable"));
             // "act" is the older name of "approve".
-            var may = ReadChoice(
-                reader.TakeText("may"),
-                "may",
-                ("read", Permission.Read),
-                ("mute", Permission.Mute),
-                ("approve", Permission.Approve),
-                ("act", Permission.Approve)
-            );
-            reader.ReportUnknownKeys();
+            var may = reader.TakeChoice("may", ("read", Permission.Read), ("mute", Permission.Mute), ("approve", Permission.Approve), ("act", Permission.Approve));
             if (name is null)
-                problems.Add(reader.At, "'name' is required: the owner of the token, for the audit log");
+                web.Problems.Add(reader.At, "'name' is required: the owner of the token, for the audit log");
             else if (tokens.Exists(one => one.Name == name.Value))
-                problems.Add(name.At, $"duplicate token of '{name.Value}'");
+                web.Problems.Add(name.At, $"duplicate token of '{name.Value}'");
             else if (file is null == variable is null)
-                problems.Add(
+                web.Problems.Add(
                     reader.At,
                     $"the token of '{name.Value}' requires either 'file' or 'variable' (an environment variable)"
                 );
             else
-                tokens.Add(
-                    new AccessTokenSource(
-                        name.Value,
-                        Absolute(file),
-                        variable?.Value,
-                        may ?? Permission.Approve,
-                        reader.At
-                    )
-                );
+                tokens.Add(new(name.Value, file, variable?.Value, may ?? Permission.Approve, reader.At));
         }
         return tokens;
     }
 
-    ProxyOptions? ReadProxy(YamlNode? item)
+    static ProxyOptions ReadProxy(MappingReader reader)
     {
-        if (item is null || MappingReader.Open(item, "'proxy'", problems) is not { } reader)
-            return null;
+        reader.Require("from", "the addresses of the proxy, as other clients could forge the user header");
         var from = new List<IPNetwork>();
-        foreach (var text in Texts(reader.TakeList("from"), "an address of the proxy"))
+        foreach (var text in reader.ToTexts(reader.TakeList("from"), "an address of the proxy"))
         {
-            if (Network(text.Value) is { } network)
+            if (IPNetwork.TryParse(text.Value, out var network))
                 from.Add(network);
+            else if (IPAddress.TryParse(text.Value, out var address))
+                from.Add(new IPNetwork(address, address.GetAddressBytes().Length * 8));
             else
-                problems.Add(text.At, $"'{text.Value}' is not an IP address or a network such as 10.0.0.0/8");
+                reader.Problems.Add(text.At, $"'{text.Value}' is not an IP address or a network such as 10.0.0.0/8");
         }
-        if (!reader.Has("from"))
-            problems.Add(
-                reader.At,
-                "'from' is required: the addresses of the proxy, as other clients could forge the user header"
-            );
         var header = reader.TakeText("userHeader");
-        reader.ReportUnknownKeys();
         return new ProxyOptions { From = [.. from], UserHeader = header?.Value ?? ProxyOptions.UserHeaderDefault };
     }
 
-    static IPNetwork? Network(string text) =>
-        IPNetwork.TryParse(text, out var network) ? network
-        : IPAddress.TryParse(text, out var address) ? new IPNetwork(address, address.GetAddressBytes().Length * 8)
-        : null;
-
-    EquatableArray<string> ReadNames(MappingReader reader, string key) =>
-        [.. Texts(reader.TakeList(key), $"a name under '{key}'").Select(name => name.Value)];
-
-    T? ReadChoice<T>(Setting? setting, string key, params ReadOnlySpan<(string Word, T Value)> choices)
-        where T : struct
-    {
-        if (setting is null)
-            return null;
-        var words = new List<string>();
-        foreach (var (word, value) in choices)
-        {
-            if (word == setting.Value)
-                return value;
-            words.Add(word);
-        }
-        problems.Add(
-            setting.At,
-            $"'{key}' must be {string.Join(", ", words[..^1])} or {words[^1]}, got '{setting.Value}'"
-        );
-        return null;
-    }
-
-    IEnumerable<Setting> Texts(YamlNode.Sequence? list, string name)
-    {
-        foreach (var item in list?.Items ?? [])
-        {
-            if (item is YamlNode.Text { Value.Length: > 0 } text)
-                yield return new Setting(text.Value, text.At);
-            else
-                problems.Add(item.At, $"{name} must be a single value, got {item.Kind}");
-        }
-    }
-
-    string? Absolute(Setting? path) => path is null ? null : Path.GetFullPath(path.Value, directory);
+    static EquatableArray<string> ReadNames(MappingReader reader, string key) =>
+        [.. reader.ToTexts(reader.TakeList(key), $"a name under '{key}'").Select(name => name.Value)];
 }
 
 /// <summary>Reads access tokens. Only their digests are kept, and messages never contain a token.</summary>

@@ -267,9 +267,16 @@ internal abstract partial record YamlNode(SourceLocation At)
     {
         /// <summary>True without quotes, so that the value may be a number or a boolean.</summary>
         public bool IsPlain { get; init; }
+
+        public Setting ToSetting() => new(Value, At);
     }
 
-    public sealed record Sequence(IReadOnlyList<YamlNode> Items, SourceLocation At) : YamlNode(At);
+    public sealed record Sequence(IReadOnlyList<YamlNode> Items, SourceLocation At) : YamlNode(At)
+    {
+        /// <summary>Returns the items; null unless all are single values.</summary>
+        public List<Setting>? ToSettings() =>
+            Items.All(item => item is Text { Value.Length: > 0 }) ? [.. Items.Cast<Text>().Select(text => text.ToSetting())] : null;
+    }
 
     /// <summary>Contains all entries as written, including duplicate keys.</summary>
     public sealed record Mapping(IReadOnlyList<KeyValuePair<Text, YamlNode>> Entries, SourceLocation At) : YamlNode(At);

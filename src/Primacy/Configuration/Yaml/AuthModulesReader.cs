@@ -1,15 +1,12 @@
 using Primacy.Configuration.Libpq;
-using Primacy.Configuration.Yaml;
 using Primacy.Metrics.Scraping;
 
-namespace Primacy.Configuration.PostgresExporter;
+namespace Primacy.Configuration.Yaml;
 
 /// <summary>
 /// Reads <c>auth_modules</c>, inline or from postgres_exporter's own file. See
 /// https://github.com/prometheus-community/postgres_exporter#multi-target-support-beta.
 /// </summary>
-/// <param name="directory">The directory of the configuration file, for relative paths.</param>
-/// <param name="problems">Receives the errors.</param>
 internal sealed class AuthModulesReader(string directory, Problems problems)
 {
     /// <summary>
@@ -43,12 +40,12 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
             using var text = new StreamReader(path);
             if (
                 YamlReader.Read(name.Value, text, problems) is not { } root
-                || MappingReader.Open(root, "a file of auth_modules", problems) is not { } reader
+                || MappingReader.Open(root, "a file of auth_modules", directory, problems) is not { } reader
             )
                 return [];
             var modules = reader.Take("auth_modules");
             reader.ReportUnknownKeys();
-            return modules is null or YamlNode.Text { Value: "" }
+            return MappingReader.IsEmpty(modules)
                 ? []
                 : ReadModules(modules, "'auth_modules'", Path.GetDirectoryName(path)!);
         }
@@ -91,7 +88,7 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
 
     AuthModule? ReadModule(YamlNode.Text name, YamlNode item, string baseDirectory)
     {
-        if (MappingReader.Open(item, $"the module '{name.Value}'", problems) is not { } reader)
+        if (MappingReader.Open(item, $"the module '{name.Value}'", baseDirectory, problems) is not { } reader)
             return null;
         var type = reader.TakeText("type");
         if (type?.Value is not "userpass")
@@ -99,23 +96,15 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
                 (type?.At) ?? name.At,
                 $"'type' of '{name.Value}' must be userpass{(type is null ? "" : $", got '{type.Value}'")}"
             );
-        var (user, password) = ReadCredentials(name, reader.Take("userpass"));
+        if (!reader.Has("userpass"))
+            problems.Add(name.At, $"'{name.Value}' requires 'userpass' with 'username' and 'password'");
+        var login = reader.TakeMapping("userpass");
+        if (login is not null && !(login.Has("username") && login.Has("password")))
+            problems.Add(login.At, "'userpass' requires 'username' and 'password'");
+        var (user, password) = (login?.TakeText("username"), login?.TakeText("password"));
         var options = ReadOptions(reader.Take("options"), baseDirectory);
         reader.ReportUnknownKeys();
-        return new AuthModule(name.Value, user, password, [.. options]);
-    }
-
-    (string User, string Password) ReadCredentials(YamlNode.Text name, YamlNode? item)
-    {
-        if (item is null)
-            problems.Add(name.At, $"'{name.Value}' requires 'userpass' with 'username' and 'password'");
-        if (item is null || MappingReader.Open(item, "'userpass'", problems) is not { } reader)
-            return ("", "");
-        var (user, password) = (reader.TakeText("username"), reader.TakeText("password"));
-        if (!reader.Has("username") || !reader.Has("password"))
-            problems.Add(reader.At, "'userpass' requires 'username' and 'password'");
-        reader.ReportUnknownKeys();
-        return (user?.Value ?? "", password?.Value ?? "");
+        return new AuthModule(name.Value, user?.Value ?? "", password?.Value ?? "", [.. options]);
     }
 
     IEnumerable<AuthOption> ReadOptions(YamlNode? item, string baseDirectory)
@@ -131,8 +120,8 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
                 problems.Add(value.At, $"'{key.Value}' must be a single value, got {value.Kind}");
             else
                 layer.Add(
-                    new Setting(key.Value, key.At),
-                    new Setting(text.Value, text.At),
+                    key.ToSetting(),
+                    text.ToSetting(),
                     problems,
                     isFromExporter: true
                 );
