@@ -21,9 +21,7 @@ internal static class IncidentRows
     )
     {
         connection.Execute(
-            "UPDATE incident SET open_position = NULL WHERE cluster = $cluster AND open_position IS NOT NULL",
-            ("$cluster", cluster)
-        );
+$"UPDATE incident SET open_position = NULL WHERE cluster = {cluster} AND open_position IS NOT NULL");
         foreach (var ended in events.Where(e => e.Incident.Phase is IncidentPhase.Resolved))
             Upsert(connection, ended.Incident, null);
         for (var position = 0; position < open.Count; position++)
@@ -33,12 +31,10 @@ internal static class IncidentRows
     public static EquatableArray<Incident> Open(SqliteConnection connection, string cluster) =>
         connection
             .Query(
-                """
-                SELECT body FROM incident WHERE cluster = $cluster AND open_position IS NOT NULL ORDER BY open_position
+$"""
+                SELECT body FROM incident WHERE cluster = {cluster} AND open_position IS NOT NULL ORDER BY open_position
                 """,
-                row => StoredIncident.Read(row.GetString(0)),
-                ("$cluster", cluster)
-            )
+Read)
             .ToEquatableArray();
 
     /// <summary>
@@ -49,40 +45,38 @@ internal static class IncidentRows
         IncidentFilter filter,
         int limit,
         string? after
-    ) =>
-        connection.Query(
-            """
+    )
+    {
+        var includesOpen = filter.State is not IncidentState.Resolved;
+        var includesOver = filter.State is IncidentState.Resolved or IncidentState.All;
+        var phase = PhaseOf(filter.State);
+        return connection.Query(
+            $"""
             SELECT body FROM incident
-            WHERE (($open AND open_position IS NOT NULL) OR ($over AND open_position IS NULL AND fired_at IS NOT NULL))
-                AND ($phase IS NULL OR phase = $phase) AND ($cluster IS NULL OR cluster = $cluster)
-                AND (code = 'failover') = $failovers
-                AND ($after IS NULL
-                    OR since < (SELECT since FROM incident WHERE key = $after)
-                    OR (since = (SELECT since FROM incident WHERE key = $after) AND key > $after))
-            ORDER BY since DESC, key LIMIT $limit
+            WHERE (({includesOpen} AND open_position IS NOT NULL)
+                    OR ({includesOver} AND open_position IS NULL AND fired_at IS NOT NULL))
+                AND ({phase} IS NULL OR phase = {phase}) AND ({filter.Cluster} IS NULL OR cluster = {filter.Cluster})
+                AND (code = 'failover') = {filter.IsForFailovers}
+                AND ({after} IS NULL
+                    OR since < (SELECT since FROM incident WHERE key = {after})
+                    OR (since = (SELECT since FROM incident WHERE key = {after}) AND key > {after}))
+            ORDER BY since DESC, key LIMIT {limit}
             """,
-            row => StoredIncident.Read(row.GetString(0)),
-            ("$open", filter.State is IncidentState.Resolved ? 0 : 1),
-            ("$over", filter.State is IncidentState.Resolved or IncidentState.All ? 1 : 0),
-            ("$phase", PhaseOf(filter.State)),
-            ("$cluster", filter.Cluster),
-            ("$failovers", filter.IsForFailovers ? 1 : 0),
-            ("$limit", limit),
-            ("$after", after)
+            Read
         );
+    }
 
     /// <summary>Returns the incident with a key, or the one to which another replica gave this key.</summary>
-    public static Incident? Find(SqliteConnection connection, string key) =>
-        connection.Query(
-            "SELECT body FROM incident WHERE key = $key",
-            row => StoredIncident.Read(row.GetString(0)),
-            ("$key", key)
-        )
-            is [var found]
-            ? found
-        : ParsedIncidentKey.Parse(key) is not { } other ? null
-        : other.Since is { } since ? FindNearest(connection, other, since)
-        : FindLatest(connection, other);
+    public static Incident? Find(SqliteConnection connection, string key)
+    {
+        if (connection.Query($"SELECT body FROM incident WHERE key = {key}", Read) is [var found])
+            return found;
+        if (ParsedIncidentKey.Parse(key) is not { } other)
+            return null;
+        return other.Since is { } since ? FindNearest(connection, other, since) : FindLatest(connection, other);
+    }
+
+    static Incident Read(SqliteDataReader row) => StoredIncident.Read(row.GetString(0));
 
     /// <summary>
     /// Returns the time at which the next incident with the same verdict and cluster was detected; null if there is
@@ -90,41 +84,27 @@ internal static class IncidentRows
     /// </summary>
     public static DateTimeOffset? NextDetectedAt(SqliteConnection connection, Incident incident) =>
         connection.Query(
-            "SELECT min(since) FROM incident WHERE since > $since AND cluster = $cluster AND code = $code",
-            row => StoredTime.ReadOrNull(row.IsDBNull(0) ? null : row.GetString(0)),
-            ("$since", StoredTime.Write(incident.Since)),
-            ("$cluster", incident.Cluster),
-            ("$code", incident.Code.Slug)
-        )[0];
+$"SELECT min(since) FROM incident WHERE since > {incident.Since} AND cluster = {incident.Cluster} AND code = {incident.Code.Slug}",
+row => row.TimeOrNull(0))[0];
 
     static Incident? FindNearest(SqliteConnection connection, ParsedIncidentKey key, DateTimeOffset since) =>
         connection
             .Query(
-                """
+$"""
                 SELECT body FROM incident
-                WHERE since BETWEEN $from AND $until AND cluster = $cluster AND code = $code
+                WHERE since BETWEEN {since - ParsedIncidentKey.ClockTolerance}
+                    AND {since + ParsedIncidentKey.ClockTolerance} AND cluster = {key.Cluster} AND code = {key.Code}
                 """,
-                row => StoredIncident.Read(row.GetString(0)),
-                ("$from", StoredTime.Write(since - ParsedIncidentKey.ClockTolerance)),
-                ("$until", StoredTime.Write(since + ParsedIncidentKey.ClockTolerance)),
-                ("$cluster", key.Cluster),
-                ("$code", key.Code)
-            )
+Read)
             .MinBy(one => (one.Since - since).Duration());
 
     static Incident? FindLatest(SqliteConnection connection, ParsedIncidentKey key) =>
         connection.Query(
-            """
-            SELECT body FROM incident WHERE cluster = $cluster AND code = $code
+$"""
+            SELECT body FROM incident WHERE cluster = {key.Cluster} AND code = {key.Code}
             ORDER BY open_position IS NULL, since DESC LIMIT 1
             """,
-            row => StoredIncident.Read(row.GetString(0)),
-            ("$cluster", key.Cluster),
-            ("$code", key.Code)
-        )
-            is [var found]
-            ? found
-            : null;
+Read).SingleOrDefault();
 
     static string? PhaseOf(IncidentState state) =>
         state switch
@@ -136,22 +116,14 @@ internal static class IncidentRows
 
     static void Upsert(SqliteConnection connection, Incident incident, int? position) =>
         connection.Execute(
-            """
-            INSERT INTO incident (key, cluster, code, phase, since, fired_at, resolved_at, open_position, body)
-            VALUES ($key, $cluster, $code, $phase, $since, $fired_at, $resolved_at, $position, $body)
+$"""
+            INSERT INTO incident (key, cluster, code, phase, since,
+                fired_at, resolved_at, open_position, body)
+            VALUES ({incident.Key}, {incident.Cluster}, {incident.Code.Slug}, {incident.Phase}, {incident.Since},
+                {incident.FiredAt}, {incident.ResolvedAt}, {position}, {StoredIncident.Write(incident)})
             ON CONFLICT (key) DO UPDATE SET phase = excluded.phase, fired_at = excluded.fired_at,
                 resolved_at = excluded.resolved_at, open_position = excluded.open_position, body = excluded.body
-            """,
-            ("$key", incident.Key),
-            ("$cluster", incident.Cluster),
-            ("$code", incident.Code.Slug),
-            ("$phase", incident.Phase.ToString()),
-            ("$since", StoredTime.Write(incident.Since)),
-            ("$fired_at", StoredTime.Write(incident.FiredAt)),
-            ("$resolved_at", StoredTime.Write(incident.ResolvedAt)),
-            ("$position", position),
-            ("$body", StoredIncident.Write(incident))
-        );
+            """);
 }
 
 /// <summary>
@@ -162,32 +134,26 @@ internal static class EventRows
     public static long Insert(SqliteConnection connection, IncidentEvent incidentEvent)
     {
         connection.Execute(
-            """
-            INSERT INTO event (cluster, incident, kind, at, body) VALUES ($cluster, $incident, $kind, $at, $body)
-            """,
-            ("$cluster", incidentEvent.Incident.Cluster),
-            ("$incident", incidentEvent.Incident.Key),
-            ("$kind", incidentEvent.Kind.ToString()),
-            ("$at", StoredTime.Write(incidentEvent.At)),
-            ("$body", StoredIncident.Write(incidentEvent.Incident))
-        );
+$"""
+            INSERT INTO event (cluster, incident, kind,
+                at, body)
+            VALUES ({incidentEvent.Incident.Cluster}, {incidentEvent.Incident.Key}, {incidentEvent.Kind},
+                {incidentEvent.At}, {StoredIncident.Write(incidentEvent.Incident)})
+            """);
         return connection.LastId();
     }
 
     /// <summary>Returns the events of an incident, in order.</summary>
     public static IReadOnlyList<IncidentEvent> ForIncident(SqliteConnection connection, string incident, int limit) =>
         connection.Query(
-            "SELECT kind, at, body FROM event WHERE incident = $incident ORDER BY id LIMIT $limit",
-            row => Read(row, 0),
-            ("$incident", incident),
-            ("$limit", limit)
-        );
+$"SELECT kind, at, body FROM event WHERE incident = {incident} ORDER BY id LIMIT {limit}",
+row => Read(row, 0));
 
     /// <summary>Reads an event from the columns kind, at and body, which start at <paramref name="column"/>.</summary>
     public static IncidentEvent Read(SqliteDataReader row, int column) =>
         new(
             ParseKind(row.GetString(column)),
-            StoredTime.Read(row.GetString(column + 1)),
+            row.Time(column + 1),
             StoredIncident.Read(row.GetString(column + 2))
         );
 

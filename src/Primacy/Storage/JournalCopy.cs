@@ -43,7 +43,8 @@ internal static class JournalCopy
 
     static void Fill(SqliteConnection copy, string path)
     {
-        copy.Execute("ATTACH $path AS disk", ("$path", path));
+        copy.Execute(
+$"ATTACH {path} AS disk");
         // In this mode, SQLite keeps the index of the write-ahead log in memory instead of a file.
         copy.Execute("PRAGMA disk.locking_mode = EXCLUSIVE");
         var objects = copy.Query(
@@ -53,7 +54,7 @@ internal static class JournalCopy
         foreach (var definition in objects)
             copy.Execute(definition.Sql);
         foreach (var table in objects.Where(one => one.Type == "table" && one.Name != OmittedTable))
-            copy.Execute($"INSERT INTO main.\"{table.Name}\" SELECT * FROM disk.\"{table.Name}\"");
+            copy.Execute("INSERT INTO main.\"" + table.Name + "\" SELECT * FROM disk.\"" + table.Name + "\"");
         var version = copy.Query("PRAGMA disk.user_version", row => row.GetInt32(0))[0];
         copy.Execute("DETACH disk");
         copy.Execute(string.Create(CultureInfo.InvariantCulture, $"PRAGMA user_version = {version}"));

@@ -76,7 +76,7 @@ internal sealed class JournalFile : IDisposable
         try
         {
             connection.Open();
-            connection.Execute($"PRAGMA busy_timeout = {BusyTimeoutMilliseconds}");
+            connection.Execute("PRAGMA busy_timeout = " + BusyTimeoutMilliseconds);
             connection.Execute("PRAGMA journal_mode = WAL");
             connection.Execute("PRAGMA synchronous = FULL");
             connection.Execute("PRAGMA foreign_keys = ON");
@@ -197,20 +197,15 @@ internal static class JournalReader
         var path = Path.Combine(Path.GetFullPath(directory), StateDirectory.JournalName);
         if (!File.Exists(path))
             throw new JournalException($"There is no journal {path}. Give the directory of the service with --state.");
-        try
+        return Read(path, connection =>
         {
-            using var connection = Open(path);
             JournalSchema.ThrowIfOutdated(connection, path);
             return ClusterViewRows.At(connection, cluster, at);
-        }
-        catch (Exception exception) when (JournalErrors.IsExpected(exception))
-        {
-            throw JournalErrors.From(exception, path);
-        }
+        });
     }
 
-    /// <summary>Opens a read-only connection.</summary>
-    public static SqliteConnection Open(string path)
+    /// <summary>Reads through a read-only connection of its own.</summary>
+    public static T Read<T>(string path, Func<SqliteConnection, T> read)
     {
         var settings = new SqliteConnectionStringBuilder
         {
@@ -218,16 +213,15 @@ internal static class JournalReader
             Mode = SqliteOpenMode.ReadOnly,
             Pooling = false,
         };
-        var connection = new SqliteConnection(settings.ConnectionString);
         try
         {
+            using var connection = new SqliteConnection(settings.ConnectionString);
             connection.Open();
-            return connection;
+            return read(connection);
         }
-        catch
+        catch (Exception exception) when (JournalErrors.IsExpected(exception))
         {
-            connection.Dispose();
-            throw;
+            throw JournalErrors.From(exception, path);
         }
     }
 }

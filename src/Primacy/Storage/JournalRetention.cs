@@ -35,58 +35,40 @@ internal static class JournalRetention
     /// </summary>
     public static void Apply(SqliteConnection connection, DateTimeOffset now)
     {
+        var history = now - History;
         // Completed deliveries of an open incident decide whether the receiver is notified of its end.
         connection.Execute(
-            """
-            DELETE FROM delivery WHERE created_at < $history OR settled_at < $settled
+$"""
+            DELETE FROM delivery WHERE created_at < {history} OR settled_at < {now - Deliveries}
                 AND NOT EXISTS (SELECT 1 FROM incident WHERE key = delivery.incident AND open_position IS NOT NULL)
                 AND NOT EXISTS (
                     SELECT 1 FROM delivery waiting
                     WHERE waiting.receiver = delivery.receiver AND waiting.incident = delivery.incident
                         AND waiting.outcome IS NULL)
-            """,
-            ("$settled", StoredTime.Write(now - Deliveries)),
-            ("$history", StoredTime.Write(now - History))
-        );
+            """);
         connection.Execute(
-            "DELETE FROM event WHERE at < $history AND NOT EXISTS (SELECT 1 FROM delivery WHERE event = event.id)",
-            ("$history", StoredTime.Write(now - History))
-        );
+$"DELETE FROM event WHERE at < {history} AND NOT EXISTS (SELECT 1 FROM delivery WHERE event = event.id)");
         connection.Execute(
-            "DELETE FROM incident WHERE open_position IS NULL AND coalesce(resolved_at, since) < $history",
-            ("$history", StoredTime.Write(now - History))
-        );
-        ForgetActs(connection, now);
+$"DELETE FROM incident WHERE open_position IS NULL AND coalesce(resolved_at, since) < {history}");
+        connection.Execute($"DELETE FROM silence WHERE ends_at < {history}");
+        connection.Execute($"DELETE FROM acknowledgement WHERE until < {history}");
+        connection.Execute($"DELETE FROM maintenance WHERE until_at < {history}");
+        connection.Execute($"DELETE FROM divergence WHERE at < {history}");
+        connection.Execute($"DELETE FROM repair WHERE ended_at < {now - Audit}");
+        connection.Execute($"DELETE FROM audit WHERE at < {now - Audit}");
         DeleteViews(connection, now, ViewBytesMax);
-    }
-
-    static void ForgetActs(SqliteConnection connection, DateTimeOffset now)
-    {
-        foreach (
-            var statement in (string[])
-                [
-                    "DELETE FROM silence WHERE ends_at < $history",
-                    "DELETE FROM acknowledgement WHERE until < $history",
-                    "DELETE FROM maintenance WHERE until_at < $history",
-                    "DELETE FROM divergence WHERE at < $history",
-                ]
-        )
-            connection.Execute(statement, ("$history", StoredTime.Write(now - History)));
-        connection.Execute("DELETE FROM repair WHERE ended_at < $audit", ("$audit", StoredTime.Write(now - Audit)));
-        connection.Execute("DELETE FROM audit WHERE at < $audit", ("$audit", StoredTime.Write(now - Audit)));
     }
 
     /// <summary>Deletes cluster views by age and total size, oldest first.</summary>
     internal static void DeleteViews(SqliteConnection connection, DateTimeOffset now, long bytesMax)
     {
-        connection.Execute("DELETE FROM look WHERE at < $looks", ("$looks", StoredTime.Write(now - Views)));
         connection.Execute(
-            """
+$"DELETE FROM look WHERE at < {now - Views}");
+        connection.Execute(
+$"""
             DELETE FROM look WHERE id IN (
                 SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY at DESC, id DESC) AS newer FROM look)
-                WHERE newer > $bytes)
-            """,
-            ("$bytes", bytesMax)
-        );
+                WHERE newer > {bytesMax})
+            """);
     }
 }

@@ -14,15 +14,13 @@ internal static class LastKnownClusterRows
     )
     {
         connection.Execute(
-            """
-            INSERT INTO cluster (name, system, written_at) VALUES ($name, $system, $now)
+$"""
+            INSERT INTO cluster (name, system, written_at)
+            VALUES ({cluster}, {lastKnown.System?.ToString()}, {now})
             ON CONFLICT (name) DO UPDATE SET system = excluded.system, written_at = excluded.written_at
-            """,
-            ("$name", cluster),
-            ("$system", lastKnown.System?.ToString()),
-            ("$now", StoredTime.Write(now))
-        );
-        connection.Execute("DELETE FROM remembered WHERE cluster = $cluster", ("$cluster", cluster));
+            """);
+        connection.Execute(
+$"DELETE FROM remembered WHERE cluster = {cluster}");
         for (var position = 0; position < lastKnown.Instances.Count; position++)
             Insert(connection, cluster, position, lastKnown.Instances[position]);
         DivergedMemberRows.Write(connection, cluster, lastKnown.DivergedMembers);
@@ -31,20 +29,17 @@ internal static class LastKnownClusterRows
     public static LastKnownCluster Read(SqliteConnection connection, string cluster)
     {
         var systems = connection.Query(
-            "SELECT system FROM cluster WHERE name = $cluster",
-            row => row.Text(0),
-            ("$cluster", cluster)
-        );
+$"SELECT system FROM cluster WHERE name = {cluster}",
+row => row.Text(0));
         var instances = connection.Query(
-            """
-            SELECT instance, role, system, timeline, lsn, lsn_advanced_at, role_since, role_changed, seen_at, started_at,
+$"""
+            SELECT instance, role, system, timeline, lsn, lsn_advanced_at, role_since, role_changed, seen_at,
+                started_at,
                 followed, address, replicates_as, standby_timeline, answers_since, answered_until, is_streaming,
                 start_seen_at, former_seen_at, other_role_seen_at
-            FROM remembered WHERE cluster = $cluster ORDER BY position
+            FROM remembered WHERE cluster = {cluster} ORDER BY position
             """,
-            ReadState,
-            ("$cluster", cluster)
-        );
+ReadState);
         return new LastKnownCluster(
             systems is [{ } system] ? new SystemIdentifier(StoredNumber.Read(system)) : null,
             instances.ToEquatableArray()
@@ -54,40 +49,22 @@ internal static class LastKnownClusterRows
         };
     }
 
-    static void Insert(SqliteConnection connection, string cluster, int position, LastKnownState remembered) =>
+    static void Insert(SqliteConnection connection, string cluster, int position, LastKnownState state) =>
         connection.Execute(
-            """
-            INSERT INTO remembered (cluster, position, instance, role, system, timeline, lsn, lsn_advanced_at,
-                role_since, role_changed, seen_at, started_at, followed, address, replicates_as, standby_timeline,
-                answers_since, answered_until, is_streaming, start_seen_at, former_seen_at, other_role_seen_at)
-            VALUES ($cluster, $position, $instance, $role, $system, $timeline, $lsn, $lsn_advanced_at, $role_since,
-                $role_changed, $seen_at, $started_at, $followed, $address, $replicates_as, $standby_timeline,
-                $answers_since, $answered_until, $is_streaming, $start_seen_at, $former_seen_at,
-                $other_role_seen_at)
-            """,
-            ("$cluster", cluster),
-            ("$position", position),
-            ("$instance", remembered.Instance.Name),
-            ("$role", remembered.Role.ToString()),
-            ("$system", StoredNumber.Write(remembered.System.Value)),
-            ("$timeline", (long?)remembered.Timeline?.Value),
-            ("$lsn", remembered.Lsn.ToString()),
-            ("$lsn_advanced_at", StoredTime.Write(remembered.LsnAdvancedAt)),
-            ("$role_since", StoredTime.Write(remembered.RoleSince)),
-            ("$role_changed", remembered.RoleChanged ? 1 : 0),
-            ("$seen_at", StoredTime.Write(remembered.SeenAt)),
-            ("$started_at", StoredTime.Write(remembered.StartedAt)),
-            ("$followed", remembered.FollowedPrimary?.Name),
-            ("$address", remembered.Address),
-            ("$replicates_as", remembered.ApplicationName),
-            ("$standby_timeline", (long?)remembered.StandbyTimeline?.Value),
-            ("$answers_since", StoredTime.Write(remembered.ReachableSince)),
-            ("$answered_until", StoredTime.Write(remembered.PreviouslyReachableUntil)),
-            ("$is_streaming", remembered.IsStreaming ? 1 : 0),
-            ("$start_seen_at", StoredTime.Write(remembered.StartObservedAt)),
-            ("$former_seen_at", StoredTime.Write(remembered.PreviousPostmasterSeenAt)),
-            ("$other_role_seen_at", StoredTime.Write(remembered.OtherRoleSeenAt))
-        );
+$"""
+            INSERT INTO remembered (cluster, position, instance, role, system,
+                timeline, lsn, lsn_advanced_at, role_since, role_changed,
+                seen_at, started_at, followed, address, replicates_as,
+                standby_timeline, answers_since, answered_until,
+                is_streaming, start_seen_at, former_seen_at,
+                other_role_seen_at)
+            VALUES ({cluster}, {position}, {state.Instance}, {state.Role}, {StoredNumber.Write(state.System.Value)},
+                {state.Timeline}, {state.Lsn}, {state.LsnAdvancedAt}, {state.RoleSince}, {state.RoleChanged},
+                {state.SeenAt}, {state.StartedAt}, {state.FollowedPrimary}, {state.Address}, {state.ApplicationName},
+                {state.StandbyTimeline}, {state.ReachableSince}, {state.PreviouslyReachableUntil},
+                {state.IsStreaming}, {state.StartObservedAt}, {state.PreviousPostmasterSeenAt},
+                {state.OtherRoleSeenAt})
+            """);
 
     static LastKnownState ReadState(SqliteDataReader row) =>
         new()
@@ -97,21 +74,21 @@ internal static class LastKnownClusterRows
             System = new SystemIdentifier(StoredNumber.Read(row.GetString(2))),
             Timeline = row.Timeline(3),
             Lsn = Lsn.Parse(row.GetString(4)),
-            LsnAdvancedAt = StoredTime.Read(row.GetString(5)),
-            RoleSince = StoredTime.Read(row.GetString(6)),
+            LsnAdvancedAt = row.Time(5),
+            RoleSince = row.Time(6),
             RoleChanged = row.GetInt64(7) != 0,
-            SeenAt = StoredTime.Read(row.GetString(8)),
-            StartedAt = StoredTime.ReadOrNull(row.Text(9)),
+            SeenAt = row.Time(8),
+            StartedAt = row.TimeOrNull(9),
             FollowedPrimary = row.Text(10) is { } followed ? new InstanceId(followed) : null,
             Address = row.Text(11),
             ApplicationName = row.Text(12),
             StandbyTimeline = row.Timeline(13),
-            ReachableSince = StoredTime.ReadOrNull(row.Text(14)),
-            PreviouslyReachableUntil = StoredTime.ReadOrNull(row.Text(15)),
+            ReachableSince = row.TimeOrNull(14),
+            PreviouslyReachableUntil = row.TimeOrNull(15),
             IsStreaming = row.GetInt64(16) != 0,
-            StartObservedAt = StoredTime.ReadOrNull(row.Text(17)),
-            PreviousPostmasterSeenAt = StoredTime.ReadOrNull(row.Text(18)),
-            OtherRoleSeenAt = StoredTime.ReadOrNull(row.Text(19)),
+            StartObservedAt = row.TimeOrNull(17),
+            PreviousPostmasterSeenAt = row.TimeOrNull(18),
+            OtherRoleSeenAt = row.TimeOrNull(19),
         };
 
     static ServerRole ParseRole(string text) =>
@@ -128,7 +105,8 @@ internal static class DivergedMemberRows
 {
     public static void Write(SqliteConnection connection, string cluster, EquatableArray<DivergedMember> members)
     {
-        connection.Execute("DELETE FROM stray WHERE cluster = $cluster", ("$cluster", cluster));
+        connection.Execute(
+$"DELETE FROM stray WHERE cluster = {cluster}");
         for (var position = 0; position < members.Count; position++)
             Insert(connection, cluster, position, members[position]);
     }
@@ -136,41 +114,26 @@ internal static class DivergedMemberRows
     public static EquatableArray<DivergedMember> Read(SqliteConnection connection, string cluster) =>
         connection
             .Query(
-                """
+$"""
                 SELECT instance, head, against, timeline, against_timeline, fork, reached, at, started_at,
                     history_written_at, trail_started_at, trail_seen_at, trail_former_seen_at
-                FROM stray WHERE cluster = $cluster ORDER BY position
+                FROM stray WHERE cluster = {cluster} ORDER BY position
                 """,
-                ReadMember,
-                ("$cluster", cluster)
-            )
+ReadMember)
             .ToEquatableArray();
 
     static void Insert(SqliteConnection connection, string cluster, int position, DivergedMember diverged) =>
         connection.Execute(
-            """
-            INSERT INTO stray (cluster, position, instance, head, against, timeline, against_timeline, fork, reached,
-                at, started_at, history_written_at, trail_started_at, trail_seen_at, trail_former_seen_at)
-            VALUES ($cluster, $position, $instance, $head, $against, $timeline, $against_timeline, $fork, $reached,
-                $at, $started_at, $history_written_at, $trail_started_at, $trail_seen_at,
-                $trail_former_seen_at)
-            """,
-            ("$cluster", cluster),
-            ("$position", position),
-            ("$instance", diverged.Instance.Name),
-            ("$head", diverged.BranchPrimary.Name),
-            ("$against", diverged.OtherPrimary.Name),
-            ("$timeline", (long?)diverged.Timeline?.Value),
-            ("$against_timeline", (long?)diverged.OtherTimeline?.Value),
-            ("$fork", diverged.Fork?.ToString()),
-            ("$reached", diverged.ReachedLsn.ToString()),
-            ("$at", StoredTime.Write(diverged.At)),
-            ("$started_at", StoredTime.Write(diverged.StartedAt)),
-            ("$history_written_at", StoredTime.Write(diverged.HistoryWrittenAt)),
-            ("$trail_started_at", StoredTime.Write(diverged.Postmasters?.StartedAt)),
-            ("$trail_seen_at", StoredTime.Write(diverged.Postmasters?.SeenAt)),
-            ("$trail_former_seen_at", StoredTime.Write(diverged.Postmasters?.PreviousSeenAt))
-        );
+$"""
+            INSERT INTO stray (cluster, position, instance, head, against,
+                timeline, against_timeline, fork, reached, at,
+                started_at, history_written_at, trail_started_at,
+                trail_seen_at, trail_former_seen_at)
+            VALUES ({cluster}, {position}, {diverged.Instance}, {diverged.BranchPrimary}, {diverged.OtherPrimary},
+                {diverged.Timeline}, {diverged.OtherTimeline}, {diverged.Fork}, {diverged.ReachedLsn}, {diverged.At},
+                {diverged.StartedAt}, {diverged.HistoryWrittenAt}, {diverged.Postmasters?.StartedAt},
+                {diverged.Postmasters?.SeenAt}, {diverged.Postmasters?.PreviousSeenAt})
+            """);
 
     static DivergedMember ReadMember(SqliteDataReader row) =>
         new()
@@ -182,11 +145,11 @@ internal static class DivergedMemberRows
             OtherTimeline = row.Timeline(4),
             Fork = row.Text(5) is { } fork ? Lsn.Parse(fork) : null,
             ReachedLsn = Lsn.Parse(row.GetString(6)),
-            At = StoredTime.Read(row.GetString(7)),
-            StartedAt = StoredTime.ReadOrNull(row.Text(8)),
-            HistoryWrittenAt = StoredTime.ReadOrNull(row.Text(9)),
-            Postmasters = StoredTime.ReadOrNull(row.Text(10)) is { } started
-                ? new(started, StoredTime.ReadOrNull(row.Text(11)), StoredTime.ReadOrNull(row.Text(12)))
+            At = row.Time(7),
+            StartedAt = row.TimeOrNull(8),
+            HistoryWrittenAt = row.TimeOrNull(9),
+            Postmasters = row.TimeOrNull(10) is { } started
+                ? new(started, row.TimeOrNull(11), row.TimeOrNull(12))
                 : null,
         };
 }

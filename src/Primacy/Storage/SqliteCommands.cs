@@ -1,36 +1,87 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text;
 using Microsoft.Data.Sqlite;
 using Primacy.Topology;
 
 namespace Primacy.Storage;
 
-/// <summary>Extension methods to run SQL statements with named parameters and to read nullable columns.</summary>
+/// <summary>
+/// An SQL statement. The values in an interpolated string become parameters in their stored form, never a part of the
+/// text.
+/// </summary>
+[InterpolatedStringHandler]
+internal readonly struct Sql(int literalLength, int formattedCount)
+{
+    readonly StringBuilder _text = new(literalLength);
+    readonly List<object?> _values = new(formattedCount);
+
+    /// <summary>Converts a statement without parameters.</summary>
+    public static implicit operator Sql(string text)
+    {
+        var sql = new Sql(text.Length, 0);
+        sql.AppendLiteral(text);
+        return sql;
+    }
+
+    public void AppendLiteral(string text) => _text.Append(text);
+
+    public void AppendFormatted(string? value) => Add(value);
+
+    public void AppendFormatted(long? value) => Add(value);
+
+    public void AppendFormatted(bool value) => Add(value ? 1 : 0);
+
+    public void AppendFormatted(Enum value) => Add(value.ToString());
+
+    public void AppendFormatted(DateTimeOffset? value) => Add(StoredTime.Write(value));
+
+    public void AppendFormatted(Lsn? value) => Add(value?.ToString());
+
+    public void AppendFormatted(InstanceId? value) => Add(value?.Name);
+
+    public void AppendFormatted(TimelineId? value) => Add((long?)value?.Value);
+
+    public SqliteCommand ToCommand(SqliteConnection connection)
+    {
+        var command = connection.CreateCommand();
+        command.CommandText = _text.ToString();
+        foreach (var (number, value) in _values.Index())
+            command.Parameters.AddWithValue($"$p{number}", value ?? DBNull.Value);
+        return command;
+    }
+
+    void Add(object? value)
+    {
+        _text.Append("$p").Append(_values.Count);
+        _values.Add(value);
+    }
+}
+
+/// <summary>Runs SQL statements and reads columns.</summary>
 internal static class SqliteCommands
 {
-    public static int Execute(
-        this SqliteConnection connection,
-        string sql,
-        params ReadOnlySpan<(string Name, object? Value)> parameters
-    )
+    public static int Execute(this SqliteConnection connection, Sql sql)
     {
-        using var command = Command(connection, sql, parameters);
+        using var command = sql.ToCommand(connection);
         return command.ExecuteNonQuery();
     }
 
-    public static IReadOnlyList<T> Query<T>(
-        this SqliteConnection connection,
-        string sql,
-        Func<SqliteDataReader, T> read,
-        params ReadOnlySpan<(string Name, object? Value)> parameters
-    )
+    public static IReadOnlyList<T> Query<T>(this SqliteConnection connection, Sql sql, Func<SqliteDataReader, T> read)
     {
-        using var command = Command(connection, sql, parameters);
+        using var command = sql.ToCommand(connection);
         using var rows = command.ExecuteReader();
         var all = new List<T>();
         while (rows.Read())
             all.Add(read(rows));
         return all;
     }
+
+    /// <summary>Runs one statement in a transaction of its own.</summary>
+    public static void Execute(this JournalFile file, Sql sql) => file.Write(connection => connection.Execute(sql));
+
+    public static IReadOnlyList<T> Query<T>(this JournalFile file, Sql sql, Func<SqliteDataReader, T> read) =>
+        file.Read(connection => connection.Query(sql, read));
 
     /// <summary>Returns the ID of the row that this connection inserted last.</summary>
     public static long LastId(this SqliteConnection connection) =>
@@ -42,18 +93,9 @@ internal static class SqliteCommands
     public static TimelineId? Timeline(this SqliteDataReader row, int column) =>
         row.IsDBNull(column) ? null : new TimelineId(checked((uint)row.GetInt64(column)));
 
-    static SqliteCommand Command(
-        SqliteConnection connection,
-        string sql,
-        ReadOnlySpan<(string Name, object? Value)> parameters
-    )
-    {
-        var command = connection.CreateCommand();
-        command.CommandText = sql;
-        foreach (var (name, value) in parameters)
-            command.Parameters.AddWithValue(name, value ?? DBNull.Value);
-        return command;
-    }
+    public static DateTimeOffset Time(this SqliteDataReader row, int column) => StoredTime.Read(row.GetString(column));
+
+    public static DateTimeOffset? TimeOrNull(this SqliteDataReader row, int column) => StoredTime.ReadOrNull(row.Text(column));
 }
 
 /// <summary>Parses optional LSNs in PostgreSQL's notation.</summary>

@@ -23,59 +23,41 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
             // ended.
             connection.Execute(
-                """
-                UPDATE delivery SET next_attempt = $now, muted_by = NULL
-                WHERE receiver = $receiver AND incident = $incident AND outcome IS NULL AND held_by IS NOT NULL
-                """,
-                ("$incident", incidentEvent.Incident.Key),
-                ("$receiver", receiver),
-                ("$now", StoredTime.Write(now))
-            );
+$"""
+                UPDATE delivery SET next_attempt = {now}, muted_by = NULL
+                WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
+                    AND held_by IS NOT NULL
+                """);
             connection.Execute(
-                """
+$"""
                 INSERT INTO delivery (event, incident, receiver, created_at, next_attempt)
-                VALUES ($event, $incident, $receiver, $now, $now)
-                """,
-                ("$event", eventId),
-                ("$incident", incidentEvent.Incident.Key),
-                ("$receiver", receiver),
-                ("$now", StoredTime.Write(now))
-            );
+                VALUES ({eventId}, {incidentEvent.Incident.Key}, {receiver}, {now}, {now})
+                """);
         }
     }
 
     public void Announce() => Added?.Invoke();
 
     public IReadOnlyList<Delivery> NextPerIncident(string receiver, int limit) =>
-        file.Read(connection =>
-            connection.Query(
-                """
-                SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
-                FROM delivery d JOIN event e ON e.id = d.event
-                WHERE d.receiver = $receiver AND d.outcome IS NULL AND NOT EXISTS (
-                    SELECT 1 FROM delivery earlier
-                    WHERE earlier.receiver = d.receiver AND earlier.incident = d.incident
-                        AND earlier.outcome IS NULL AND earlier.id < d.id)
-                ORDER BY d.next_attempt, d.id LIMIT $limit
-                """,
-                ReadPending,
-                ("$receiver", receiver),
-                ("$limit", limit)
-            )
-        );
+        file.Query(
+$"""
+            SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
+            FROM delivery d JOIN event e ON e.id = d.event
+            WHERE d.receiver = {receiver} AND d.outcome IS NULL AND NOT EXISTS (
+                SELECT 1 FROM delivery earlier
+                WHERE earlier.receiver = d.receiver AND earlier.incident = d.incident
+                    AND earlier.outcome IS NULL AND earlier.id < d.id)
+            ORDER BY d.next_attempt, d.id LIMIT {limit}
+            """,
+ReadPending);
 
     public DeliveryBacklog Pending(string receiver) =>
-        file.Read(connection =>
-            connection.Query(
-                """
-                SELECT count(*), min(created_at) FROM delivery
-                WHERE receiver = $receiver AND outcome IS NULL AND (held_by IS NULL OR next_attempt <= $now)
-                """,
-                row => new DeliveryBacklog(row.GetInt32(0), row.Text(1) is { } oldest ? StoredTime.Read(oldest) : null),
-                ("$receiver", receiver),
-                ("$now", StoredTime.Write(time.GetUtcNow()))
-            )[0]
-        );
+        file.Query(
+$"""
+            SELECT count(*), min(created_at) FROM delivery
+            WHERE receiver = {receiver} AND outcome IS NULL AND (held_by IS NULL OR next_attempt <= {time.GetUtcNow()})
+            """,
+row => new DeliveryBacklog(row.GetInt32(0), row.TimeOrNull(1)))[0];
 
     /// <summary>Returns the records of deliveries, newest first.</summary>
     /// <param name="incident">The key of an incident; null for all.</param>
@@ -85,82 +67,55 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         file.Read(connection => DeliveryRows.Newest(connection, incident, limit, before));
 
     public IReadOnlyList<(Delivery, DateTimeOffset)> LastDelivered(string receiver) =>
-        file.Read(connection =>
-            connection.Query(
-                """
-                SELECT max(d.id), d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, i.body,
-                    d.settled_at
-                FROM incident i JOIN delivery d ON d.incident = i.key JOIN event e ON e.id = d.event
-                WHERE (i.open_position IS NOT NULL OR i.resolved_at > $ended) AND d.receiver = $receiver
-                    AND d.outcome = 'delivered'
-                GROUP BY i.key
-                """,
-                row => (DeliveryRows.Delivery(row), StoredTime.Read(row.GetString(8))),
-                ("$receiver", receiver),
-                ("$ended", StoredTime.Write(time.GetUtcNow() - RepeatScheduler.ResolvedFor))
-            )
-        );
+        file.Query(
+$"""
+            SELECT max(d.id), d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, i.body,
+                d.settled_at
+            FROM incident i JOIN delivery d ON d.incident = i.key JOIN event e ON e.id = d.event
+            WHERE (i.open_position IS NOT NULL OR i.resolved_at > {time.GetUtcNow() - RepeatScheduler.ResolvedFor})
+                AND d.receiver = {receiver}
+                AND d.outcome = 'delivered'
+            GROUP BY i.key
+            """,
+row => (DeliveryRows.Delivery(row), row.Time(8)));
 
     public Delivery? Refresh(Delivery delivery) =>
-        file.Read(connection =>
-            connection.Query(
-                "SELECT body FROM incident WHERE key = $key AND open_position IS NOT NULL",
-                row =>
-                    delivery with
-                    {
-                        Event = delivery.Event with { Incident = StoredIncident.Read(row.GetString(0)) },
-                    },
-                ("$key", delivery.Event.Incident.Key)
-            )
-        )
-            is [var refreshed]
-            ? refreshed
-            : null;
+        file.Query(
+$"SELECT body FROM incident WHERE key = {delivery.Event.Incident.Key} AND open_position IS NOT NULL",
+row =>
+                delivery with
+                {
+                    Event = delivery.Event with { Incident = StoredIncident.Read(row.GetString(0)) },
+                }).SingleOrDefault();
 
     public IReadOnlyList<Delivery> Pending(string receiver, string incident) =>
-        file.Read(connection =>
-            connection.Query(
-                """
-                SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
-                FROM delivery d JOIN event e ON e.id = d.event
-                WHERE d.receiver = $receiver AND d.incident = $incident AND d.outcome IS NULL ORDER BY d.id
-                """,
-                ReadPending,
-                ("$receiver", receiver),
-                ("$incident", incident)
-            )
-        );
+        file.Query(
+$"""
+            SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
+            FROM delivery d JOIN event e ON e.id = d.event
+            WHERE d.receiver = {receiver} AND d.incident = {incident} AND d.outcome IS NULL ORDER BY d.id
+            """,
+ReadPending);
 
     public bool WasNotified(string receiver, string incident) =>
-        file.Read(connection =>
-            connection.Query(
-                """
-                SELECT 1 FROM event e JOIN delivery d ON d.event = e.id
-                WHERE e.incident = $incident AND e.kind IN ('Fired', 'Changed')
-                    AND d.receiver = $receiver AND d.outcome = 'delivered' LIMIT 1
-                """,
-                _ => true,
-                ("$receiver", receiver),
-                ("$incident", incident)
-            )
-                is [true]
-        );
+        file.Query(
+$"""
+            SELECT 1 FROM event e JOIN delivery d ON d.event = e.id
+            WHERE e.incident = {incident} AND e.kind IN ('Fired', 'Changed')
+                AND d.receiver = {receiver} AND d.outcome = 'delivered' LIMIT 1
+            """,
+_ => true)
+                is [true];
 
     public void Hold(long id, DateTimeOffset until, string reason) =>
-        file.Write(connection =>
-            connection.Execute(
-                """
-                UPDATE delivery SET next_attempt = $until, held_by = $reason, muted_by = $reason
-                WHERE id = $id AND NOT EXISTS (
-                    SELECT 1 FROM delivery newer
-                    WHERE newer.receiver = delivery.receiver AND newer.incident = delivery.incident
-                        AND newer.outcome IS NULL AND newer.id > delivery.id)
-                """,
-                ("$id", id),
-                ("$until", StoredTime.Write(until)),
-                ("$reason", reason)
-            )
-        );
+        file.Execute(
+$"""
+            UPDATE delivery SET next_attempt = {until}, held_by = {reason}, muted_by = {reason}
+            WHERE id = {id} AND NOT EXISTS (
+                SELECT 1 FROM delivery newer
+                WHERE newer.receiver = delivery.receiver AND newer.incident = delivery.incident
+                    AND newer.outcome IS NULL AND newer.id > delivery.id)
+            """);
 
     public void Release() => file.Write(connection => Release(connection, time.GetUtcNow()));
 
@@ -170,11 +125,9 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
     /// </summary>
     public static void Release(SqliteConnection connection, DateTimeOffset now) =>
         connection.Execute(
-            """
-            UPDATE delivery SET next_attempt = $now, muted_by = NULL WHERE outcome IS NULL AND held_by IS NOT NULL
-            """,
-            ("$now", StoredTime.Write(now))
-        );
+$"""
+            UPDATE delivery SET next_attempt = {now}, muted_by = NULL WHERE outcome IS NULL AND held_by IS NOT NULL
+            """);
 
     public void MarkDelivered(long id) => Settle(id, "delivered", null);
 
@@ -184,45 +137,28 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
 
     /// <summary>Does not count an attempt, because none was made.</summary>
     public void Mute(long id, string reason) =>
-        file.Write(connection =>
-            connection.Execute(
-                "UPDATE delivery SET outcome = 'abandoned', settled_at = $now, muted_by = $reason WHERE id = $id",
-                ("$id", id),
-                ("$now", StoredTime.Write(time.GetUtcNow())),
-                ("$reason", reason)
-            )
-        );
+        file.Execute(
+$"UPDATE delivery SET outcome = 'abandoned', settled_at = {time.GetUtcNow()}, muted_by = {reason} WHERE id = {id}");
 
     public void ScheduleRetry(long id, DateTimeOffset until, string reason) =>
-        file.Write(connection =>
-            connection.Execute(
-                """
-                UPDATE delivery
-                SET attempts = attempts + 1, next_attempt = $until, fault = $reason, muted_by = NULL
-                WHERE id = $id
-                """,
-                ("$id", id),
-                ("$until", StoredTime.Write(until)),
-                ("$reason", reason)
-            )
-        );
+        file.Execute(
+$"""
+            UPDATE delivery
+            SET attempts = attempts + 1, next_attempt = {until}, fault = {reason}, muted_by = NULL
+            WHERE id = {id}
+            """);
 
-    void Settle(long id, string outcome, string? reason) =>
-        file.Write(connection =>
-            connection.Execute(
-                """
-                UPDATE delivery
-                SET outcome = $outcome, settled_at = $now, attempts = attempts + 1, fault = coalesce($reason, fault),
-                    muted_by = NULL,
-                    told_at = CASE WHEN $outcome = 'delivered' THEN coalesce(told_at, $now) ELSE told_at END
-                WHERE id = $id
-                """,
-                ("$id", id),
-                ("$outcome", outcome),
-                ("$now", StoredTime.Write(time.GetUtcNow())),
-                ("$reason", reason)
-            )
-        );
+    void Settle(long id, string outcome, string? reason) => Settle(id, outcome, reason, time.GetUtcNow());
+
+    void Settle(long id, string outcome, string? reason, DateTimeOffset now) =>
+        file.Execute(
+$"""
+            UPDATE delivery
+            SET outcome = {outcome}, settled_at = {now}, attempts = attempts + 1, fault = coalesce({reason}, fault),
+                muted_by = NULL,
+                told_at = CASE WHEN {outcome} = 'delivered' THEN coalesce(told_at, {now}) ELSE told_at END
+            WHERE id = {id}
+            """);
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
 
@@ -231,10 +167,8 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             ?
             [
                 .. connection.Query(
-                    "SELECT DISTINCT receiver FROM delivery WHERE incident = $incident",
-                    row => row.GetString(0),
-                    ("$incident", incidentEvent.Incident.Key)
-                ),
+$"SELECT DISTINCT receiver FROM delivery WHERE incident = {incidentEvent.Incident.Key}",
+row => row.GetString(0)),
             ]
             : [];
 }
@@ -247,9 +181,9 @@ internal static class DeliveryRows
         {
             Id = row.GetInt64(0),
             Receiver = row.GetString(1),
-            CreatedAt = StoredTime.Read(row.GetString(2)),
+            CreatedAt = row.Time(2),
             Attempts = row.GetInt32(3),
-            NextAttempt = StoredTime.Read(row.GetString(4)),
+            NextAttempt = row.Time(4),
             Event = EventRows.Read(row, 5),
         };
 
@@ -261,18 +195,14 @@ internal static class DeliveryRows
         long? before = null
     ) =>
         connection.Query(
-            """
+$"""
             SELECT d.id, e.cluster, d.incident, e.kind, d.receiver, d.created_at, d.attempts, d.fault,
                 d.next_attempt, d.outcome, d.settled_at, d.muted_by, d.told_at
             FROM delivery d JOIN event e ON e.id = d.event
-            WHERE ($incident IS NULL OR d.incident = $incident) AND ($before IS NULL OR d.id < $before)
-            ORDER BY d.id DESC LIMIT $limit
+            WHERE ({incident} IS NULL OR d.incident = {incident}) AND ({before} IS NULL OR d.id < {before})
+            ORDER BY d.id DESC LIMIT {limit}
             """,
-            Record,
-            ("$incident", incident),
-            ("$before", before),
-            ("$limit", limit)
-        );
+Record);
 
     static DeliveryRecord Record(SqliteDataReader row)
     {
@@ -284,14 +214,14 @@ internal static class DeliveryRows
             Incident = row.GetString(2),
             Kind = EventRows.ParseKind(row.GetString(3)),
             Receiver = row.GetString(4),
-            CreatedAt = StoredTime.Read(row.GetString(5)),
+            CreatedAt = row.Time(5),
             Attempts = row.GetInt32(6),
             LastError = row.Text(7),
-            NextAttempt = outcome is null ? StoredTime.Read(row.GetString(8)) : null,
+            NextAttempt = outcome is null ? row.Time(8) : null,
             IsDelivered = outcome is null ? null : outcome == "delivered",
-            SettledAt = StoredTime.ReadOrNull(row.Text(10)),
+            SettledAt = row.TimeOrNull(10),
             MutedBy = row.Text(11),
-            DeliveredAt = StoredTime.ReadOrNull(row.Text(12)),
+            DeliveredAt = row.TimeOrNull(12),
         };
     }
 }

@@ -34,50 +34,30 @@ internal sealed class SqliteExpectedMembership(JournalFile file) : IMembershipSt
                 Insert(connection, cluster);
         });
 
-    static void Delete(SqliteConnection connection, ClusterKey key)
-    {
-        (string, object?)[] of = [.. Parameters(key)];
+    static void Delete(SqliteConnection connection, ClusterKey key) =>
         connection.Execute(
-            "DELETE FROM discovered_cluster WHERE preset = $preset AND namespace = $namespace AND name = $name",
-            of
+            $"""
+            DELETE FROM discovered_cluster
+            WHERE preset = {key.Preset} AND namespace = {key.Namespace} AND name = {key.Name};
+            DELETE FROM discovered_instance
+            WHERE preset = {key.Preset} AND namespace = {key.Namespace} AND cluster = {key.Name}
+            """
         );
-        connection.Execute(
-            "DELETE FROM discovered_instance WHERE preset = $preset AND namespace = $namespace AND cluster = $name",
-            of
-        );
-    }
 
     static void Insert(SqliteConnection connection, ExpectedCluster cluster)
     {
-        connection.Execute(
-            "INSERT INTO discovered_cluster VALUES ($preset, $namespace, $name, $declared)",
-            [.. Parameters(cluster.Key), ("$declared", cluster.WasDeclared ? 1 : 0)]
-        );
-        for (var position = 0; position < cluster.Instances.Count; position++)
-        {
-            var instance = cluster.Instances[position];
+        var key = cluster.Key;
+        connection.Execute($"INSERT INTO discovered_cluster VALUES ({key.Preset}, {key.Namespace}, {key.Name}, {cluster.WasDeclared})");
+        foreach (var (position, instance) in cluster.Instances.Index())
             connection.Execute(
+                $"""
+                INSERT INTO discovered_instance (preset, namespace, cluster, position, name, port,
+                    address, dns_name, stateful_set, gone_since)
+                VALUES ({key.Preset}, {key.Namespace}, {key.Name}, {position}, {instance.Name}, {instance.Port},
+                    {instance.Address}, {instance.DnsName}, {instance.StatefulSet}, {instance.GoneSince})
                 """
-                INSERT INTO discovered_instance (preset, namespace, cluster, position, name, port, address, dns_name,
-                    stateful_set, gone_since)
-                VALUES ($preset, $namespace, $name, $position, $instance, $port, $address, $dns_name, $set, $gone_since)
-                """,
-                [
-                    .. Parameters(cluster.Key),
-                    ("$position", position),
-                    ("$instance", instance.Name),
-                    ("$port", instance.Port),
-                    ("$address", instance.Address),
-                    ("$dns_name", instance.DnsName),
-                    ("$set", instance.StatefulSet),
-                    ("$gone_since", StoredTime.Write(instance.GoneSince)),
-                ]
             );
-        }
     }
-
-    static IEnumerable<(string, object?)> Parameters(ClusterKey key) =>
-        [("$preset", key.Preset), ("$namespace", key.Namespace), ("$name", key.Name)];
 
     static ClusterKey KeyOf(SqliteDataReader row) => new(row.GetString(0), row.GetString(1), row.GetString(2));
 
@@ -87,6 +67,6 @@ internal sealed class SqliteExpectedMembership(JournalFile file) : IMembershipSt
             Address = row.Text(5),
             DnsName = row.Text(6),
             StatefulSet = row.Text(7),
-            GoneSince = StoredTime.ReadOrNull(row.Text(8)),
+            GoneSince = row.TimeOrNull(8),
         };
 }

@@ -64,16 +64,5 @@ internal sealed class SqliteIncidentHistory(string path) : IIncidentHistory
             return new ObservationRange(first, omitted);
         });
 
-    T Read<T>(Func<SqliteConnection, T> read)
-    {
-        try
-        {
-            using var connection = JournalReader.Open(path);
-            return read(connection);
-        }
-        catch (Exception exception) when (JournalErrors.IsExpected(exception))
-        {
-            throw JournalErrors.From(exception, path);
-        }
-    }
+    T Read<T>(Func<SqliteConnection, T> read) => JournalReader.Read(path, read);
 }

@@ -56,50 +56,32 @@ internal static class MuteRows
 {
     public static void Write(SqliteConnection connection, Silence silence) =>
         connection.Execute(
-            """
-            INSERT INTO silence (id, starts_at, ends_at, created_at, created_by, comment, matchers)
-            VALUES ($id, $starts_at, $ends_at, $created_at, $created_by, $comment, $matchers)
+$"""
+            INSERT INTO silence (id, starts_at, ends_at, created_at, created_by,
+                comment, matchers)
+            VALUES ({silence.Id}, {silence.StartsAt}, {silence.EndsAt}, {silence.CreatedAt}, {silence.CreatedBy},
+                {silence.Comment}, {StoredMatcher.Write(silence.Matchers)})
             ON CONFLICT (id) DO UPDATE SET starts_at = excluded.starts_at, ends_at = excluded.ends_at
-            """,
-            ("$id", silence.Id),
-            ("$starts_at", StoredTime.Write(silence.StartsAt)),
-            ("$ends_at", StoredTime.Write(silence.EndsAt)),
-            ("$created_at", StoredTime.Write(silence.CreatedAt)),
-            ("$created_by", silence.CreatedBy),
-            ("$comment", silence.Comment),
-            ("$matchers", StoredMatcher.Write(silence.Matchers))
-        );
+            """);
 
     public static void Write(SqliteConnection connection, Acknowledgement acknowledgement) =>
         connection.Execute(
-            """
-            INSERT INTO acknowledgement (incident, at, until, acknowledged_by, why, body)
-            VALUES ($incident, $at, $until, $by, $why, $body)
+$"""
+            INSERT INTO acknowledgement (incident, at, until,
+                acknowledged_by, why, body)
+            VALUES ({acknowledgement.Incident.Key}, {acknowledgement.At}, {acknowledgement.Until},
+                {acknowledgement.By}, {acknowledgement.Reason}, {StoredIncident.Write(acknowledgement.Incident)})
             ON CONFLICT (incident) DO UPDATE SET at = excluded.at, until = excluded.until,
                 acknowledged_by = excluded.acknowledged_by, why = excluded.why, body = excluded.body
-            """,
-            ("$incident", acknowledgement.Incident.Key),
-            ("$at", StoredTime.Write(acknowledgement.At)),
-            ("$until", StoredTime.Write(acknowledgement.Until)),
-            ("$by", acknowledgement.By),
-            ("$why", acknowledgement.Reason),
-            ("$body", StoredIncident.Write(acknowledgement.Incident))
-        );
+            """);
 
     public static void Write(SqliteConnection connection, MaintenanceWindow window) =>
         connection.Execute(
-            """
+$"""
             INSERT INTO maintenance (id, cluster, from_at, until_at, planned_by, reason)
-            VALUES ($id, $cluster, $from, $until, $by, $reason)
+            VALUES ({window.Id}, {window.Cluster}, {window.From}, {window.Until}, {window.By}, {window.Reason})
             ON CONFLICT (id) DO UPDATE SET from_at = excluded.from_at, until_at = excluded.until_at
-            """,
-            ("$id", window.Id),
-            ("$cluster", window.Cluster),
-            ("$from", StoredTime.Write(window.From)),
-            ("$until", StoredTime.Write(window.Until)),
-            ("$by", window.By),
-            ("$reason", window.Reason)
-        );
+            """);
 
     public static Mutes Read(SqliteConnection connection) =>
         new()
@@ -131,9 +113,9 @@ internal static class MuteRows
         new()
         {
             Id = row.GetString(0),
-            StartsAt = StoredTime.Read(row.GetString(1)),
-            EndsAt = StoredTime.Read(row.GetString(2)),
-            CreatedAt = StoredTime.Read(row.GetString(3)),
+            StartsAt = row.Time(1),
+            EndsAt = row.Time(2),
+            CreatedAt = row.Time(3),
             CreatedBy = row.GetString(4),
             Comment = row.GetString(5),
             Matchers = StoredMatcher.Read(row.GetString(6)),
@@ -145,8 +127,8 @@ internal static class MuteRows
             Incident = StoredIncident.Read(row.GetString(0)),
             By = row.GetString(1),
             Reason = row.GetString(2),
-            At = StoredTime.Read(row.GetString(3)),
-            Until = StoredTime.Read(row.GetString(4)),
+            At = row.Time(3),
+            Until = row.Time(4),
         };
 
     static MaintenanceWindow ReadWindow(SqliteDataReader row) =>
@@ -154,8 +136,8 @@ internal static class MuteRows
         {
             Id = row.GetString(0),
             Cluster = row.GetString(1),
-            From = StoredTime.Read(row.GetString(2)),
-            Until = StoredTime.Read(row.GetString(3)),
+            From = row.Time(2),
+            Until = row.Time(3),
             By = row.GetString(4),
             Reason = row.GetString(5),
         };
@@ -168,30 +150,21 @@ internal static class AuditRows
 {
     public static void Insert(SqliteConnection connection, AuditEntry entry) =>
         connection.Execute(
-            """
-            INSERT INTO audit (at, actor, how, came_from, act, target, why)
-            VALUES ($at, $actor, $how, $from, $act, $target, $why)
-            """,
-            ("$at", StoredTime.Write(entry.At)),
-            ("$actor", entry.Actor.Name),
-            ("$how", entry.Actor.AuthenticatedBy),
-            ("$from", entry.Actor.Address),
-            ("$act", entry.Action),
-            ("$target", entry.Target),
-            ("$why", entry.Reason)
-        );
+$"""
+            INSERT INTO audit (at, actor, how, came_from,
+                act, target, why)
+            VALUES ({entry.At}, {entry.Actor.Name}, {entry.Actor.AuthenticatedBy}, {entry.Actor.Address},
+                {entry.Action}, {entry.Target}, {entry.Reason})
+            """);
 
     /// <summary>Returns the newest entries first.</summary>
     public static IReadOnlyList<AuditEntry> Newest(SqliteConnection connection, long? before, int limit) =>
         connection.Query(
-            """
+$"""
             SELECT id, at, actor, how, came_from, act, target, why FROM audit
-            WHERE id < $before ORDER BY id DESC LIMIT $limit
+            WHERE id < {before ?? long.MaxValue} ORDER BY id DESC LIMIT {limit}
             """,
-            Read,
-            ("$before", before ?? long.MaxValue),
-            ("$limit", limit)
-        );
+Read);
 
     /// <summary>
     /// Returns the actions on an incident and the configuration reloads while it was open, in order. Repairs may end
@@ -199,22 +172,18 @@ internal static class AuditRows
     /// </summary>
     public static IReadOnlyList<AuditEntry> ForIncident(SqliteConnection connection, Incident incident, int limit) =>
         connection.Query(
-            """
+$"""
             SELECT id, at, actor, how, came_from, act, target, why FROM audit
-            WHERE at >= $since AND ($until IS NULL OR at <= $until OR act GLOB 'repair.*')
-                AND (target = $incident OR act = 'configuration.reload')
-            ORDER BY id LIMIT $limit
+            WHERE at >= {incident.Since} AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB
+                'repair.*')
+                AND (target = {incident.Key} OR act = 'configuration.reload')
+            ORDER BY id LIMIT {limit}
             """,
-            Read,
-            ("$since", StoredTime.Write(incident.Since)),
-            ("$until", StoredTime.Write(incident.ResolvedAt)),
-            ("$incident", incident.Key),
-            ("$limit", limit)
-        );
+Read);
 
     static AuditEntry Read(SqliteDataReader row) =>
         new(
-            StoredTime.Read(row.GetString(1)),
+            row.Time(1),
             new Actor(row.GetString(2), row.GetString(3), row.GetString(4)),
             row.GetString(5),
             row.GetString(6),

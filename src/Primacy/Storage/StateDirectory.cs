@@ -85,13 +85,11 @@ internal sealed class StateDirectory : IDisposable
         }
     }
 
-    static bool IsOurs(string path) =>
-        System.IO.Path.GetFileName(path)
-            is "branches"
-                or "splits"
-                or "rows"
-                or "lost+found"
-                or ['p', 'r', 'i', 'm', 'a', 'c', 'y', '.', ..];
+    static bool IsOurs(string path)
+    {
+        var name = System.IO.Path.GetFileName(path);
+        return name is "branches" or "splits" or "rows" or "lost+found" || name.StartsWith("primacy.", StringComparison.Ordinal);
+    }
 
     static FileStream Lock(string path)
     {

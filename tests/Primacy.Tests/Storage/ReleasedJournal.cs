@@ -404,12 +404,11 @@ static class ReleasedJournal
         connection.Open();
         connection.Execute(Tables);
         var view = Compact(View);
-        connection.Execute(
-            Rows,
-            ("$incident", Compact(Incident)),
-            ("$view", view),
-            ("$bytes", Encoding.UTF8.GetByteCount(view))
-        );
+        using var insert = new SqliteCommand(Rows, connection);
+        insert.Parameters.AddWithValue("$incident", Compact(Incident));
+        insert.Parameters.AddWithValue("$view", view);
+        insert.Parameters.AddWithValue("$bytes", Encoding.UTF8.GetByteCount(view));
+        insert.ExecuteNonQuery();
     }
 
     /// <summary>Removes whitespace; like the journal, does not escape the plus sign of times.</summary>

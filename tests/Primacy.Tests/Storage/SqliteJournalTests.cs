@@ -235,7 +235,7 @@ public sealed class SqliteJournalTests : JournalContract
     long Count(string table)
     {
         using var connection = Connect();
-        return connection.Query($"SELECT count(*) FROM {table}", row => row.GetInt64(0))[0];
+        return connection.Query("SELECT count(*) FROM " + table, row => row.GetInt64(0))[0];
     }
 
     SqliteConnection Connect()
