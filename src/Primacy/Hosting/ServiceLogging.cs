@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
+using Primacy.Notifications.Messages;
 
 namespace Primacy.Hosting;
 
@@ -93,25 +94,10 @@ internal sealed class LogLineFormatter(TimeProvider time, bool isForSystemd, boo
     {
         if (message.Length > MessageLengthMax)
             message = $"{message.AsSpan(0, MessageLengthMax)}…";
-        return message.Any(IsUnsafe)
-            ? string.Create(
-                message.Length,
-                message,
-                static (span, text) =>
-                {
-                    for (var i = 0; i < span.Length; i++)
-                        span[i] = IsUnsafe(text[i]) ? ' ' : text[i];
-                }
-            )
+        return message.Any(c => TextSanitizer.IsHidden(c))
+            ? new string([.. message.Select(c => TextSanitizer.IsHidden(c) ? ' ' : c)])
             : message;
     }
-
-    static bool IsUnsafe(char c) =>
-        char.IsControl(c)
-        || char.GetUnicodeCategory(c)
-            is UnicodeCategory.Format
-                or UnicodeCategory.LineSeparator
-                or UnicodeCategory.ParagraphSeparator;
 
     /// <summary>Returns the priority of syslog(3).</summary>
     public static int PriorityOf(LogLevel level) => Describe(level).Priority;

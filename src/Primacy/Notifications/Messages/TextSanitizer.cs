@@ -14,14 +14,19 @@ internal static class TextSanitizer
 
     const char Ellipsis = '…';
 
-    /// <summary>Returns true for characters that <see cref="ToSingleLine"/> removes or replaces.</summary>
-    public static bool IsUnsafe(char c) =>
-        char.IsControl(c)
-        || char.GetUnicodeCategory(c)
-            is UnicodeCategory.Format
+    /// <summary>
+    /// Returns true for characters that move a cursor, start a new line or are invisible, some of which reverse the
+    /// reading direction. Pages, JSON, terminals, messages and the log all use this definition.
+    /// </summary>
+    public static bool IsHidden(int codePoint) =>
+        CharUnicodeInfo.GetUnicodeCategory(codePoint)
+            is UnicodeCategory.Control
+                or UnicodeCategory.Format
                 or UnicodeCategory.LineSeparator
-                or UnicodeCategory.ParagraphSeparator
-                or UnicodeCategory.Surrogate;
+                or UnicodeCategory.ParagraphSeparator;
+
+    /// <summary>Returns true for characters that <see cref="ToSingleLine"/> may remove or replace.</summary>
+    public static bool IsUnsafe(char c) => IsHidden(c) || char.IsSurrogate(c);
 
     /// <summary>Returns the text as one sanitized line of at most <paramref name="most"/> characters.</summary>
     public static string ToSingleLine(string text, int most)
@@ -29,10 +34,10 @@ internal static class TextSanitizer
         var line = new StringBuilder(Math.Min(text.Length, most));
         foreach (var rune in text.EnumerateRunes())
         {
-            if (!IsShown(rune))
+            if (Rune.GetUnicodeCategory(rune) is UnicodeCategory.Format)
                 continue;
             // Control characters and line breaks become a single space.
-            var shown = Rune.IsControl(rune) || IsBreak(rune) ? new Rune(' ') : rune;
+            var shown = IsHidden(rune.Value) ? new Rune(' ') : rune;
             if (shown.Value == ' ' && (line.Length == 0 || line[^1] == ' '))
                 continue;
             if (line.Length + shown.Utf16SequenceLength > most - 1)
@@ -50,12 +55,4 @@ internal static class TextSanitizer
         var end = char.IsHighSurrogate(text[most - 2]) ? most - 2 : most - 1;
         return $"{text[..end]}{Ellipsis}";
     }
-
-    /// <summary>
-    /// Returns false for invisible formatting characters, some of which reverse the reading direction.
-    /// </summary>
-    static bool IsShown(Rune rune) => Rune.GetUnicodeCategory(rune) is not UnicodeCategory.Format;
-
-    static bool IsBreak(Rune rune) =>
-        Rune.GetUnicodeCategory(rune) is UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
 }

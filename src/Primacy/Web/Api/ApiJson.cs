@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
@@ -69,59 +66,4 @@ internal sealed partial class ApiJson : JsonSerializerContext
             WriteIndented = indented,
             NewLine = "\n",
         };
-}
-
-/// <summary>
-/// Escapes only invisible and bidirectional control characters. Programs read the same text, and a response stays
-/// readable and harmless on a terminal.
-/// </summary>
-internal sealed class VisibleJsonEncoder : JavaScriptEncoder
-{
-    const int EscapeLength = 6;
-
-    static readonly JavaScriptEncoder s_relaxed = UnsafeRelaxedJsonEscaping;
-
-    public static VisibleJsonEncoder Encoder { get; } = new();
-
-    public override int MaxOutputCharactersPerInputCharacter => s_relaxed.MaxOutputCharactersPerInputCharacter;
-
-    public override unsafe int FindFirstCharacterToEncode(char* text, int textLength)
-    {
-        var first = s_relaxed.FindFirstCharacterToEncode(text, textLength);
-        var plain = first < 0 ? textLength : first;
-        for (var i = 0; i < plain; i++)
-        {
-            if (IsHidden(text[i]))
-                return i;
-        }
-        return first;
-    }
-
-    public override unsafe bool TryEncodeUnicodeScalar(
-        int unicodeScalar,
-        char* buffer,
-        int bufferLength,
-        out int numberOfCharactersWritten
-    )
-    {
-        if (!IsHidden(unicodeScalar))
-            return s_relaxed.TryEncodeUnicodeScalar(unicodeScalar, buffer, bufferLength, out numberOfCharactersWritten);
-        var isThere = bufferLength >= EscapeLength;
-        numberOfCharactersWritten = isThere ? EscapeLength : 0;
-        return isThere
-            && new Span<char>(buffer, bufferLength).TryWrite(
-                CultureInfo.InvariantCulture,
-                $"\\u{unicodeScalar:x4}",
-                out _
-            );
-    }
-
-    public override bool WillEncode(int unicodeScalar) =>
-        IsHidden(unicodeScalar) || s_relaxed.WillEncode(unicodeScalar);
-
-    /// <summary>Characters beyond the first 65,536 are always escaped.</summary>
-    static bool IsHidden(int scalar) =>
-        scalar is > 0x7F and <= char.MaxValue
-        && Rune.IsValid(scalar)
-        && Rune.GetUnicodeCategory(new Rune(scalar)) is (UnicodeCategory.Format or UnicodeCategory.Control);
 }

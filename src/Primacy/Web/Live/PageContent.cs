@@ -1,4 +1,3 @@
-using Primacy.Web.Pages;
 using RazorSlices;
 
 namespace Primacy.Web.Live;

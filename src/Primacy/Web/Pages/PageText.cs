@@ -1,7 +1,4 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Encodings.Web;
-using System.Text.Unicode;
 using Primacy.Analysis;
 
 namespace Primacy.Web.Pages;
@@ -95,55 +92,4 @@ internal static class TimeText
     public static string Iso(DateTimeOffset at) => Of(at, "yyyy-MM-dd'T'HH:mm:ss.fff'Z'");
 
     static string Of(DateTimeOffset at, string form) => at.UtcDateTime.ToString(form, CultureInfo.InvariantCulture);
-}
-
-/// <summary>
-/// Encodes for HTML and replaces invisible, control and bidirectional characters with a visible sign. Names come from
-/// monitored servers and must not change how the text beside them reads.
-/// </summary>
-internal sealed class VisibleHtmlEncoder : HtmlEncoder
-{
-    const int Replacement = 0xFFFD;
-
-    static readonly HtmlEncoder s_html = Create(UnicodeRanges.All);
-
-    public static VisibleHtmlEncoder Encoder { get; } = new();
-
-    public override int MaxOutputCharactersPerInputCharacter => s_html.MaxOutputCharactersPerInputCharacter;
-
-    public override unsafe int FindFirstCharacterToEncode(char* text, int textLength)
-    {
-        var first = s_html.FindFirstCharacterToEncode(text, textLength);
-        var plain = first < 0 ? textLength : first;
-        for (var i = 0; i < plain; i++)
-        {
-            if (IsHidden(text[i]))
-                return i;
-        }
-        return first;
-    }
-
-    public override unsafe bool TryEncodeUnicodeScalar(
-        int unicodeScalar,
-        char* buffer,
-        int bufferLength,
-        out int numberOfCharactersWritten
-    ) =>
-        s_html.TryEncodeUnicodeScalar(
-            IsHidden(unicodeScalar) ? Replacement : unicodeScalar,
-            buffer,
-            bufferLength,
-            out numberOfCharactersWritten
-        );
-
-    public override bool WillEncode(int unicodeScalar) => IsHidden(unicodeScalar) || s_html.WillEncode(unicodeScalar);
-
-    static bool IsHidden(int scalar) =>
-        scalar >= 0x20 && scalar < 0x7F ? false
-        : scalar is '\n' or '\r' or '\t' || !Rune.IsValid(scalar) ? false
-        : Rune.GetUnicodeCategory(new Rune(scalar))
-            is UnicodeCategory.Control
-                or UnicodeCategory.Format
-                or UnicodeCategory.LineSeparator
-                or UnicodeCategory.ParagraphSeparator;
 }
