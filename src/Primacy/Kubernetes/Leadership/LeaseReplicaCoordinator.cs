@@ -94,22 +94,18 @@ internal sealed class LeaseReplicaCoordinator(
         if (
             _resolved.KeyOf(NotificationSubject.Of(receiver, incident), incident, FindEntry(receiver, incident)) is null
         )
-            Record(CreateEntry(receiver, incident) with { IsDelivered = true });
+            Record(CreateEntry(receiver, incident).AsDelivered());
         // Without a fingerprint, so that the finished claim does not supersede a later one for the same content.
-        if (FindUpdateClaim(receiver, incident) is { IsDelivered: false } claim && claim.By == identity)
-            Record(claim with { IsDelivered = true, Fingerprint = "" });
+        if (FindUpdateClaim(receiver, incident) is { State: NotificationState.Sending } claim && claim.By == identity)
+            Record(claim.AsDelivered() with { Fingerprint = null });
     }
 
     public void MarkMuted(string receiver, Incident incident, DateTimeOffset until)
     {
         var known = FindEntry(receiver, incident);
-        if (
-            elector.Status.Role is not LeadershipRole.Leader
-            || known is { IsDelivered: true }
-            || known?.MutedUntil == until
-        )
+        if (elector.Status.Role is not LeadershipRole.Leader || known?.State is NotificationState.Delivered || known?.MutedUntil == until)
             return;
-        Record(CreateEntry(receiver, incident) with { MutedUntil = until });
+        Record(CreateEntry(receiver, incident).AsMuted(until));
     }
 
     public string KeyOf(string receiver, Incident incident)
@@ -150,12 +146,11 @@ internal sealed class LeaseReplicaCoordinator(
     NotificationLogEntry? FindUpdateClaim(string receiver, Incident incident) =>
         notifications.Find(NotificationSubject.OfUpdate(receiver, incident));
 
-    /// <summary>The claim counts as over, so that it is among the first entries to leave the log.</summary>
     NotificationLogEntry CreateUpdateClaim(string receiver, Incident incident) =>
         CreateEntry(receiver, incident) with
         {
             Verdict = NotificationSubject.OfUpdate(receiver, incident).Verdict,
-            IsOver = true,
+            Kind = NotificationKind.UpdateClaim,
         };
 
     NotificationLogEntry? FindEntry(string receiver, Incident incident)
@@ -171,7 +166,7 @@ internal sealed class LeaseReplicaCoordinator(
             incident.Code.Slug,
             KeyOf(receiver, incident),
             NotificationFingerprint.Of(incident),
-            incident.Phase is IncidentPhase.Resolved,
+ReplicaNotificationPolicy.KindOf(incident),
             identity,
             time.GetUtcNow()
         );

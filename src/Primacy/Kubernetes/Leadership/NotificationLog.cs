@@ -49,66 +49,105 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
         DateTimeOffset now
     )
     {
-        var old = all.Values.Where(one => now - one.At > (one.IsOver ? ResolvedRetention : OpenRetention));
+        var old = all.Values.Where(one => now - one.At > (IsOpen(one) ? OpenRetention : ResolvedRetention));
         var kept = all.RemoveRange(old.Select(one => one.Subject));
         var excess = kept
-            .Values.OrderByDescending(one => one.IsOver)
+            .Values.OrderBy(IsOpen)
             .ThenBy(one => one.At)
             .Take(Math.Max(0, kept.Count - CountMax));
         return kept.RemoveRange(excess.Select(one => one.Subject));
+
+        static bool IsOpen(NotificationLogEntry entry) => entry.Kind is NotificationKind.Firing;
     }
 }
 
 /// <summary>
 /// The latest notification that a receiver got, or is about to get, about one verdict of one cluster.
 /// </summary>
+/// <param name="Receiver">The name of the receiver.</param>
+/// <param name="Cluster">The cluster.</param>
+/// <param name="Verdict">The verdict code.</param>
 /// <param name="Key">The incident key that the receiver knows.</param>
-/// <param name="Fingerprint">The fingerprint of the notification.</param>
-/// <param name="IsOver">True if the notification said that the incident is resolved.</param>
+/// <param name="Fingerprint">The fingerprint of the notification; null for an update claim that is finished.</param>
+/// <param name="Kind">The content of the notification.</param>
 /// <param name="By">The replica that sent it.</param>
 /// <param name="At">The time, by that replica's clock.</param>
-internal sealed record NotificationLogEntry(
-    string Receiver,
-    string Cluster,
-    string Verdict,
-    string Key,
-    [property: JsonPropertyName("news")] string Fingerprint,
-    bool IsOver,
-    string By,
-    DateTimeOffset At
-)
+internal sealed record NotificationLogEntry(string Receiver, string Cluster, string Verdict, string Key, string? Fingerprint, NotificationKind Kind, string By, DateTimeOffset At)
 {
-    /// <summary>True once delivered; false while the replica is about to send it.</summary>
-    [JsonPropertyName("isTold")]
-    public bool IsDelivered { get; init; }
+    public NotificationState State { get; init; }
 
-    /// <summary>The end of a mute; null if the notification is not muted.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public DateTimeOffset? MutedUntil { get; init; }
+    /// <summary>The end of the mute; null unless the notification is muted.</summary>
+    public DateTimeOffset? MutedUntil { get; private init; }
+
+    public NotificationSubject Subject => new(Receiver, Cluster, Verdict);
+
+    public NotificationLogEntry AsDelivered() => this with { State = NotificationState.Delivered, MutedUntil = null };
+
+    public NotificationLogEntry AsMuted(DateTimeOffset until) => this with { State = NotificationState.Muted, MutedUntil = until };
 
     /// <summary>
     /// Returns true if this entry is an intent to send what the other entry says was already delivered.
     /// </summary>
     public bool IsSupersededBy(NotificationLogEntry? other) =>
-        !IsDelivered && other is { IsDelivered: true } && other.Fingerprint == Fingerprint;
+        State is not NotificationState.Delivered && other?.State is NotificationState.Delivered && other.Fingerprint == Fingerprint;
 
     /// <summary>Returns true if the other entry records the same notification as delivered, by any replica.</summary>
     public bool IsSameDelivery(NotificationLogEntry? other) =>
-        other is { IsDelivered: true } && other.Key == Key && other.Fingerprint == Fingerprint;
+        other?.State is NotificationState.Delivered && other.Key == Key && other.Fingerprint == Fingerprint;
+}
 
-    [JsonIgnore]
-    public NotificationSubject Subject => new(Receiver, Cluster, Verdict);
+/// <summary>The progress of a notification.</summary>
+internal enum NotificationState
+{
+    /// <summary>A replica is about to send it.</summary>
+    Sending,
+    Muted,
+    Delivered,
+}
+
+/// <summary>The content of a notification.</summary>
+internal enum NotificationKind
+{
+    Firing,
+    Resolved,
+
+    /// <summary>The right to send a change or the resolution. See <see cref="NotificationSubject.OfUpdate"/>.</summary>
+    UpdateClaim,
+}
+
+/// <summary>
+/// An entry in the annotation. Replicas of different releases read each other's entries, so this format must stay.
+/// </summary>
+internal sealed record StoredNotification(string? Receiver, string? Cluster, string? Verdict, string? Key, string? News, bool IsOver, string? By, DateTimeOffset At, bool IsTold,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] DateTimeOffset? MutedUntil)
+{
+    public static StoredNotification Of(NotificationLogEntry entry) =>
+        new(entry.Receiver, entry.Cluster, entry.Verdict, entry.Key, entry.Fingerprint ?? "", entry.Kind is not NotificationKind.Firing, entry.By, entry.At, entry.State is NotificationState.Delivered, entry.MutedUntil);
+
+    /// <summary>Returns null if a property is missing: the annotation may have been edited by hand.</summary>
+    public NotificationLogEntry? ToEntry()
+    {
+        if (Receiver is null || Cluster is null || Verdict is null || Key is null || News is null || By is null)
+            return null;
+        var kind = IsOver ? NotificationKind.Resolved : NotificationKind.Firing;
+        if (Verdict.EndsWith(NotificationSubject.UpdateSuffix, StringComparison.Ordinal))
+            kind = NotificationKind.UpdateClaim;
+        var entry = new NotificationLogEntry(Receiver, Cluster, Verdict, Key, News == "" ? null : News, kind, By, At);
+        if (IsTold)
+            return entry.AsDelivered();
+        return MutedUntil is { } until ? entry.AsMuted(until) : entry;
+    }
 }
 
 /// <summary>Serializes the notification log for the annotation.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
-[JsonSerializable(typeof(IReadOnlyList<NotificationLogEntry>))]
+[JsonSerializable(typeof(IReadOnlyList<StoredNotification>))]
 internal sealed partial class NotificationLogJson : JsonSerializerContext
 {
     public static string Write(NotificationLog log) =>
         JsonSerializer.Serialize(
-            [.. log.Entries.Values.OrderBy(entry => entry.At)],
-            Default.IReadOnlyListNotificationLogEntry
+            [.. log.Entries.Values.OrderBy(entry => entry.At).Select(StoredNotification.Of)],
+            Default.IReadOnlyListStoredNotification
         );
 
     /// <summary>Invalid text is treated as an empty log: a duplicate page is better than none.</summary>
@@ -118,26 +157,22 @@ internal sealed partial class NotificationLogJson : JsonSerializerContext
             return NotificationLog.Empty;
         try
         {
-            var entries = JsonSerializer.Deserialize(text, Default.IReadOnlyListNotificationLogEntry) ?? [];
-            var complete = entries.Where(IsComplete).DistinctBy(entry => entry.Subject);
-            return new NotificationLog(complete.ToImmutableDictionary(entry => entry.Subject));
+            var entries = JsonSerializer.Deserialize(text, Default.IReadOnlyListStoredNotification) ?? [];
+            var complete = entries.Select(entry => entry?.ToEntry()).OfType<NotificationLogEntry>();
+            return new NotificationLog(complete.DistinctBy(entry => entry.Subject).ToImmutableDictionary(entry => entry.Subject));
         }
         catch (JsonException)
         {
             return NotificationLog.Empty;
         }
     }
-
-    /// <summary>
-    /// The annotation may have been edited by hand, and the serializer accepts null in required properties.
-    /// </summary>
-    static bool IsComplete(NotificationLogEntry? entry) =>
-        entry is { Receiver: { }, Cluster: { }, Verdict: { }, Key: { }, Fingerprint: { }, By: { } };
 }
 
 /// <summary>Identifies an incident across replicas, which each assign their own incident key.</summary>
 internal readonly record struct NotificationSubject(string Receiver, string Cluster, string Verdict)
 {
+    public const string UpdateSuffix = "/update";
+
     public static NotificationSubject Of(string receiver, Incident incident) =>
         new(receiver, incident.Cluster, incident.Code.Slug);
 
@@ -146,7 +181,7 @@ internal readonly record struct NotificationSubject(string Receiver, string Clus
     /// saying what the receiver knows.
     /// </summary>
     public static NotificationSubject OfUpdate(string receiver, Incident incident) =>
-        new(receiver, incident.Cluster, $"{incident.Code.Slug}/update");
+        new(receiver, incident.Cluster, incident.Code.Slug + UpdateSuffix);
 }
 
 /// <summary>

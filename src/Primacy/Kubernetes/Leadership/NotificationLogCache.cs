@@ -79,7 +79,7 @@ internal sealed class NotificationLogCache
     /// current one. A leader that only takes over an entry has not notified.
     /// </summary>
     bool IsOutdated(NotificationSubject subject) =>
-        _written.Find(subject) is { IsDelivered: true } delivered
+        _written.Find(subject) is { State: NotificationState.Delivered } delivered
         && !delivered.IsSameDelivery(_bases.GetValueOrDefault(subject))
         && delivered.By != _unwritten[subject].By;
 

@@ -12,6 +12,7 @@ namespace Primacy.Kubernetes.Leadership;
 /// besides the last leader, and the rest wait so long that the Lease should be back by then. A page may be sent twice,
 /// but is never lost.
 /// </summary>
+/// <param name="identity">The identity of this replica.</param>
 /// <param name="delay">
 /// How long other replicas wait for the leader while the Lease is unavailable; longer than the election of a new one.
 /// </param>
@@ -53,7 +54,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// </summary>
     public string? FindNotifier(NotificationLogEntry? entry, IncidentEvent incidentEvent)
     {
-        if (entry is not { IsDelivered: true } || entry.By == identity)
+        if (entry?.State is not NotificationState.Delivered || entry.By == identity)
             return null;
         var isDelivered =
             IsSameNotification(entry, incidentEvent.Incident)
@@ -68,9 +69,8 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     {
         if (status.NotifiesImmediately || IsResponsible(entry, incident))
             return FindAttemptEnd(entry, incident) is { } end && now < end ? Defer(incident, end, entry!.By) : null;
-        if (CanStepIn(entry, incident) && StepInAt(entry, incident, status) is var at)
-            return at <= now ? null : Defer(incident, at, status.Holder);
-        return Defer(incident, now + ReevaluationInterval, status.Holder);
+        var at = CanStepIn(entry, incident) ? StepInAt(entry, incident, status) : now + ReevaluationInterval;
+        return at <= now ? null : Defer(incident, at, status.Holder);
     }
 
     /// <summary>Returns a deferral while another replica is sending a change or the resolution.</summary>
@@ -84,30 +84,29 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// </summary>
     public bool MayRepeat(NotificationLogEntry? entry, ReplicaStatus status, Incident incident) =>
         status.NotifiesImmediately
-        || (
-            entry is { IsDelivered: true }
-            && entry.IsOver == (incident.Phase == IncidentPhase.Resolved)
-            && entry.By == identity
-        );
+        || (entry?.State is NotificationState.Delivered && entry.Kind == KindOf(incident) && entry.By == identity);
+
+    public static NotificationKind KindOf(Incident incident) =>
+        incident.Phase is IncidentPhase.Resolved ? NotificationKind.Resolved : NotificationKind.Firing;
 
     /// <summary>Returns the incident key of the first notification; the own key if that incident is over.</summary>
     public static string KeyOf(NotificationLogEntry? entry, Incident incident) =>
-        entry is { MutedUntil: null }
+        entry is { State: not NotificationState.Muted }
         && AppliesTo(entry, incident)
-        && (!entry.IsOver || IsSameNotification(entry, incident))
+        && (entry.Kind is NotificationKind.Firing || IsSameNotification(entry, incident))
             ? entry.Key
             : incident.Key;
 
     /// <summary>Returns true if the receiver already knows that this incident is firing.</summary>
     public static bool IsFiringKnown(NotificationLogEntry? entry, Incident incident) =>
-        entry is { IsDelivered: true, IsOver: false } && AppliesTo(entry, incident);
+        entry is { State: NotificationState.Delivered, Kind: NotificationKind.Firing } && AppliesTo(entry, incident);
 
     /// <summary>
     /// Returns true if the receiver may know this incident. A replica can fail after it has sent a notification and
     /// before it has recorded that. The next leader must then notify of the end, or the incident stays open there.
     /// </summary>
     public static bool MayBeKnown(NotificationLogEntry? entry, Incident incident) =>
-        entry is { MutedUntil: null } && AppliesTo(entry, incident);
+        entry is { State: not NotificationState.Muted } && AppliesTo(entry, incident);
 
     /// <summary>
     /// Returns true if this replica has sent the first notification and the leader has not taken over since, probably
@@ -130,7 +129,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// intent.
     /// </summary>
     DateTimeOffset? FindAttemptEnd(NotificationLogEntry? entry, Incident incident) =>
-        entry is { IsDelivered: false, MutedUntil: null } && entry.By != identity && AppliesTo(entry, incident)
+        entry?.State is NotificationState.Sending && entry.By != identity && AppliesTo(entry, incident)
             ? entry.At + AttemptDuration
             : null;
 
@@ -150,7 +149,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
         var since = (incident.FiredAt ?? incident.Since) + wait;
         if (entry is { MutedUntil: { } muted } && AppliesTo(entry, incident))
             since = Later(since, muted + delay);
-        else if (entry is { IsOver: true })
+        else if (entry?.Kind is NotificationKind.Resolved)
             since = Later(since, entry.At + delay);
         else if (FindAttemptEnd(entry, incident) is { } end)
             since = Later(since, end);
@@ -176,5 +175,5 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// Otherwise a new split-brain would be taken for an earlier one and stay silent.
     /// </summary>
     static bool AppliesTo(NotificationLogEntry entry, Incident incident) =>
-        incident.Since <= (entry.IsOver ? entry.At : entry.At + ClockTolerance);
+        incident.Since <= (entry.Kind is NotificationKind.Firing ? entry.At + ClockTolerance : entry.At);
 }

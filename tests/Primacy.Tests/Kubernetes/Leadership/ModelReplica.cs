@@ -74,7 +74,7 @@ sealed class ModelReplica(string name, ModelLease lease, Incident incident, Date
                 _phase = Phase.Sent;
                 return true;
             case Phase.Sent:
-                _log.Record(CreateEntry(now) with { IsDelivered = true });
+                _log.Record(CreateEntry(now) with { State = NotificationState.Delivered });
                 _phase = Phase.Done;
                 return false;
             default:

@@ -7,16 +7,36 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 public sealed class NotificationLogTests
 {
     static readonly DateTimeOffset Now = new(2026, 11, 23, 3, 0, 0, TimeSpan.Zero);
-    static readonly NotificationLogEntry Delivered = Entry("orders") with { IsDelivered = true };
+    static readonly NotificationLogEntry Delivered = Entry("orders") with { State = NotificationState.Delivered };
 
     [Fact]
     public void The_log_survives_serialization()
     {
-        var log = NotificationLog.Empty.With([Delivered, Entry("stock") with { MutedUntil = Now }], Now);
+        var log = NotificationLog.Empty.With([Delivered, Entry("stock").AsMuted(Now)], Now);
 
         var read = NotificationLogJson.Read(NotificationLogJson.Write(log));
 
         Assert.Equal(log.Entries.Values.OrderBy(one => one.Cluster), read.Entries.Values.OrderBy(one => one.Cluster));
+    }
+
+    [Theory]
+    [InlineData("v", "a1", "false", "false", "", "Firing Sending")]
+    [InlineData("v", "a1", "false", "false", ",\"mutedUntil\":\"2026-03-01T04:00:00+00:00\"", "Firing Muted")]
+    [InlineData("v", "a1", "false", "true", "", "Firing Delivered")]
+    [InlineData("v", "over", "true", "true", "", "Resolved Delivered")]
+    [InlineData("v/update", "a1", "true", "false", "", "UpdateClaim Sending")]
+    [InlineData("v/update", "", "true", "true", "", "UpdateClaim Delivered")]
+    public void An_entry_of_a_released_version_is_read_and_written_unchanged(string verdict, string news, string isOver, string isTold, string muted, string expected)
+    {
+        var text =
+            $"[{{\"receiver\":\"r\",\"cluster\":\"c\",\"verdict\":\"{verdict}\",\"key\":\"k\",\"news\":\"{news}\","
+            + $"\"isOver\":{isOver},\"by\":\"a\",\"at\":\"2026-03-01T03:00:00+00:00\",\"isTold\":{isTold}{muted}}}]";
+
+        var log = NotificationLogJson.Read(text);
+
+        var entry = Assert.Single(log.Entries.Values);
+        Assert.Equal(expected, $"{entry.Kind} {entry.State}");
+        Assert.Equal(text, NotificationLogJson.Write(log));
     }
 
     [Theory]
@@ -42,16 +62,14 @@ public sealed class NotificationLogTests
     {
         var log = NotificationLog.Empty.With([Delivered], Now);
 
-        Assert.True(log.With([Entry("orders")], Now).Find(Delivered.Subject)!.IsDelivered);
-        Assert.False(
-            log.With([Entry("orders") with { Fingerprint = "other" }], Now).Find(Delivered.Subject)!.IsDelivered
-        );
+        Assert.Equal(NotificationState.Delivered, log.With([Entry("orders")], Now).Find(Delivered.Subject)!.State);
+        Assert.Equal(NotificationState.Sending, log.With([Entry("orders") with { Fingerprint = "other" }], Now).Find(Delivered.Subject)!.State);
     }
 
     [Fact]
     public void Entries_of_resolved_incidents_are_removed_after_an_hour()
     {
-        var over = Delivered with { IsOver = true };
+        var over = Delivered with { Kind = NotificationKind.Resolved };
         var log = NotificationLog.Empty.With([over, Entry("stock")], Now);
 
         var later = log.With([Entry("shop") with { At = Now.AddHours(2) }], Now.AddHours(2));
@@ -95,17 +113,17 @@ public sealed class NotificationLogTests
     {
         var cache = new NotificationLogCache();
         cache.ApplyRemote(NotificationLog.Empty.With([Delivered], Now), Now, wasCurrent: true);
-        cache.Record(Delivered with { IsOver = true, Fingerprint = "over" });
-        var intent = Delivered with { By = "b", Key = "orders/2", IsDelivered = false };
+        cache.Record(Delivered with { Kind = NotificationKind.Resolved, Fingerprint = "over" });
+        var intent = Delivered with { By = "b", Key = "orders/2", State = NotificationState.Sending };
         cache.ApplyRemote(NotificationLog.Empty.With([intent], Now), Now, wasCurrent: true);
-        Assert.True(cache.Find(Delivered.Subject)!.IsOver);
+        Assert.Equal(NotificationKind.Resolved, cache.Find(Delivered.Subject)!.Kind);
 
-        var next = intent with { IsDelivered = true };
+        var next = intent with { State = NotificationState.Delivered };
         cache.ApplyRemote(NotificationLog.Empty.With([next], Now), Now.AddSeconds(20), wasCurrent: false);
 
         Assert.Equal(next, cache.Merge(Now).Find(Delivered.Subject));
-        cache.Record(next with { By = "a", IsOver = true, Fingerprint = "over" });
-        Assert.True(cache.Merge(Now).Find(Delivered.Subject)!.IsOver);
+        cache.Record(next with { By = "a", Kind = NotificationKind.Resolved, Fingerprint = "over" });
+        Assert.Equal(NotificationKind.Resolved, cache.Merge(Now).Find(Delivered.Subject)!.Kind);
     }
 
     [Fact]
@@ -119,7 +137,7 @@ public sealed class NotificationLogTests
         Assert.Equal(seen, cache.Find(fast.Subject)!.At);
         Assert.Equal(slow.At, cache.Find(slow.Subject)!.At);
 
-        var (deliveredFast, deliveredSlow) = (fast with { IsDelivered = true }, slow with { IsDelivered = true });
+        var (deliveredFast, deliveredSlow) = (fast with { State = NotificationState.Delivered }, slow with { State = NotificationState.Delivered });
         var later = NotificationLog.Empty.With([deliveredFast, deliveredSlow], Now);
         cache.ApplyRemote(later, seen.AddSeconds(1), wasCurrent: true);
         cache.ApplyRemote(later, seen.AddSeconds(2), wasCurrent: true);
@@ -129,5 +147,5 @@ public sealed class NotificationLogTests
     }
 
     static NotificationLogEntry Entry(string cluster) =>
-        new("hook", cluster, "multiple-primaries", $"{cluster}/1", "digest", IsOver: false, By: "a", At: Now);
+        new("hook", cluster, "multiple-primaries", $"{cluster}/1", "digest", Kind: NotificationKind.Firing, By: "a", At: Now);
 }

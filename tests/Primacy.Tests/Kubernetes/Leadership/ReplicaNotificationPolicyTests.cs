@@ -35,7 +35,7 @@ public sealed class ReplicaNotificationPolicyTests
         {
             Assert.Equal(turn, Policy.FindDeferral(null, status, SplitIncident, Fired)?.Until);
             Assert.Null(Policy.FindDeferral(null, status, SplitIncident, turn));
-            var noted = Entry("over") with { IsOver = true, IsDelivered = true, At = Fired.AddSeconds(5) };
+            var noted = Entry("over") with { Kind = NotificationKind.Resolved, State = NotificationState.Delivered, At = Fired.AddSeconds(5) };
             Assert.Equal(Fired.AddSeconds(5) + Delay, Policy.FindDeferral(noted, status, SplitIncident, Fired)?.Until);
         }
     }
@@ -72,11 +72,9 @@ public sealed class ReplicaNotificationPolicyTests
             Assert.Equal((Fired.AddSeconds(17), "a"), (wait?.Until, wait?.By));
             Assert.Null(Policy.FindDeferral(intent, first, SplitIncident, Fired.AddSeconds(17)));
             Assert.Null(Policy.FindDeferral(intent with { By = "b" }, first, SplitIncident, Fired.AddSeconds(16)));
+            Assert.Null(Policy.FindDeferral(intent with { State = NotificationState.Delivered }, first, SplitIncident, Fired.AddSeconds(16)));
             Assert.Null(
-                Policy.FindDeferral(intent with { IsDelivered = true }, first, SplitIncident, Fired.AddSeconds(16))
-            );
-            Assert.Null(
-                Policy.FindDeferral(intent with { MutedUntil = Fired }, first, SplitIncident, Fired.AddSeconds(16))
+                Policy.FindDeferral(intent.AsMuted(Fired), first, SplitIncident, Fired.AddSeconds(16))
             );
             Assert.Null(
                 Policy.FindDeferral(
@@ -124,7 +122,7 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void Other_replicas_wait_until_the_mute_at_the_leader_ends()
     {
-        var muted = Entry(NotificationFingerprint.Of(SplitIncident)) with { MutedUntil = Fired.AddHours(1) };
+        var muted = Entry(NotificationFingerprint.Of(SplitIncident)).AsMuted(Fired.AddHours(1));
 
         Assert.Equal(
             Fired.AddHours(1) + Delay,
@@ -135,7 +133,7 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void The_mute_of_an_earlier_incident_does_not_apply()
     {
-        var earlier = Entry("") with { MutedUntil = Fired.AddHours(6), At = SplitIncident.Since.AddHours(-2) };
+        var earlier = Entry("").AsMuted(Fired.AddHours(6)) with { At = SplitIncident.Since.AddHours(-2) };
 
         Assert.Null(Policy.FindDeferral(earlier, Follower, SplitIncident, Fired + Delay));
     }
@@ -144,7 +142,7 @@ public sealed class ReplicaNotificationPolicyTests
     public void Changes_and_resolutions_wait_for_the_next_leader()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsDelivered = true };
+        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { State = NotificationState.Delivered };
 
         Assert.NotNull(Policy.FindDeferral(notified, Follower, over, Fired.AddHours(1)));
         Assert.NotNull(
@@ -156,7 +154,7 @@ public sealed class ReplicaNotificationPolicyTests
     public void Replica_that_notified_first_also_sends_the_changes_and_the_end_until_the_leader_takes_over()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var own = Entry("other") with { By = "b", IsDelivered = true };
+        var own = Entry("other") with { By = "b", State = NotificationState.Delivered };
 
         Assert.Null(Policy.FindDeferral(own, Follower, SplitIncident, Fired));
         Assert.Null(Policy.FindDeferral(own, Follower, over, Fired.AddMinutes(5)));
@@ -167,7 +165,7 @@ public sealed class ReplicaNotificationPolicyTests
     public void Only_delivered_notifications_of_other_replicas_count()
     {
         var intent = Entry(NotificationFingerprint.Of(SplitIncident));
-        var notified = intent with { IsDelivered = true };
+        var notified = intent with { State = NotificationState.Delivered };
 
         Assert.Null(Policy.FindNotifier(intent, Changed));
         Assert.Equal("a", Policy.FindNotifier(notified, Changed));
@@ -179,28 +177,26 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void The_leader_and_the_replica_that_notified_last_repeat_notifications()
     {
-        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with { By = "b", IsDelivered = true };
+        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with { By = "b", State = NotificationState.Delivered };
 
         Assert.True(Policy.MayRepeat(null, Leader, SplitIncident));
         Assert.True(Policy.MayRepeat(own with { By = "a" }, LastLeader, SplitIncident));
         Assert.True(Policy.MayRepeat(own, Follower, SplitIncident));
         Assert.True(Policy.MayRepeat(own, Unknown, SplitIncident));
         Assert.False(Policy.MayRepeat(own with { By = "a" }, Follower, SplitIncident));
-        Assert.False(Policy.MayRepeat(own with { IsOver = true }, Follower, SplitIncident));
-        Assert.False(Policy.MayRepeat(own with { IsDelivered = false }, Follower, SplitIncident));
+        Assert.False(Policy.MayRepeat(own with { Kind = NotificationKind.Resolved }, Follower, SplitIncident));
+        Assert.False(Policy.MayRepeat(own with { State = NotificationState.Sending }, Follower, SplitIncident));
         Assert.False(Policy.MayRepeat(null, Follower, SplitIncident));
-        Assert.True(Policy.MayRepeat(own with { IsOver = true }, Follower, TestIncidents.Resolved(SplitIncident)));
+        Assert.True(Policy.MayRepeat(own with { Kind = NotificationKind.Resolved }, Follower, TestIncidents.Resolved(SplitIncident)));
     }
 
     [Fact]
     public void The_first_notification_is_sent_once_even_if_details_differ()
     {
-        var notified = Entry("other") with { IsDelivered = true };
+        var notified = Entry("other") with { State = NotificationState.Delivered };
 
         Assert.Equal("a", Policy.FindNotifier(notified, TestIncidents.FiredEvent(SplitIncident)));
-        Assert.Null(
-            Policy.FindNotifier(notified with { IsDelivered = false }, TestIncidents.FiredEvent(SplitIncident))
-        );
+        Assert.Null(Policy.FindNotifier(notified with { State = NotificationState.Sending }, TestIncidents.FiredEvent(SplitIncident)));
         Assert.Null(
             Policy.FindNotifier(
                 notified with
@@ -216,12 +212,7 @@ public sealed class ReplicaNotificationPolicyTests
     public void The_resolution_of_an_earlier_incident_does_not_count()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var notified = Entry("over") with
-        {
-            IsDelivered = true,
-            IsOver = true,
-            At = SplitIncident.Since.AddSeconds(-1),
-        };
+        var notified = Entry("over") with { State = NotificationState.Delivered, Kind = NotificationKind.Resolved, At = SplitIncident.Since.AddSeconds(-1) };
 
         Assert.Null(Policy.FindNotifier(notified, TestIncidents.ResolvedEvent(over)));
         Assert.Equal(
@@ -241,7 +232,7 @@ public sealed class ReplicaNotificationPolicyTests
     {
         var earlier = Entry(NotificationFingerprint.Of(SplitIncident)) with
         {
-            IsDelivered = true,
+            State = NotificationState.Delivered,
             At = SplitIncident.Since.AddMinutes(-2),
         };
 
@@ -257,9 +248,9 @@ public sealed class ReplicaNotificationPolicyTests
         var announced = Entry("other");
 
         Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced, TestIncidents.Resolved(SplitIncident)));
-        Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced with { IsDelivered = true }, SplitIncident));
+        Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced with { State = NotificationState.Delivered }, SplitIncident));
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(null, SplitIncident));
-        Assert.False(ReplicaNotificationPolicy.MayBeKnown(announced with { MutedUntil = Fired }, SplitIncident));
+        Assert.False(ReplicaNotificationPolicy.MayBeKnown(announced.AsMuted(Fired), SplitIncident));
         Assert.False(
             ReplicaNotificationPolicy.MayBeKnown(
                 announced with
@@ -274,7 +265,7 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void A_receiver_gets_an_incident_under_the_key_of_the_first_notification()
     {
-        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { IsDelivered = true };
+        var notified = Entry(NotificationFingerprint.Of(SplitIncident)) with { State = NotificationState.Delivered };
         var over = TestIncidents.Resolved(SplitIncident);
 
         Assert.Equal(SplitIncident.Key, ReplicaNotificationPolicy.KeyOf(null, SplitIncident));
@@ -282,14 +273,14 @@ public sealed class ReplicaNotificationPolicyTests
         Assert.Equal("a's", ReplicaNotificationPolicy.KeyOf(notified, over));
         Assert.Equal(
             SplitIncident.Key,
-            ReplicaNotificationPolicy.KeyOf(notified with { Fingerprint = "over", IsOver = true }, SplitIncident)
+            ReplicaNotificationPolicy.KeyOf(notified with { Fingerprint = "over", Kind = NotificationKind.Resolved }, SplitIncident)
         );
         Assert.Equal(
             SplitIncident.Key,
-            ReplicaNotificationPolicy.KeyOf(notified with { MutedUntil = Fired, Fingerprint = "" }, SplitIncident)
+            ReplicaNotificationPolicy.KeyOf(notified.AsMuted(Fired) with { Fingerprint = "" }, SplitIncident)
         );
     }
 
     static NotificationLogEntry Entry(string news) =>
-        new("hook", "orders", "multiple-primaries", "a's", news, IsOver: false, By: "a", At: Fired);
+        new("hook", "orders", "multiple-primaries", "a's", news, Kind: NotificationKind.Firing, By: "a", At: Fired);
 }

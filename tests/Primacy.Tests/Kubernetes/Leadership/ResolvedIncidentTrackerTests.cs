@@ -22,12 +22,12 @@ public sealed class ResolvedIncidentTrackerTests
         "multiple-primaries",
         "a's",
         NotificationFingerprint.Of(First),
-        IsOver: false,
+        Kind: NotificationKind.Firing,
         By: "a",
         At: First.Since.AddSeconds(1)
     )
     {
-        IsDelivered = true,
+        State = NotificationState.Delivered,
     };
 
     readonly ResolvedIncidentTracker _tracker = new();
@@ -58,7 +58,7 @@ public sealed class ResolvedIncidentTrackerTests
         Assert.Equal("a's", _tracker.KeyOf(Subject, ResolvedFirst, secondNotification));
         Assert.Null(_tracker.KeyOf(Subject, Second, secondNotification));
         Assert.Null(_tracker.KeyOf(Subject, ResolvedFirst, FirstNotification));
-        Assert.Null(_tracker.KeyOf(Subject, ResolvedFirst, secondNotification with { IsOver = true }));
+        Assert.Null(_tracker.KeyOf(Subject, ResolvedFirst, secondNotification with { Kind = NotificationKind.Resolved }));
     }
 
     [Fact]
