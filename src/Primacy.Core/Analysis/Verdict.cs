@@ -17,6 +17,9 @@ internal sealed record Verdict
     /// <summary>The verdict in one sentence, written for the on-call engineer.</summary>
     public required string Summary { get; init; }
 
+    /// <summary>The summary without its advice about the primary to keep; null if it has no such advice.</summary>
+    public string? Situation { get; init; }
+
     /// <summary>Instances that answer as primaries.</summary>
     public EquatableArray<InstanceId> Primaries { get; init; }
 

@@ -296,7 +296,8 @@ internal sealed record StoredVerdict(
     IReadOnlyList<StoredDivergence> Divergences,
     IReadOnlyList<StoredEvidenceItem> Evidence,
     string? SubKind = null,
-    StoredSplit? Split = null
+    StoredSplit? Split = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Situation = null
 )
 {
     public static StoredVerdict Of(Verdict verdict) =>
@@ -309,7 +310,7 @@ internal sealed record StoredVerdict(
             [.. verdict.Divergences.Select(StoredDivergence.Of)],
             [.. verdict.Evidence.Select(StoredEvidenceItem.Of)],
             verdict.SubKind?.Slug,
-            StoredSplit.Of(verdict.Split)
+            StoredSplit.Of(verdict.Split), verdict.Situation
         );
 
     public Verdict ToVerdict() =>
@@ -317,6 +318,7 @@ internal sealed record StoredVerdict(
         {
             Code = VerdictCodes.FromSlug(Code) ?? throw new FormatException($"'{Code}' is not a verdict"),
             Summary = Summary,
+            Situation = Situation ?? SituationOfEarlierVersion(),
             Primaries = Primaries.Select(name => new InstanceId(name)).ToEquatableArray(),
             Subjects = Subjects.Select(name => new InstanceId(name)).ToEquatableArray(),
             Recommendation = Survivor?.ToRecommendation(),
@@ -327,6 +329,16 @@ internal sealed record StoredVerdict(
                 : SubKinds.FromSlug(SubKind) ?? throw new FormatException($"'{SubKind}' is not a kind of verdict"),
             Split = Split?.ToSplit(),
         };
+
+    /// <summary>Version 0.1 stored only the whole summary, which ends with the advice in these fixed words.</summary>
+    string? SituationOfEarlierVersion()
+    {
+        if (Survivor is null)
+            return null;
+        string[] openings = [$"Keep {Survivor.Keep}", "The primary to keep is being determined", "No primary can be recommended"];
+        var advice = openings.Select(opening => $" {opening}: {Survivor.Reason}.").FirstOrDefault(text => Summary.EndsWith(text, StringComparison.Ordinal));
+        return advice is null ? null : Summary[..^advice.Length];
+    }
 }
 
 /// <summary>Stored form of a vote.</summary>

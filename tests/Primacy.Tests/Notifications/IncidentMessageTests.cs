@@ -9,6 +9,16 @@ namespace Primacy.Tests.Notifications;
 public sealed class IncidentMessageTests
 {
     [Fact]
+    public void Situation_IncidentStoredByEarlierVersion_IsSummaryWithoutAdvice()
+    {
+        var verdict = Proofs.Split().Assessment.Headline;
+        var stored = Primacy.Storage.StoredVerdict.Of(verdict) with { Situation = null };
+
+        Assert.NotNull(verdict.Situation);
+        Assert.Equal(verdict.Situation, stored.ToVerdict().Situation);
+    }
+
+    [Fact]
     public void Message_before_the_comparison_asks_to_wait_and_names_neither_a_primary_nor_a_loss()
     {
         var message = MessageOf(

@@ -96,7 +96,7 @@ public sealed class MessageTemplateTests
         {
             Verdict = split.Verdict with
             {
-                Summary = Hostile,
+                Summary = Hostile, Situation = null,
                 Recommendation = new PrimaryRecommendation.Keep(new(Hostile), Hostile),
             },
         };

@@ -88,11 +88,13 @@ internal static class MultiplePrimaries
         var votes = VoteCounting.Of(view, candidates);
         var sides = candidates.Select(m => SplitImpact.Of(m, divergences)).ToEquatableArray();
         var recommendation = PrimarySelection.Choose(view, candidates, divergences, votes);
+        var situation = $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}.";
         return new Verdict
         {
             Code = VerdictCode.MultiplePrimaries,
             SubKind = kind.Kind,
-            Summary = Summarize(sides, divergences, recommendation),
+            Situation = situation,
+Summary = Summarize(situation, recommendation),
             Primaries = names,
             Subjects = names,
             Recommendation = recommendation,
@@ -126,16 +128,11 @@ internal static class MultiplePrimaries
         split with
         {
             Recommendation = recommendation,
-            Summary = Summarize(split.Split!.Sides, split.Divergences, recommendation),
+            Summary = Summarize(split.Situation!, recommendation),
         };
 
-    static string Summarize(
-        EquatableArray<SplitSide> sides,
-        EquatableArray<Divergence> divergences,
-        PrimaryRecommendation recommendation
-    ) =>
-        $"{SplitDescription.Writers(sides)}: "
-        + $"{SplitDescription.Outcome(divergences)}. {SplitDescription.Recommendation(recommendation)}";
+    static string Summarize(string situation, PrimaryRecommendation recommendation) =>
+        $"{situation} {SplitDescription.Recommendation(recommendation)}";
 
     static EvidenceItem Promoted(Member member) =>
         new(member.Id, $"{member.Id} was a standby until {member.LastKnown!.RoleSince:HH:mm:ss.fff} UTC.");

@@ -126,7 +126,7 @@ internal sealed record IncidentMessage
                 LineMax
             ),
             Problem = TextSanitizer.ToSingleLine(
-                incident.Repair is { } run ? run.Summary : resolved + WithoutRecommendation(incident.Verdict),
+                incident.Repair is { } run ? run.Summary : resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
                 LineMax
             ),
             Facts =
@@ -245,13 +245,6 @@ internal sealed record IncidentMessage
             { ClientCommits: { } count } => HumanReadable.ClientCommits(count),
             _ => side.Written,
         };
-
-    static string WithoutRecommendation(Verdict verdict) =>
-        verdict.Recommendation is { } recommendation
-        && SplitDescription.Recommendation(recommendation) is var advice
-        && verdict.Summary.EndsWith(advice, StringComparison.Ordinal)
-            ? verdict.Summary[..^advice.Length].TrimEnd()
-            : verdict.Summary;
 
     internal static string Time(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
