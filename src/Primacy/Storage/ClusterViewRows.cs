@@ -16,11 +16,12 @@ internal static class ClusterViewRows
     {
         var body = StoredClusterView.Write(view);
         connection.Execute(
-$"""
+            $"""
             INSERT INTO look (cluster, at, bytes, body)
             VALUES ({view.Cluster}, {view.At}, {Encoding.UTF8.GetByteCount(body)}, {body})
             ON CONFLICT (cluster, at) DO UPDATE SET bytes = excluded.bytes, body = excluded.body
-            """);
+            """
+        );
     }
 
     /// <summary>
@@ -29,22 +30,24 @@ $"""
     public static HistoricalView At(SqliteConnection connection, string cluster, DateTimeOffset at)
     {
         var views = connection.Query(
-$"SELECT at, body FROM look WHERE cluster = {cluster} AND at <= {at} ORDER BY at DESC LIMIT 1",
-row => StoredClusterView.Read(cluster, row.Time(0), row.GetString(1)));
+            $"SELECT at, body FROM look WHERE cluster = {cluster} AND at <= {at} ORDER BY at DESC LIMIT 1",
+            row => StoredClusterView.Read(cluster, row.Time(0), row.GetString(1))
+        );
         var view = views is [var found] ? found : null;
         var taken = view?.At ?? at;
         return connection.Query(
-$"""
-            SELECT (SELECT min(at) FROM look WHERE cluster = {cluster}), (SELECT max(at) FROM look
-                WHERE cluster = {cluster}),
+            $"""
+            SELECT (SELECT min(at) FROM look WHERE cluster = {cluster}),
+                (SELECT max(at) FROM look WHERE cluster = {cluster}),
                 (SELECT max(at) FROM look WHERE cluster = {cluster} AND at < {taken}),
                 (SELECT min(at) FROM look WHERE cluster = {cluster} AND at > {taken})
             """,
-row => new HistoricalView(view, row.TimeOrNull(0), row.TimeOrNull(1))
+            row => new HistoricalView(view, row.TimeOrNull(0), row.TimeOrNull(1))
             {
                 Earlier = row.TimeOrNull(2),
                 Later = row.TimeOrNull(3),
-            })[0];
+            }
+        )[0];
     }
 
     /// <summary>Returns the roles of all instances since a point in time, newest first.</summary>
@@ -55,11 +58,9 @@ row => new HistoricalView(view, row.TimeOrNull(0), row.TimeOrNull(1))
         int limit
     ) =>
         connection.Query(
-$"SELECT at, body FROM look WHERE cluster = {cluster} AND at >= {from} ORDER BY at DESC LIMIT {limit}",
-row =>
-                ClusterRoles.FromView(
-                    StoredClusterView.Read(cluster, row.Time(0), row.GetString(1))
-                ));
+            $"SELECT at, body FROM look WHERE cluster = {cluster} AND at >= {from} ORDER BY at DESC LIMIT {limit}",
+            row => ClusterRoles.FromView(StoredClusterView.Read(cluster, row.Time(0), row.GetString(1)))
+        );
 
     /// <summary>
     /// Returns the times of the views between two points in time, starting with the last one before them.
@@ -71,16 +72,20 @@ row =>
         DateTimeOffset until
     ) =>
         connection.Query(
-$"""
+            $"""
             SELECT at FROM look WHERE cluster = {cluster} AND at <= {until} AND at >= coalesce(
                 (SELECT max(at) FROM look WHERE cluster = {cluster} AND at < {from}), {from})
             ORDER BY at
             """,
-row => row.GetString(0));
+            row => row.GetString(0)
+        );
 
     /// <summary>Returns the view with exactly this time; null if it has been deleted.</summary>
     public static ClusterView? ExactlyAt(SqliteConnection connection, string cluster, string at) =>
-        connection.Query(
-$"SELECT body FROM look WHERE cluster = {cluster} AND at = {at}",
-row => StoredClusterView.Read(cluster, StoredTime.Read(at), row.GetString(0))).SingleOrDefault();
+        connection
+            .Query(
+                $"SELECT body FROM look WHERE cluster = {cluster} AND at = {at}",
+                row => StoredClusterView.Read(cluster, StoredTime.Read(at), row.GetString(0))
+            )
+            .SingleOrDefault();
 }

@@ -21,7 +21,8 @@ internal static class IncidentRows
     )
     {
         connection.Execute(
-$"UPDATE incident SET open_position = NULL WHERE cluster = {cluster} AND open_position IS NOT NULL");
+            $"UPDATE incident SET open_position = NULL WHERE cluster = {cluster} AND open_position IS NOT NULL"
+        );
         foreach (var ended in events.Where(e => e.Incident.Phase is IncidentPhase.Resolved))
             Upsert(connection, ended.Incident, null);
         for (var position = 0; position < open.Count; position++)
@@ -31,10 +32,11 @@ $"UPDATE incident SET open_position = NULL WHERE cluster = {cluster} AND open_po
     public static EquatableArray<Incident> Open(SqliteConnection connection, string cluster) =>
         connection
             .Query(
-$"""
+                $"""
                 SELECT body FROM incident WHERE cluster = {cluster} AND open_position IS NOT NULL ORDER BY open_position
                 """,
-Read)
+                Read
+            )
             .ToEquatableArray();
 
     /// <summary>
@@ -84,27 +86,35 @@ Read)
     /// </summary>
     public static DateTimeOffset? NextDetectedAt(SqliteConnection connection, Incident incident) =>
         connection.Query(
-$"SELECT min(since) FROM incident WHERE since > {incident.Since} AND cluster = {incident.Cluster} AND code = {incident.Code.Slug}",
-row => row.TimeOrNull(0))[0];
+            $"""
+            SELECT min(since) FROM incident
+            WHERE since > {incident.Since} AND cluster = {incident.Cluster} AND code = {incident.Code.Slug}
+            """,
+            row => row.TimeOrNull(0)
+        )[0];
 
     static Incident? FindNearest(SqliteConnection connection, ParsedIncidentKey key, DateTimeOffset since) =>
         connection
             .Query(
-$"""
+                $"""
                 SELECT body FROM incident
                 WHERE since BETWEEN {since - ParsedIncidentKey.ClockTolerance}
                     AND {since + ParsedIncidentKey.ClockTolerance} AND cluster = {key.Cluster} AND code = {key.Code}
                 """,
-Read)
+                Read
+            )
             .MinBy(one => (one.Since - since).Duration());
 
     static Incident? FindLatest(SqliteConnection connection, ParsedIncidentKey key) =>
-        connection.Query(
-$"""
-            SELECT body FROM incident WHERE cluster = {key.Cluster} AND code = {key.Code}
-            ORDER BY open_position IS NULL, since DESC LIMIT 1
-            """,
-Read).SingleOrDefault();
+        connection
+            .Query(
+                $"""
+                SELECT body FROM incident WHERE cluster = {key.Cluster} AND code = {key.Code}
+                ORDER BY open_position IS NULL, since DESC LIMIT 1
+                """,
+                Read
+            )
+            .SingleOrDefault();
 
     static string? PhaseOf(IncidentState state) =>
         state switch
@@ -116,14 +126,15 @@ Read).SingleOrDefault();
 
     static void Upsert(SqliteConnection connection, Incident incident, int? position) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO incident (key, cluster, code, phase, since,
                 fired_at, resolved_at, open_position, body)
             VALUES ({incident.Key}, {incident.Cluster}, {incident.Code.Slug}, {incident.Phase}, {incident.Since},
                 {incident.FiredAt}, {incident.ResolvedAt}, {position}, {StoredIncident.Write(incident)})
             ON CONFLICT (key) DO UPDATE SET phase = excluded.phase, fired_at = excluded.fired_at,
                 resolved_at = excluded.resolved_at, open_position = excluded.open_position, body = excluded.body
-            """);
+            """
+        );
 }
 
 /// <summary>
@@ -134,28 +145,26 @@ internal static class EventRows
     public static long Insert(SqliteConnection connection, IncidentEvent incidentEvent)
     {
         connection.Execute(
-$"""
+            $"""
             INSERT INTO event (cluster, incident, kind,
                 at, body)
             VALUES ({incidentEvent.Incident.Cluster}, {incidentEvent.Incident.Key}, {incidentEvent.Kind},
                 {incidentEvent.At}, {StoredIncident.Write(incidentEvent.Incident)})
-            """);
+            """
+        );
         return connection.LastId();
     }
 
     /// <summary>Returns the events of an incident, in order.</summary>
     public static IReadOnlyList<IncidentEvent> ForIncident(SqliteConnection connection, string incident, int limit) =>
         connection.Query(
-$"SELECT kind, at, body FROM event WHERE incident = {incident} ORDER BY id LIMIT {limit}",
-row => Read(row, 0));
+            $"SELECT kind, at, body FROM event WHERE incident = {incident} ORDER BY id LIMIT {limit}",
+            row => Read(row, 0)
+        );
 
     /// <summary>Reads an event from the columns kind, at and body, which start at <paramref name="column"/>.</summary>
     public static IncidentEvent Read(SqliteDataReader row, int column) =>
-        new(
-            ParseKind(row.GetString(column)),
-            row.Time(column + 1),
-            StoredIncident.Read(row.GetString(column + 2))
-        );
+        new(ParseKind(row.GetString(column)), row.Time(column + 1), StoredIncident.Read(row.GetString(column + 2)));
 
     public static IncidentEventKind ParseKind(string text) =>
         Enum.TryParse<IncidentEventKind>(text, out var kind)

@@ -43,8 +43,7 @@ internal static class JournalCopy
 
     static void Fill(SqliteConnection copy, string path)
     {
-        copy.Execute(
-$"ATTACH {path} AS disk");
+        copy.Execute($"ATTACH {path} AS disk");
         // In this mode, SQLite keeps the index of the write-ahead log in memory instead of a file.
         copy.Execute("PRAGMA disk.locking_mode = EXCLUSIVE");
         var objects = copy.Query(

@@ -197,11 +197,14 @@ internal static class JournalReader
         var path = Path.Combine(Path.GetFullPath(directory), StateDirectory.JournalName);
         if (!File.Exists(path))
             throw new JournalException($"There is no journal {path}. Give the directory of the service with --state.");
-        return Read(path, connection =>
-        {
-            JournalSchema.ThrowIfOutdated(connection, path);
-            return ClusterViewRows.At(connection, cluster, at);
-        });
+        return Read(
+            path,
+            connection =>
+            {
+                JournalSchema.ThrowIfOutdated(connection, path);
+                return ClusterViewRows.At(connection, cluster, at);
+            }
+        );
     }
 
     /// <summary>Reads through a read-only connection of its own.</summary>

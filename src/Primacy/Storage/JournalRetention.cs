@@ -38,18 +38,21 @@ internal static class JournalRetention
         var history = now - History;
         // Completed deliveries of an open incident decide whether the receiver is notified of its end.
         connection.Execute(
-$"""
+            $"""
             DELETE FROM delivery WHERE created_at < {history} OR settled_at < {now - Deliveries}
                 AND NOT EXISTS (SELECT 1 FROM incident WHERE key = delivery.incident AND open_position IS NOT NULL)
                 AND NOT EXISTS (
                     SELECT 1 FROM delivery waiting
                     WHERE waiting.receiver = delivery.receiver AND waiting.incident = delivery.incident
                         AND waiting.outcome IS NULL)
-            """);
+            """
+        );
         connection.Execute(
-$"DELETE FROM event WHERE at < {history} AND NOT EXISTS (SELECT 1 FROM delivery WHERE event = event.id)");
+            $"DELETE FROM event WHERE at < {history} AND NOT EXISTS (SELECT 1 FROM delivery WHERE event = event.id)"
+        );
         connection.Execute(
-$"DELETE FROM incident WHERE open_position IS NULL AND coalesce(resolved_at, since) < {history}");
+            $"DELETE FROM incident WHERE open_position IS NULL AND coalesce(resolved_at, since) < {history}"
+        );
         connection.Execute($"DELETE FROM silence WHERE ends_at < {history}");
         connection.Execute($"DELETE FROM acknowledgement WHERE until < {history}");
         connection.Execute($"DELETE FROM maintenance WHERE until_at < {history}");
@@ -62,13 +65,13 @@ $"DELETE FROM incident WHERE open_position IS NULL AND coalesce(resolved_at, sin
     /// <summary>Deletes cluster views by age and total size, oldest first.</summary>
     internal static void DeleteViews(SqliteConnection connection, DateTimeOffset now, long bytesMax)
     {
+        connection.Execute($"DELETE FROM look WHERE at < {now - Views}");
         connection.Execute(
-$"DELETE FROM look WHERE at < {now - Views}");
-        connection.Execute(
-$"""
+            $"""
             DELETE FROM look WHERE id IN (
                 SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY at DESC, id DESC) AS newer FROM look)
                 WHERE newer > {bytesMax})
-            """);
+            """
+        );
     }
 }

@@ -257,8 +257,7 @@ internal static class JournalSchema
         else if (copy is not null && version < FirstReleased + migrations.Length)
         {
             File.Delete(copy);
-            connection.Execute(
-$"VACUUM INTO {copy}");
+            connection.Execute($"VACUUM INTO {copy}");
         }
         foreach (var migration in migrations[(version - FirstReleased)..])
             Apply(connection, migration, ++version);

@@ -14,13 +14,13 @@ internal static class LastKnownClusterRows
     )
     {
         connection.Execute(
-$"""
+            $"""
             INSERT INTO cluster (name, system, written_at)
             VALUES ({cluster}, {lastKnown.System?.ToString()}, {now})
             ON CONFLICT (name) DO UPDATE SET system = excluded.system, written_at = excluded.written_at
-            """);
-        connection.Execute(
-$"DELETE FROM remembered WHERE cluster = {cluster}");
+            """
+        );
+        connection.Execute($"DELETE FROM remembered WHERE cluster = {cluster}");
         for (var position = 0; position < lastKnown.Instances.Count; position++)
             Insert(connection, cluster, position, lastKnown.Instances[position]);
         DivergedMemberRows.Write(connection, cluster, lastKnown.DivergedMembers);
@@ -28,18 +28,16 @@ $"DELETE FROM remembered WHERE cluster = {cluster}");
 
     public static LastKnownCluster Read(SqliteConnection connection, string cluster)
     {
-        var systems = connection.Query(
-$"SELECT system FROM cluster WHERE name = {cluster}",
-row => row.Text(0));
+        var systems = connection.Query($"SELECT system FROM cluster WHERE name = {cluster}", row => row.Text(0));
         var instances = connection.Query(
-$"""
+            $"""
             SELECT instance, role, system, timeline, lsn, lsn_advanced_at, role_since, role_changed, seen_at,
-                started_at,
-                followed, address, replicates_as, standby_timeline, answers_since, answered_until, is_streaming,
-                start_seen_at, former_seen_at, other_role_seen_at
+                started_at, followed, address, replicates_as, standby_timeline, answers_since, answered_until,
+                is_streaming, start_seen_at, former_seen_at, other_role_seen_at
             FROM remembered WHERE cluster = {cluster} ORDER BY position
             """,
-ReadState);
+            ReadState
+        );
         return new LastKnownCluster(
             systems is [{ } system] ? new SystemIdentifier(StoredNumber.Read(system)) : null,
             instances.ToEquatableArray()
@@ -51,7 +49,7 @@ ReadState);
 
     static void Insert(SqliteConnection connection, string cluster, int position, LastKnownState state) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO remembered (cluster, position, instance, role, system,
                 timeline, lsn, lsn_advanced_at, role_since, role_changed,
                 seen_at, started_at, followed, address, replicates_as,
@@ -64,7 +62,8 @@ $"""
                 {state.StandbyTimeline}, {state.ReachableSince}, {state.PreviouslyReachableUntil},
                 {state.IsStreaming}, {state.StartObservedAt}, {state.PreviousPostmasterSeenAt},
                 {state.OtherRoleSeenAt})
-            """);
+            """
+        );
 
     static LastKnownState ReadState(SqliteDataReader row) =>
         new()
@@ -105,8 +104,7 @@ internal static class DivergedMemberRows
 {
     public static void Write(SqliteConnection connection, string cluster, EquatableArray<DivergedMember> members)
     {
-        connection.Execute(
-$"DELETE FROM stray WHERE cluster = {cluster}");
+        connection.Execute($"DELETE FROM stray WHERE cluster = {cluster}");
         for (var position = 0; position < members.Count; position++)
             Insert(connection, cluster, position, members[position]);
     }
@@ -114,17 +112,18 @@ $"DELETE FROM stray WHERE cluster = {cluster}");
     public static EquatableArray<DivergedMember> Read(SqliteConnection connection, string cluster) =>
         connection
             .Query(
-$"""
+                $"""
                 SELECT instance, head, against, timeline, against_timeline, fork, reached, at, started_at,
                     history_written_at, trail_started_at, trail_seen_at, trail_former_seen_at
                 FROM stray WHERE cluster = {cluster} ORDER BY position
                 """,
-ReadMember)
+                ReadMember
+            )
             .ToEquatableArray();
 
     static void Insert(SqliteConnection connection, string cluster, int position, DivergedMember diverged) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO stray (cluster, position, instance, head, against,
                 timeline, against_timeline, fork, reached, at,
                 started_at, history_written_at, trail_started_at,
@@ -133,7 +132,8 @@ $"""
                 {diverged.Timeline}, {diverged.OtherTimeline}, {diverged.Fork}, {diverged.ReachedLsn}, {diverged.At},
                 {diverged.StartedAt}, {diverged.HistoryWrittenAt}, {diverged.Postmasters?.StartedAt},
                 {diverged.Postmasters?.SeenAt}, {diverged.Postmasters?.PreviousSeenAt})
-            """);
+            """
+        );
 
     static DivergedMember ReadMember(SqliteDataReader row) =>
         new()

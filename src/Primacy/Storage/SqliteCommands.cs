@@ -95,7 +95,8 @@ internal static class SqliteCommands
 
     public static DateTimeOffset Time(this SqliteDataReader row, int column) => StoredTime.Read(row.GetString(column));
 
-    public static DateTimeOffset? TimeOrNull(this SqliteDataReader row, int column) => StoredTime.ReadOrNull(row.Text(column));
+    public static DateTimeOffset? TimeOrNull(this SqliteDataReader row, int column) =>
+        StoredTime.ReadOrNull(row.Text(column));
 }
 
 /// <summary>Parses optional LSNs in PostgreSQL's notation.</summary>

@@ -23,16 +23,18 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
             // ended.
             connection.Execute(
-$"""
+                $"""
                 UPDATE delivery SET next_attempt = {now}, muted_by = NULL
                 WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
                     AND held_by IS NOT NULL
-                """);
+                """
+            );
             connection.Execute(
-$"""
+                $"""
                 INSERT INTO delivery (event, incident, receiver, created_at, next_attempt)
                 VALUES ({eventId}, {incidentEvent.Incident.Key}, {receiver}, {now}, {now})
-                """);
+                """
+            );
         }
     }
 
@@ -40,7 +42,7 @@ $"""
 
     public IReadOnlyList<Delivery> NextPerIncident(string receiver, int limit) =>
         file.Query(
-$"""
+            $"""
             SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
             FROM delivery d JOIN event e ON e.id = d.event
             WHERE d.receiver = {receiver} AND d.outcome IS NULL AND NOT EXISTS (
@@ -49,15 +51,17 @@ $"""
                     AND earlier.outcome IS NULL AND earlier.id < d.id)
             ORDER BY d.next_attempt, d.id LIMIT {limit}
             """,
-ReadPending);
+            ReadPending
+        );
 
     public DeliveryBacklog Pending(string receiver) =>
         file.Query(
-$"""
+            $"""
             SELECT count(*), min(created_at) FROM delivery
             WHERE receiver = {receiver} AND outcome IS NULL AND (held_by IS NULL OR next_attempt <= {time.GetUtcNow()})
             """,
-row => new DeliveryBacklog(row.GetInt32(0), row.TimeOrNull(1)))[0];
+            row => new DeliveryBacklog(row.GetInt32(0), row.TimeOrNull(1))
+        )[0];
 
     /// <summary>Returns the records of deliveries, newest first.</summary>
     /// <param name="incident">The key of an incident; null for all.</param>
@@ -68,54 +72,59 @@ row => new DeliveryBacklog(row.GetInt32(0), row.TimeOrNull(1)))[0];
 
     public IReadOnlyList<(Delivery, DateTimeOffset)> LastDelivered(string receiver) =>
         file.Query(
-$"""
+            $"""
             SELECT max(d.id), d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, i.body,
                 d.settled_at
             FROM incident i JOIN delivery d ON d.incident = i.key JOIN event e ON e.id = d.event
             WHERE (i.open_position IS NOT NULL OR i.resolved_at > {time.GetUtcNow() - RepeatScheduler.ResolvedFor})
-                AND d.receiver = {receiver}
-                AND d.outcome = 'delivered'
+                AND d.receiver = {receiver} AND d.outcome = 'delivered'
             GROUP BY i.key
             """,
-row => (DeliveryRows.Delivery(row), row.Time(8)));
+            row => (DeliveryRows.Delivery(row), row.Time(8))
+        );
 
     public Delivery? Refresh(Delivery delivery) =>
         file.Query(
-$"SELECT body FROM incident WHERE key = {delivery.Event.Incident.Key} AND open_position IS NOT NULL",
-row =>
-                delivery with
-                {
-                    Event = delivery.Event with { Incident = StoredIncident.Read(row.GetString(0)) },
-                }).SingleOrDefault();
+                $"SELECT body FROM incident WHERE key = {delivery.Event.Incident.Key} AND open_position IS NOT NULL",
+                row =>
+                    delivery with
+                    {
+                        Event = delivery.Event with { Incident = StoredIncident.Read(row.GetString(0)) },
+                    }
+            )
+            .SingleOrDefault();
 
     public IReadOnlyList<Delivery> Pending(string receiver, string incident) =>
         file.Query(
-$"""
+            $"""
             SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
             FROM delivery d JOIN event e ON e.id = d.event
             WHERE d.receiver = {receiver} AND d.incident = {incident} AND d.outcome IS NULL ORDER BY d.id
             """,
-ReadPending);
+            ReadPending
+        );
 
     public bool WasNotified(string receiver, string incident) =>
         file.Query(
-$"""
+            $"""
             SELECT 1 FROM event e JOIN delivery d ON d.event = e.id
             WHERE e.incident = {incident} AND e.kind IN ('Fired', 'Changed')
                 AND d.receiver = {receiver} AND d.outcome = 'delivered' LIMIT 1
             """,
-_ => true)
-                is [true];
+            _ => true
+        )
+            is [true];
 
     public void Hold(long id, DateTimeOffset until, string reason) =>
         file.Execute(
-$"""
+            $"""
             UPDATE delivery SET next_attempt = {until}, held_by = {reason}, muted_by = {reason}
             WHERE id = {id} AND NOT EXISTS (
                 SELECT 1 FROM delivery newer
                 WHERE newer.receiver = delivery.receiver AND newer.incident = delivery.incident
                     AND newer.outcome IS NULL AND newer.id > delivery.id)
-            """);
+            """
+        );
 
     public void Release() => file.Write(connection => Release(connection, time.GetUtcNow()));
 
@@ -125,9 +134,10 @@ $"""
     /// </summary>
     public static void Release(SqliteConnection connection, DateTimeOffset now) =>
         connection.Execute(
-$"""
+            $"""
             UPDATE delivery SET next_attempt = {now}, muted_by = NULL WHERE outcome IS NULL AND held_by IS NOT NULL
-            """);
+            """
+        );
 
     public void MarkDelivered(long id) => Settle(id, "delivered", null);
 
@@ -138,27 +148,34 @@ $"""
     /// <summary>Does not count an attempt, because none was made.</summary>
     public void Mute(long id, string reason) =>
         file.Execute(
-$"UPDATE delivery SET outcome = 'abandoned', settled_at = {time.GetUtcNow()}, muted_by = {reason} WHERE id = {id}");
+            $"""
+            UPDATE delivery SET outcome = 'abandoned', settled_at = {time.GetUtcNow()}, muted_by = {reason}
+            WHERE id = {id}
+            """
+        );
 
     public void ScheduleRetry(long id, DateTimeOffset until, string reason) =>
         file.Execute(
-$"""
+            $"""
             UPDATE delivery
             SET attempts = attempts + 1, next_attempt = {until}, fault = {reason}, muted_by = NULL
             WHERE id = {id}
-            """);
+            """
+        );
 
-    void Settle(long id, string outcome, string? reason) => Settle(id, outcome, reason, time.GetUtcNow());
-
-    void Settle(long id, string outcome, string? reason, DateTimeOffset now) =>
+    void Settle(long id, string outcome, string? reason)
+    {
+        var now = time.GetUtcNow();
         file.Execute(
-$"""
+            $"""
             UPDATE delivery
             SET outcome = {outcome}, settled_at = {now}, attempts = attempts + 1, fault = coalesce({reason}, fault),
                 muted_by = NULL,
                 told_at = CASE WHEN {outcome} = 'delivered' THEN coalesce(told_at, {now}) ELSE told_at END
             WHERE id = {id}
-            """);
+            """
+        );
+    }
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
 
@@ -167,8 +184,9 @@ $"""
             ?
             [
                 .. connection.Query(
-$"SELECT DISTINCT receiver FROM delivery WHERE incident = {incidentEvent.Incident.Key}",
-row => row.GetString(0)),
+                    $"SELECT DISTINCT receiver FROM delivery WHERE incident = {incidentEvent.Incident.Key}",
+                    row => row.GetString(0)
+                ),
             ]
             : [];
 }
@@ -195,14 +213,15 @@ internal static class DeliveryRows
         long? before = null
     ) =>
         connection.Query(
-$"""
+            $"""
             SELECT d.id, e.cluster, d.incident, e.kind, d.receiver, d.created_at, d.attempts, d.fault,
                 d.next_attempt, d.outcome, d.settled_at, d.muted_by, d.told_at
             FROM delivery d JOIN event e ON e.id = d.event
             WHERE ({incident} IS NULL OR d.incident = {incident}) AND ({before} IS NULL OR d.id < {before})
             ORDER BY d.id DESC LIMIT {limit}
             """,
-Record);
+            Record
+        );
 
     static DeliveryRecord Record(SqliteDataReader row)
     {

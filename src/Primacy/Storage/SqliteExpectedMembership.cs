@@ -47,7 +47,9 @@ internal sealed class SqliteExpectedMembership(JournalFile file) : IMembershipSt
     static void Insert(SqliteConnection connection, ExpectedCluster cluster)
     {
         var key = cluster.Key;
-        connection.Execute($"INSERT INTO discovered_cluster VALUES ({key.Preset}, {key.Namespace}, {key.Name}, {cluster.WasDeclared})");
+        connection.Execute(
+            $"INSERT INTO discovered_cluster VALUES ({key.Preset}, {key.Namespace}, {key.Name}, {cluster.WasDeclared})"
+        );
         foreach (var (position, instance) in cluster.Instances.Index())
             connection.Execute(
                 $"""

@@ -56,32 +56,35 @@ internal static class MuteRows
 {
     public static void Write(SqliteConnection connection, Silence silence) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO silence (id, starts_at, ends_at, created_at, created_by,
                 comment, matchers)
             VALUES ({silence.Id}, {silence.StartsAt}, {silence.EndsAt}, {silence.CreatedAt}, {silence.CreatedBy},
                 {silence.Comment}, {StoredMatcher.Write(silence.Matchers)})
             ON CONFLICT (id) DO UPDATE SET starts_at = excluded.starts_at, ends_at = excluded.ends_at
-            """);
+            """
+        );
 
     public static void Write(SqliteConnection connection, Acknowledgement acknowledgement) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO acknowledgement (incident, at, until,
                 acknowledged_by, why, body)
             VALUES ({acknowledgement.Incident.Key}, {acknowledgement.At}, {acknowledgement.Until},
                 {acknowledgement.By}, {acknowledgement.Reason}, {StoredIncident.Write(acknowledgement.Incident)})
             ON CONFLICT (incident) DO UPDATE SET at = excluded.at, until = excluded.until,
                 acknowledged_by = excluded.acknowledged_by, why = excluded.why, body = excluded.body
-            """);
+            """
+        );
 
     public static void Write(SqliteConnection connection, MaintenanceWindow window) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO maintenance (id, cluster, from_at, until_at, planned_by, reason)
             VALUES ({window.Id}, {window.Cluster}, {window.From}, {window.Until}, {window.By}, {window.Reason})
             ON CONFLICT (id) DO UPDATE SET from_at = excluded.from_at, until_at = excluded.until_at
-            """);
+            """
+        );
 
     public static Mutes Read(SqliteConnection connection) =>
         new()
@@ -150,21 +153,23 @@ internal static class AuditRows
 {
     public static void Insert(SqliteConnection connection, AuditEntry entry) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO audit (at, actor, how, came_from,
                 act, target, why)
             VALUES ({entry.At}, {entry.Actor.Name}, {entry.Actor.AuthenticatedBy}, {entry.Actor.Address},
                 {entry.Action}, {entry.Target}, {entry.Reason})
-            """);
+            """
+        );
 
     /// <summary>Returns the newest entries first.</summary>
     public static IReadOnlyList<AuditEntry> Newest(SqliteConnection connection, long? before, int limit) =>
         connection.Query(
-$"""
+            $"""
             SELECT id, at, actor, how, came_from, act, target, why FROM audit
             WHERE id < {before ?? long.MaxValue} ORDER BY id DESC LIMIT {limit}
             """,
-Read);
+            Read
+        );
 
     /// <summary>
     /// Returns the actions on an incident and the configuration reloads while it was open, in order. Repairs may end
@@ -172,14 +177,15 @@ Read);
     /// </summary>
     public static IReadOnlyList<AuditEntry> ForIncident(SqliteConnection connection, Incident incident, int limit) =>
         connection.Query(
-$"""
+            $"""
             SELECT id, at, actor, how, came_from, act, target, why FROM audit
-            WHERE at >= {incident.Since} AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB
-                'repair.*')
+            WHERE at >= {incident.Since}
+                AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB 'repair.*')
                 AND (target = {incident.Key} OR act = 'configuration.reload')
             ORDER BY id LIMIT {limit}
             """,
-Read);
+            Read
+        );
 
     static AuditEntry Read(SqliteDataReader row) =>
         new(

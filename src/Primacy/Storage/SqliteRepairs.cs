@@ -24,7 +24,8 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
     public RepairRun? GetLatestAutomatic(string cluster)
     {
         var how = RepairRun.Automation.AuthenticatedBy;
-        return Read($"SELECT * FROM repair WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1").SingleOrDefault();
+        return Read($"SELECT * FROM repair WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1")
+            .SingleOrDefault();
     }
 
     public void Save(AuditEntry entry, RepairInstructions? instructions) =>
@@ -44,30 +45,26 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
                 VetoedBy = row.Text(2),
                 RearmedAfter = row.Text(3),
                 Order = row.Text(4) is { } loser
-                    ? new StandingOrder(
-                        new(loser),
-                        new(row.GetString(5)),
-                        new((uint)row.GetInt64(6)),
-                        row.GetString(7)
-                    )
+                    ? new StandingOrder(new(loser), new(row.GetString(5)), new((uint)row.GetInt64(6)), row.GetString(7))
                     : null,
             }
         );
 
     static void Write(SqliteConnection connection, RepairInstructions instructions) =>
         connection.Execute(
-$"""
+            $"""
             INSERT OR REPLACE INTO repair_instruction (cluster, vetoed_incident, vetoed_by,
                 rearmed_after, order_loser, order_keep,
                 order_timeline, order_by)
             VALUES ({instructions.Cluster}, {instructions.VetoedIncident}, {instructions.VetoedBy},
                 {instructions.RearmedAfter}, {instructions.Order?.Loser}, {instructions.Order?.Keep},
                 {instructions.Order?.Timeline}, {instructions.Order?.By})
-            """);
+            """
+        );
 
     static void Write(SqliteConnection connection, RepairRun run) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO repair (id, cluster, incident, hash, keep, loser, actor,
                 how, came_from, reason, started_at, ended_at,
                 state, outcome)
@@ -76,22 +73,26 @@ $"""
                 {run.State}, {run.Outcome})
             ON CONFLICT (id) DO UPDATE SET ended_at = excluded.ended_at, state = excluded.state,
                 outcome = excluded.outcome
-            """);
+            """
+        );
 
     static void Write(SqliteConnection connection, string run, int number, RepairRunStep step) =>
         connection.Execute(
-$"""
+            $"""
             INSERT INTO repair_step (repair, number, slug, means, action, state, begun_at,
                 ended_at, outcome)
             VALUES ({run}, {number}, {step.Slug}, {step.Means}, {step.Action}, {step.State}, {step.BegunAt},
                 {step.EndedAt}, {step.Outcome})
             ON CONFLICT (repair, number) DO UPDATE SET state = excluded.state, begun_at = excluded.begun_at,
                 ended_at = excluded.ended_at, outcome = excluded.outcome
-            """);
+            """
+        );
 
     /// <summary>Reads runs with all columns, in the order of the table; migrations only append columns.</summary>
     RepairRun[] Read(Sql sql) =>
-        file.Query(sql, ReadRun).Select(run => run with { Steps = ReadSteps(connection, run.Id) }).ToArray();
+        file.Read(connection =>
+            connection.Query(sql, ReadRun).Select(run => run with { Steps = ReadSteps(connection, run.Id) }).ToArray()
+        );
 
     static RepairRun ReadRun(SqliteDataReader row) =>
         new()
@@ -114,16 +115,17 @@ $"""
     static EquatableArray<RepairRunStep> ReadSteps(SqliteConnection connection, string run) =>
         [
             .. connection.Query(
-$"""
+                $"""
                 SELECT slug, means, action, state, begun_at, ended_at, outcome FROM repair_step
                 WHERE repair = {run} ORDER BY number
                 """,
-row => new RepairRunStep(row.GetString(0), row.Text(1), row.GetString(2))
+                row => new RepairRunStep(row.GetString(0), row.Text(1), row.GetString(2))
                 {
                     State = Enum.Parse<RepairStepState>(row.GetString(3)),
                     BegunAt = row.TimeOrNull(4),
                     EndedAt = row.TimeOrNull(5),
                     Outcome = row.Text(6),
-                }),
+                }
+            ),
         ];
 }

@@ -88,7 +88,8 @@ internal sealed class StateDirectory : IDisposable
     static bool IsOurs(string path)
     {
         var name = System.IO.Path.GetFileName(path);
-        return name is "branches" or "splits" or "rows" or "lost+found" || name.StartsWith("primacy.", StringComparison.Ordinal);
+        return name is "branches" or "splits" or "rows" or "lost+found"
+            || name.StartsWith("primacy.", StringComparison.Ordinal);
     }
 
     static FileStream Lock(string path)

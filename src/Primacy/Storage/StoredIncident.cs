@@ -310,7 +310,8 @@ internal sealed record StoredVerdict(
             [.. verdict.Divergences.Select(StoredDivergence.Of)],
             [.. verdict.Evidence.Select(StoredEvidenceItem.Of)],
             verdict.SubKind?.Slug,
-            StoredSplit.Of(verdict.Split), verdict.Situation
+            StoredSplit.Of(verdict.Split),
+            verdict.Situation
         );
 
     public Verdict ToVerdict() =>
@@ -335,8 +336,15 @@ internal sealed record StoredVerdict(
     {
         if (Survivor is null)
             return null;
-        string[] openings = [$"Keep {Survivor.Keep}", "The primary to keep is being determined", "No primary can be recommended"];
-        var advice = openings.Select(opening => $" {opening}: {Survivor.Reason}.").FirstOrDefault(text => Summary.EndsWith(text, StringComparison.Ordinal));
+        string[] openings =
+        [
+            $"Keep {Survivor.Keep}",
+            "The primary to keep is being determined",
+            "No primary can be recommended",
+        ];
+        var advice = openings
+            .Select(opening => $" {opening}: {Survivor.Reason}.")
+            .FirstOrDefault(text => Summary.EndsWith(text, StringComparison.Ordinal));
         return advice is null ? null : Summary[..^advice.Length];
     }
 }

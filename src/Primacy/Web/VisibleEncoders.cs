@@ -19,9 +19,15 @@ internal sealed unsafe class VisibleHtmlEncoder : HtmlEncoder
 
     public override int MaxOutputCharactersPerInputCharacter => s_html.MaxOutputCharactersPerInputCharacter;
 
-    public override int FindFirstCharacterToEncode(char* text, int textLength) => this.FindFirstToEncode(new(text, textLength));
+    public override int FindFirstCharacterToEncode(char* text, int textLength) =>
+        this.FindFirstToEncode(new(text, textLength));
 
-    public override bool TryEncodeUnicodeScalar(int unicodeScalar, char* buffer, int bufferLength, out int numberOfCharactersWritten)
+    public override bool TryEncodeUnicodeScalar(
+        int unicodeScalar,
+        char* buffer,
+        int bufferLength,
+        out int numberOfCharactersWritten
+    )
     {
         var shown = IsReplaced(unicodeScalar) ? Replacement : unicodeScalar;
         return s_html.TryEncodeUnicodeScalar(shown, buffer, bufferLength, out numberOfCharactersWritten);
@@ -44,21 +50,32 @@ internal sealed unsafe class VisibleJsonEncoder : JavaScriptEncoder
 
     public override int MaxOutputCharactersPerInputCharacter => s_relaxed.MaxOutputCharactersPerInputCharacter;
 
-    public override int FindFirstCharacterToEncode(char* text, int textLength) => this.FindFirstToEncode(new(text, textLength));
+    public override int FindFirstCharacterToEncode(char* text, int textLength) =>
+        this.FindFirstToEncode(new(text, textLength));
 
-    public override bool TryEncodeUnicodeScalar(int unicodeScalar, char* buffer, int bufferLength, out int numberOfCharactersWritten) =>
+    public override bool TryEncodeUnicodeScalar(
+        int unicodeScalar,
+        char* buffer,
+        int bufferLength,
+        out int numberOfCharactersWritten
+    ) =>
         IsEscapedHere(unicodeScalar)
-            ? new Span<char>(buffer, bufferLength).TryWrite(CultureInfo.InvariantCulture, $"\\u{unicodeScalar:x4}", out numberOfCharactersWritten)
+            ? new Span<char>(buffer, bufferLength).TryWrite(
+                CultureInfo.InvariantCulture,
+                $"\\u{unicodeScalar:x4}",
+                out numberOfCharactersWritten
+            )
             : s_relaxed.TryEncodeUnicodeScalar(unicodeScalar, buffer, bufferLength, out numberOfCharactersWritten);
 
-    public override bool WillEncode(int unicodeScalar) => s_relaxed.WillEncode(unicodeScalar) || IsEscapedHere(unicodeScalar);
+    public override bool WillEncode(int unicodeScalar) =>
+        s_relaxed.WillEncode(unicodeScalar) || IsEscapedHere(unicodeScalar);
 
     /// <summary>The relaxed encoder escapes ASCII's control characters, and all beyond the first 65,536.</summary>
     static bool IsEscapedHere(int scalar) => scalar is > 0x7F and <= char.MaxValue && TextSanitizer.IsHidden(scalar);
 }
 
 /// <summary>The search that both encoders share.</summary>
-file static class TextEncoderExtensions
+internal static class VisibleEncoders
 {
     /// <summary>Returns the index of the first character to encode; -1 if there is none.</summary>
     public static int FindFirstToEncode(this TextEncoder encoder, ReadOnlySpan<char> text)

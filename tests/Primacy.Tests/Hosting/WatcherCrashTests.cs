@@ -41,12 +41,10 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
             var key = Assert.Single(Keys(receiver, 0).Except(earlier));
             // The state at the time of the notification must be in the journal. A later entry may come from the first
             // probe of the next watcher, before it has reached all servers.
-            using (var journal = JournalReader.Open(JournalOf(state)))
-            {
-                var fired = Assert.NotNull(IncidentRows.Find(journal, key)?.FiredAt);
-                var known = ClusterViewRows.At(journal, "orders", fired).View;
-                Assert.Equal((fired, 2), (known!.At, known.Primaries.Count));
-            }
+            var found = JournalReader.Read(JournalOf(state), journal => IncidentRows.Find(journal, key));
+            var fired = Assert.NotNull(found?.FiredAt);
+            var known = JournalReader.Read(JournalOf(state), journal => ClusterViewRows.At(journal, "orders", fired));
+            Assert.Equal((fired, 2), (known.View!.At, known.View.Primaries.Count));
             using (var watcher = Watch(state, receiver))
             {
                 await watcher.ReadyAsync();
@@ -138,8 +136,7 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
     /// <summary>Returns the events that were journaled but not delivered, in order.</summary>
     static IncidentEventKind[] Waiting(TemporaryDirectory state)
     {
-        using var journal = JournalReader.Open(JournalOf(state));
-        var newest = DeliveryRows.Newest(journal, incident: null, limit: 100);
+        var newest = JournalReader.Read(JournalOf(state), journal => DeliveryRows.Newest(journal, null, limit: 100));
         return [.. newest.Where(one => one.IsDelivered is null).OrderBy(one => one.Id).Select(one => one.Kind)];
     }
 

@@ -32,7 +32,10 @@ public sealed class EmailTests : IAsyncLifetime
     {
         using var server = await MailServer.StartAsync(tls);
         var firing = TestIncidents.Firing("orders");
-        var incident = firing with { Verdict = firing.Verdict with { Situation = null, Summary = ".Prüfung → " + new string('x', 990) } };
+        var incident = firing with
+        {
+            Verdict = firing.Verdict with { Situation = null, Summary = ".Prüfung → " + new string('x', 990) },
+        };
 
         Assert.Equal(
             DeliveryOutcome.Accepted,

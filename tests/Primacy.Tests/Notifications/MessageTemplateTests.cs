@@ -96,7 +96,8 @@ public sealed class MessageTemplateTests
         {
             Verdict = split.Verdict with
             {
-                Summary = Hostile, Situation = null,
+                Summary = Hostile,
+                Situation = null,
                 Recommendation = new PrimaryRecommendation.Keep(new(Hostile), Hostile),
             },
         };

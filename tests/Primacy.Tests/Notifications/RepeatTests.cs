@@ -47,7 +47,10 @@ public sealed class RepeatTests : IAsyncLifetime
     {
         Run();
         var firing = await FireAsync();
-        var grown = firing with { Verdict = firing.Verdict with { Situation = null, Summary = "They have grown apart further." } };
+        var grown = firing with
+        {
+            Verdict = firing.Verdict with { Situation = null, Summary = "They have grown apart further." },
+        };
         // Growing numbers cause no notification, but the journal has them.
         _harness.Append(new IncidentEvent(IncidentEventKind.Opened, TestIncidents.Start, grown));
 

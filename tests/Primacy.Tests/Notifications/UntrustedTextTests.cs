@@ -140,7 +140,8 @@ public sealed class UntrustedTextTests
         {
             Verdict = verdict with
             {
-                Summary = $"{name} and db2 both accept writes.", Situation = null,
+                Summary = $"{name} and db2 both accept writes.",
+                Situation = null,
                 Recommendation = new PrimaryRecommendation.Keep(new(name), $"{name} is right"),
                 Split = verdict.Split with { Reason = name, Sides = [.. sides] },
             },

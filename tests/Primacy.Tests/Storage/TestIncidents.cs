@@ -41,7 +41,8 @@ static class TestIncidents
             Summary =
                 "db1:5432 and db2:5432 both accept writes: they overlap, db1:5432 has written nothing past the fork "
                 + "yet. Keep db2:5432: 2 of 3 declared members stand behind it.",
-            Situation = "db1:5432 and db2:5432 both accept writes: they overlap, db1:5432 has written nothing past the fork yet.",
+            Situation =
+                "db1:5432 and db2:5432 both accept writes: they overlap, db1:5432 has written nothing past the fork yet.",
             Primaries = [new InstanceId("db1:5432"), new InstanceId("db2:5432")],
             Subjects = [new InstanceId("db1:5432"), new InstanceId("db2:5432")],
             Recommendation = new PrimaryRecommendation.Keep(

@@ -94,7 +94,7 @@ internal static class MultiplePrimaries
             Code = VerdictCode.MultiplePrimaries,
             SubKind = kind.Kind,
             Situation = situation,
-Summary = Summarize(situation, recommendation),
+            Summary = Summarize(situation, recommendation),
             Primaries = names,
             Subjects = names,
             Recommendation = recommendation,

@@ -119,12 +119,7 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
             else if (value is not YamlNode.Text text)
                 problems.Add(value.At, $"'{key.Value}' must be a single value, got {value.Kind}");
             else
-                layer.Add(
-                    key.ToSetting(),
-                    text.ToSetting(),
-                    problems,
-                    isFromExporter: true
-                );
+                layer.Add(key.ToSetting(), text.ToSetting(), problems, isFromExporter: true);
         }
         if (item is not (null or YamlNode.Mapping or YamlNode.Text { Value: "" }))
             problems.Add(item.At, $"'options' must be a mapping, got {item.Kind}");

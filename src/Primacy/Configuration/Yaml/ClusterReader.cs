@@ -78,9 +78,7 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         if (list is { } && host is { })
             problems.Add(list.At, "'instances' and 'host' are mutually exclusive");
         if (reader.Has("instances"))
-            return list is null
-                ? []
-                : ReadInstances(reader, list, ServerAddressReader.Port(layers, problems));
+            return list is null ? [] : ReadInstances(reader, list, ServerAddressReader.Port(layers, problems));
         // A connection string without a host means libpq's default host.
         if (host is { } || reader.Has("connection"))
             return ServerAddressReader.Read(layers, problems);

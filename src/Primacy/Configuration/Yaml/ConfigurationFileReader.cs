@@ -28,7 +28,9 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
         }
         if (MappingReader.Open(root, "the file", _directory, problems) is not { } reader)
             return null;
-        var defaults = reader.TakeOptionalMapping("defaults") is { } keys ? ClusterDefaults.Read(keys, ClusterDefaults.None) : ClusterDefaults.None;
+        var defaults = reader.TakeOptionalMapping("defaults") is { } keys
+            ? ClusterDefaults.Read(keys, ClusterDefaults.None)
+            : ClusterDefaults.None;
         var clusters = ReadClusters(reader, new ClusterReader(defaults, environment, problems));
         var discovery = new KubernetesReader(defaults, environment, problems).Read(reader);
         var file = new ConfigurationFile
@@ -46,7 +48,11 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
             Kubernetes = discovery?.Kubernetes,
             Discovered = discovery?.Defaults,
             Access = WebReader.Read(reader),
-            Maintenance = MaintenanceReader.Read(reader, [.. clusters.Select(one => one.Name)], isDiscoveryOn: discovery is not null),
+            Maintenance = MaintenanceReader.Read(
+                reader,
+                [.. clusters.Select(one => one.Name)],
+                isDiscoveryOn: discovery is not null
+            ),
         };
         reader.ReportUnknownKeys();
         return file;

@@ -73,7 +73,7 @@ internal sealed class CustomQueriesReader(Problems problems)
                         continue;
                     }
                     var entries = MappingReader.OpenLenient(entry, "an entry of 'metrics'", problems).Entries;
- foreach (var (name, column) in entries)
+                    foreach (var (name, column) in entries)
                         columns[name.Value] = ReadColumn(name, column);
                 }
                 break;
@@ -93,9 +93,7 @@ internal sealed class CustomQueriesReader(Problems problems)
             Usage = ReadUsage(name, reader.TakeText("usage")),
             Description = reader.TakeText("description")?.Value ?? "",
             Mapping = [.. ReadMapping(reader.Take("metric_mapping"))],
-            Versions =
-                ReadVersions(reader, "supported_versions")
-                ?? ReadVersions(reader, "pg_version"),
+            Versions = ReadVersions(reader, "supported_versions") ?? ReadVersions(reader, "pg_version"),
         };
         reader.ReportUnknownKeys();
         return column;

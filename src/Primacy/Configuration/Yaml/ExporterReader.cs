@@ -99,7 +99,8 @@ internal sealed class ExporterReader(string directory, Problems problems)
     }
 
     static IEnumerable<CollectorSwitch> ReadCollectors(MappingReader reader) =>
-        BuiltInCollectors.All.Where(collector => reader.Take(collector.Name) is not null)
+        BuiltInCollectors
+            .All.Where(collector => reader.Take(collector.Name) is not null)
             .Select(collector => new CollectorSwitch(collector.Name, reader.TakeFlag(collector.Name) ?? false));
 
     StatementFilter ReadStatements(MappingReader reader)

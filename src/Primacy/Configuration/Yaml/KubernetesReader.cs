@@ -128,7 +128,11 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
             return null;
         }
         var reader = kubernetes.TakeMapping("secret")!;
-        var (name, user, password) = (reader.TakeText("name"), reader.TakeText("userKey"), reader.TakeText("passwordKey"));
+        var (name, user, password) = (
+            reader.TakeText("name"),
+            reader.TakeText("userKey"),
+            reader.TakeText("passwordKey")
+        );
         if (!reader.Has("name"))
             problems.Add(reader.At, "'name' of the Secret is required, such as {cluster}-primacy");
         return new SecretOptions(new SecretReference(name?.Value ?? "", user?.Value, [password?.Value ?? "password"]));
@@ -172,7 +176,10 @@ internal static class LeadershipReader
         var setting = reader.TakeText(key);
         if (setting is null || IsName(setting.Value))
             return setting?.Value;
-        reader.Problems.Add(setting.At, $"invalid Kubernetes name '{setting.Value}': use up to 63 of a-z, 0-9, '-' and '.'");
+        reader.Problems.Add(
+            setting.At,
+            $"invalid Kubernetes name '{setting.Value}': use up to 63 of a-z, 0-9, '-' and '.'"
+        );
         return null;
     }
 

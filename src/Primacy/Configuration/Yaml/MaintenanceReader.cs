@@ -8,15 +8,23 @@ internal static class MaintenanceReader
 {
     static readonly TimeSpan LengthMin = TimeSpan.FromMinutes(1);
 
-    public static EquatableArray<RecurringMaintenance> Read(MappingReader file, IReadOnlyCollection<string> clusters, bool isDiscoveryOn)
+    public static EquatableArray<RecurringMaintenance> Read(
+        MappingReader file,
+        IReadOnlyCollection<string> clusters,
+        bool isDiscoveryOn
+    )
     {
         var windows = new List<RecurringMaintenance>();
         foreach (var reader in file.TakeMappings("maintenance"))
         {
             var cluster = ReadCluster(reader, clusters, isDiscoveryOn);
             var days = ReadDays(reader);
-            var at = reader.Require("at", "a time of day such as 02:00, in UTC").TakeValue("at", "a time of day in UTC such as 02:00", ParseTime);
-            var length = reader.Require("for", "the duration, such as 2h").TakeDuration("for", LengthMin, RecurringMaintenance.Longest);
+            var at = reader
+                .Require("at", "a time of day such as 02:00, in UTC")
+                .TakeValue("at", "a time of day in UTC such as 02:00", ParseTime);
+            var length = reader
+                .Require("for", "the duration, such as 2h")
+                .TakeDuration("for", LengthMin, RecurringMaintenance.Longest);
             var reason = reader.TakeRequired("reason", "shown to the on-call engineer");
             if (cluster is { } && at is { } time && length is { } lasts && reason is { })
                 windows.Add(new RecurringMaintenance(cluster, days, time, lasts, reason.Value));

@@ -7,7 +7,11 @@ namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads <c>managers:</c> of a cluster.</summary>
 /// <remarks>The layers are the connection parameters of the members, in order of precedence.</remarks>
-internal sealed class ManagersReader(IReadOnlyList<ConnectionLayer> layers, ProcessEnvironment environment, Problems problems)
+internal sealed class ManagersReader(
+    IReadOnlyList<ConnectionLayer> layers,
+    ProcessEnvironment environment,
+    Problems problems
+)
 {
     /// <summary>The default port of pgpool, whose host may also run PostgreSQL.</summary>
     const string PgpoolPortDefault = "9999";
@@ -53,7 +57,8 @@ internal sealed class ManagersReader(IReadOnlyList<ConnectionLayer> layers, Proc
         return user is null || file is null ? null : new PcpOptions(port, user.Value, file);
     }
 
-    static ushort? ParsePort(string text) => ushort.TryParse(text, CultureInfo.InvariantCulture, out var port) && port > 0 ? port : null;
+    static ushort? ParsePort(string text) =>
+        ushort.TryParse(text, CultureInfo.InvariantCulture, out var port) && port > 0 ? port : null;
 
     PatroniOptions? ReadPatroni(MappingReader managers)
     {
@@ -100,7 +105,10 @@ internal sealed class ManagersReader(IReadOnlyList<ConnectionLayer> layers, Proc
         port.Set("port", new Setting(PgpoolPortDefault, list.At));
         ConnectionLayer[] inherited = [.. layers.Select(layer => layer.Without(AddressKeywords)), port];
         var texts = managers.ToTexts(list, "a pgpool");
-        return [.. texts.SelectMany(text => ReadConnections(managers, text, inherited, "pgpool", "host=pool1 port=9999"))];
+        return
+        [
+            .. texts.SelectMany(text => ReadConnections(managers, text, inherited, "pgpool", "host=pool1 port=9999")),
+        ];
     }
 
     /// <summary>Reads <c>pgAutoFailover: host=monitor</c>, or a mapping with further keys.</summary>
@@ -130,7 +138,8 @@ internal sealed class ManagersReader(IReadOnlyList<ConnectionLayer> layers, Proc
 
     /// <summary>Reads the servers of a connection string, which overrides the settings of the cluster.</summary>
     IEnumerable<ConnectionSettings> ReadConnections(
-        MappingReader reader, Setting text,
+        MappingReader reader,
+        Setting text,
         ConnectionLayer[] inherited,
         string name,
         string example

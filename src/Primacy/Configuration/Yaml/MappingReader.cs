@@ -107,15 +107,24 @@ internal sealed class MappingReader
 
     public T? TakeNumber<T>(string key, T min, string expected)
         where T : struct, IBinaryInteger<T> =>
-        TakeValue<T>(key, expected, text =>
-            T.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min ? number : null);
+        TakeValue<T>(
+            key,
+            expected,
+            text =>
+                T.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min
+                    ? number
+                    : null
+        );
 
     public T? TakeChoice<T>(string key, params (string Word, T Value)[] choices)
         where T : struct
     {
         string[] words = [.. choices.Select(choice => choice.Word)];
-        return TakeValue<T>(key, $"{string.Join(", ", words[..^1])} or {words[^1]}",
-            text => words.Contains(text) ? choices[words.IndexOf(text)].Value : null);
+        return TakeValue<T>(
+            key,
+            $"{string.Join(", ", words[..^1])} or {words[^1]}",
+            text => words.Contains(text) ? choices[words.IndexOf(text)].Value : null
+        );
     }
 
     public TimeSpan? TakeDuration(string key, TimeSpan min, TimeSpan max) =>
@@ -154,7 +163,7 @@ internal sealed class MappingReader
         return null;
     }
 
-    /// <summary>Returns a mapping. With a shorthand key, a single value stands for a mapping with only that key.</summary>
+    /// <summary>Returns a mapping. With a shorthand key, a single value is the value of that key.</summary>
     public MappingReader? TakeMapping(string key, string? shorthandKey = null)
     {
         var item = Take(key);
@@ -168,7 +177,11 @@ internal sealed class MappingReader
 
     /// <summary>Returns the mappings of a list. Errors call each by the given name, or "an entry" of the key.</summary>
     public IReadOnlyList<MappingReader> TakeMappings(string key, string? name = null) =>
-        [.. (TakeList(key)?.Items ?? []).Select(item => Open(item, name ?? $"an entry of '{key}'")).OfType<MappingReader>()];
+        [
+            .. (TakeList(key)?.Items ?? [])
+                .Select(item => Open(item, name ?? $"an entry of '{key}'"))
+                .OfType<MappingReader>(),
+        ];
 
     /// <summary>Returns the settings of a feature: null for <c>false</c>, an empty mapping for <c>true</c>.</summary>
     public MappingReader? TakeFeature(string key, string expected = "true, false or a mapping")
@@ -249,7 +262,10 @@ internal sealed class MappingReader
             // In reverse, since the first mapping of a merge list takes precedence.
             var merged = ((value as YamlNode.Sequence)?.Items ?? [value]).OfType<YamlNode.Mapping>().Reverse();
             foreach (var entry in merged.SelectMany(Flatten))
-                yield return entry with { IsMerged = true };
+                yield return entry with
+                {
+                    IsMerged = true,
+                };
         }
     }
 }

@@ -78,8 +78,12 @@ internal sealed class RouteReader(IReadOnlyList<string> receivers, Problems prob
         var route = new AlertRoute
         {
             Clusters = [.. entry.TakeTexts("clusters").Select(pattern => new Glob(pattern.Value))],
-            Labels = [.. entry.TakePairs("labels").Select(label => new LabelPattern(label.Name, new Glob(label.Value)))],
-            MinimumSeverity = entry.TakeValue("severity", "warning (and above) or critical", ParseSeverity) ?? Severity.Warning,
+            Labels =
+            [
+                .. entry.TakePairs("labels").Select(label => new LabelPattern(label.Name, new Glob(label.Value))),
+            ],
+            MinimumSeverity =
+                entry.TakeValue("severity", "warning (and above) or critical", ParseSeverity) ?? Severity.Warning,
             Verdicts = [.. entry.TakeTexts("verdicts").Select(ReadVerdict).OfType<VerdictCode>()],
             Receivers = [.. entry.TakeTexts("receivers").Select(ReadReceiver).OfType<string>()],
             RepeatInterval = entry.TakeDuration("repeat", RepeatMin, RepeatMax),

@@ -93,7 +93,10 @@ internal sealed class ReceiverReader(Problems problems)
         if (given.Length == 0)
             problems.Add(entry.At, $"one of {keys} is required");
         else
-            problems.Add(entry.Take(given[1].Key)!.At, $"a receiver must have only one of {keys}: define another receiver");
+            problems.Add(
+                entry.Take(given[1].Key)!.At,
+                $"a receiver must have only one of {keys}: define another receiver"
+            );
         return null;
     }
 
@@ -130,7 +133,8 @@ internal sealed class ReceiverKeysReader(MappingReader reader, Action onInlineSe
             return null;
         if (known.Contains(setting.Value))
             return setting.Value;
-        AddError(key,
+        AddError(
+            key,
             $"'{key}' must be one of {string.Join(", ", known)}, got '{setting.Value}'."
                 + Spelling.Suggest(setting.Value, known)
         );

@@ -45,7 +45,14 @@ internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, Repai
     }
 
     static RepairMode? ReadMode(MappingReader reader, string key) =>
-        reader.TakeChoice(key, ("observe", RepairMode.Observe), ("propose", RepairMode.Propose), ("protect", RepairMode.Protect), ("fence", RepairMode.Fence), ("rejoin", RepairMode.Rejoin));
+        reader.TakeChoice(
+            key,
+            ("observe", RepairMode.Observe),
+            ("propose", RepairMode.Propose),
+            ("protect", RepairMode.Protect),
+            ("fence", RepairMode.Fence),
+            ("rejoin", RepairMode.Rejoin)
+        );
 
     static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults) =>
         new()
@@ -54,14 +61,16 @@ internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, Repai
             VetoTime = keys.TakeDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
             RouterTime = keys.TakeDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
             Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,
-            MaxLostTransactions = keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,
+            MaxLostTransactions =
+                keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,
             FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
             StopCommand = ReadCommand(keys, "stopCommand", RepairCommand.ServerPlaceholders) ?? defaults.StopCommand,
             RejoinCommand = ReadCommand(keys, "rejoinCommand", RepairCommand.AllPlaceholders) ?? defaults.RejoinCommand,
             CheckCommand = ReadCommand(keys, "checkCommand", RepairCommand.ServerPlaceholders) ?? defaults.CheckCommand,
             RejoinTimeout =
-                keys.TakeDuration("rejoinTimeout", TimeSpan.FromSeconds(1), TimeSpan.FromDays(7)) ?? defaults.RejoinTimeout,
+                keys.TakeDuration("rejoinTimeout", TimeSpan.FromSeconds(1), TimeSpan.FromDays(7))
+                ?? defaults.RejoinTimeout,
         };
 
     static EquatableArray<TablePattern>? ReadTables(MappingReader keys, string key)

@@ -35,7 +35,12 @@ internal sealed class TlsSectionReader(MappingReader reader, Problems problems)
         var protocols = ReadProtocols();
         string[] suites = [.. ReadSuites()];
         ReportUnsupported();
-        if (certificate is null && key is null && authorities is null && reader.TakeOptional("client_auth_type") is null)
+        if (
+            certificate is null
+            && key is null
+            && authorities is null
+            && reader.TakeOptional("client_auth_type") is null
+        )
         {
             // As in Prometheus exporters, where such a section leaves TLS off.
             problems.Warn(reader.At, "'tls_server_config' has no 'cert_file' and 'key_file', so TLS is off");
@@ -179,7 +184,10 @@ internal sealed class TlsSectionReader(MappingReader reader, Problems problems)
     /// <summary>Reports settings that .NET does not support.</summary>
     void ReportUnsupported()
     {
-        if (reader.TakeOptional("prefer_server_cipher_suites") is { } order && YamlBoolean.Parse(order.Value) is not true)
+        if (
+            reader.TakeOptional("prefer_server_cipher_suites") is { } order
+            && YamlBoolean.Parse(order.Value) is not true
+        )
             problems.Add(order.At, "'prefer_server_cipher_suites' is always true: remove it");
         if (Texts("curve_preferences") is [var curve, ..])
             problems.Add(

@@ -109,7 +109,9 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
         var number = 0;
         if (burst is null || !int.TryParse(burst.Value, out number) || number < 1)
             problems.Add((burst ?? interval).At, "'burst' of 'rate_limit' must be a positive number");
-        return reader.TakeDuration("interval", IntervalMin, IntervalMax) is { } time ? new RateLimit(time, number) : null;
+        return reader.TakeDuration("interval", IntervalMin, IntervalMax) is { } time
+            ? new RateLimit(time, number)
+            : null;
     }
 
     /// <summary>Version, cost from 4 to 31, salt and checksum.</summary>

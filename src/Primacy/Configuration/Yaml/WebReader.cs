@@ -33,9 +33,19 @@ internal static class WebReader
         var tokens = new List<AccessTokenSource>();
         foreach (var reader in web.TakeMappings("tokens", "a token"))
         {
-            var (name, file, variable) = (reader.TakeText("name"), reader.TakePath("file"), reader.TakeText("variable"));
+            var (name, file, variable) = (
+                reader.TakeText("name"),
+                reader.TakePath("file"),
+                reader.TakeText("variable")
+            );
             // "act" is the older name of "approve".
-            var may = reader.TakeChoice("may", ("read", Permission.Read), ("mute", Permission.Mute), ("approve", Permission.Approve), ("act", Permission.Approve));
+            var may = reader.TakeChoice(
+                "may",
+                ("read", Permission.Read),
+                ("mute", Permission.Mute),
+                ("approve", Permission.Approve),
+                ("act", Permission.Approve)
+            );
             if (name is null)
                 web.Problems.Add(reader.At, "'name' is required: the owner of the token, for the audit log");
             else if (tokens.Exists(one => one.Name == name.Value))

@@ -275,7 +275,9 @@ internal abstract partial record YamlNode(SourceLocation At)
     {
         /// <summary>Returns the items; null unless all are single values.</summary>
         public List<Setting>? ToSettings() =>
-            Items.All(item => item is Text { Value.Length: > 0 }) ? [.. Items.Cast<Text>().Select(text => text.ToSetting())] : null;
+            Items.All(item => item is Text { Value.Length: > 0 })
+                ? [.. Items.Cast<Text>().Select(text => text.ToSetting())]
+                : null;
     }
 
     /// <summary>Contains all entries as written, including duplicate keys.</summary>

@@ -103,7 +103,11 @@ internal sealed class LeaseReplicaCoordinator(
     public void MarkMuted(string receiver, Incident incident, DateTimeOffset until)
     {
         var known = FindEntry(receiver, incident);
-        if (elector.Status.Role is not LeadershipRole.Leader || known?.State is NotificationState.Delivered || known?.MutedUntil == until)
+        if (
+            elector.Status.Role is not LeadershipRole.Leader
+            || known?.State is NotificationState.Delivered
+            || known?.MutedUntil == until
+        )
             return;
         Record(CreateEntry(receiver, incident).AsMuted(until));
     }
@@ -166,7 +170,7 @@ internal sealed class LeaseReplicaCoordinator(
             incident.Code.Slug,
             KeyOf(receiver, incident),
             NotificationFingerprint.Of(incident),
-ReplicaNotificationPolicy.KindOf(incident),
+            ReplicaNotificationPolicy.KindOf(incident),
             identity,
             time.GetUtcNow()
         );
@@ -197,7 +201,7 @@ internal sealed class ResolvedIncidentTracker
 
     /// <summary>Returns the notification if it applies to the incident; null if it was about an earlier one.</summary>
     public NotificationLogEntry? Match(NotificationSubject subject, Incident incident, NotificationLogEntry? entry) =>
-        entry is { IsOver: false }
+        entry is { Kind: NotificationKind.Firing }
         && _resolutions.TryGetValue(subject, out var resolution)
         && entry.At < resolution.At
         && incident.Since >= resolution.At
@@ -209,7 +213,7 @@ internal sealed class ResolvedIncidentTracker
     /// otherwise null.
     /// </summary>
     public string? KeyOf(NotificationSubject subject, Incident incident, NotificationLogEntry? entry) =>
-        entry is { IsOver: false }
+        entry is { Kind: NotificationKind.Firing }
         && _resolutions.TryGetValue(subject, out var resolution)
         && resolution.Incident == incident.Key
         && entry.At >= resolution.At

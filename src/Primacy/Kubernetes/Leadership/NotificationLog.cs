@@ -51,10 +51,7 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
     {
         var old = all.Values.Where(one => now - one.At > (IsOpen(one) ? OpenRetention : ResolvedRetention));
         var kept = all.RemoveRange(old.Select(one => one.Subject));
-        var excess = kept
-            .Values.OrderBy(IsOpen)
-            .ThenBy(one => one.At)
-            .Take(Math.Max(0, kept.Count - CountMax));
+        var excess = kept.Values.OrderBy(IsOpen).ThenBy(one => one.At).Take(Math.Max(0, kept.Count - CountMax));
         return kept.RemoveRange(excess.Select(one => one.Subject));
 
         static bool IsOpen(NotificationLogEntry entry) => entry.Kind is NotificationKind.Firing;
@@ -72,7 +69,16 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
 /// <param name="Kind">The content of the notification.</param>
 /// <param name="By">The replica that sent it.</param>
 /// <param name="At">The time, by that replica's clock.</param>
-internal sealed record NotificationLogEntry(string Receiver, string Cluster, string Verdict, string Key, string? Fingerprint, NotificationKind Kind, string By, DateTimeOffset At)
+internal sealed record NotificationLogEntry(
+    string Receiver,
+    string Cluster,
+    string Verdict,
+    string Key,
+    string? Fingerprint,
+    NotificationKind Kind,
+    string By,
+    DateTimeOffset At
+)
 {
     public NotificationState State { get; init; }
 
@@ -83,13 +89,20 @@ internal sealed record NotificationLogEntry(string Receiver, string Cluster, str
 
     public NotificationLogEntry AsDelivered() => this with { State = NotificationState.Delivered, MutedUntil = null };
 
-    public NotificationLogEntry AsMuted(DateTimeOffset until) => this with { State = NotificationState.Muted, MutedUntil = until };
+    public NotificationLogEntry AsMuted(DateTimeOffset until) =>
+        this with
+        {
+            State = NotificationState.Muted,
+            MutedUntil = until,
+        };
 
     /// <summary>
     /// Returns true if this entry is an intent to send what the other entry says was already delivered.
     /// </summary>
     public bool IsSupersededBy(NotificationLogEntry? other) =>
-        State is not NotificationState.Delivered && other?.State is NotificationState.Delivered && other.Fingerprint == Fingerprint;
+        State is not NotificationState.Delivered
+        && other?.State is NotificationState.Delivered
+        && other.Fingerprint == Fingerprint;
 
     /// <summary>Returns true if the other entry records the same notification as delivered, by any replica.</summary>
     public bool IsSameDelivery(NotificationLogEntry? other) =>
@@ -118,11 +131,32 @@ internal enum NotificationKind
 /// <summary>
 /// An entry in the annotation. Replicas of different releases read each other's entries, so this format must stay.
 /// </summary>
-internal sealed record StoredNotification(string? Receiver, string? Cluster, string? Verdict, string? Key, string? News, bool IsOver, string? By, DateTimeOffset At, bool IsTold,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] DateTimeOffset? MutedUntil)
+internal sealed record StoredNotification(
+    string? Receiver,
+    string? Cluster,
+    string? Verdict,
+    string? Key,
+    string? News,
+    bool IsOver,
+    string? By,
+    DateTimeOffset At,
+    bool IsTold,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] DateTimeOffset? MutedUntil
+)
 {
     public static StoredNotification Of(NotificationLogEntry entry) =>
-        new(entry.Receiver, entry.Cluster, entry.Verdict, entry.Key, entry.Fingerprint ?? "", entry.Kind is not NotificationKind.Firing, entry.By, entry.At, entry.State is NotificationState.Delivered, entry.MutedUntil);
+        new(
+            entry.Receiver,
+            entry.Cluster,
+            entry.Verdict,
+            entry.Key,
+            entry.Fingerprint ?? "",
+            entry.Kind is not NotificationKind.Firing,
+            entry.By,
+            entry.At,
+            entry.State is NotificationState.Delivered,
+            entry.MutedUntil
+        );
 
     /// <summary>Returns null if a property is missing: the annotation may have been edited by hand.</summary>
     public NotificationLogEntry? ToEntry()
@@ -146,7 +180,7 @@ internal sealed partial class NotificationLogJson : JsonSerializerContext
 {
     public static string Write(NotificationLog log) =>
         JsonSerializer.Serialize(
-            [.. log.Entries.Values.OrderBy(entry => entry.At).Select(StoredNotification.Of)],
+            [.. log.Entries.Values.OrderBy(entry => entry.At).Select(Leadership.StoredNotification.Of)],
             Default.IReadOnlyListStoredNotification
         );
 
@@ -159,7 +193,9 @@ internal sealed partial class NotificationLogJson : JsonSerializerContext
         {
             var entries = JsonSerializer.Deserialize(text, Default.IReadOnlyListStoredNotification) ?? [];
             var complete = entries.Select(entry => entry?.ToEntry()).OfType<NotificationLogEntry>();
-            return new NotificationLog(complete.DistinctBy(entry => entry.Subject).ToImmutableDictionary(entry => entry.Subject));
+            return new NotificationLog(
+                complete.DistinctBy(entry => entry.Subject).ToImmutableDictionary(entry => entry.Subject)
+            );
         }
         catch (JsonException)
         {

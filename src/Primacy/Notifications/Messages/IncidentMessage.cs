@@ -126,7 +126,9 @@ internal sealed record IncidentMessage
                 LineMax
             ),
             Problem = TextSanitizer.ToSingleLine(
-                incident.Repair is { } run ? run.Summary : resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
+                incident.Repair is { } run
+                    ? run.Summary
+                    : resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
                 LineMax
             ),
             Facts =

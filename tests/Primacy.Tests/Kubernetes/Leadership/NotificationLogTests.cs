@@ -26,7 +26,14 @@ public sealed class NotificationLogTests
     [InlineData("v", "over", "true", "true", "", "Resolved Delivered")]
     [InlineData("v/update", "a1", "true", "false", "", "UpdateClaim Sending")]
     [InlineData("v/update", "", "true", "true", "", "UpdateClaim Delivered")]
-    public void An_entry_of_a_released_version_is_read_and_written_unchanged(string verdict, string news, string isOver, string isTold, string muted, string expected)
+    public void An_entry_of_a_released_version_is_read_and_written_unchanged(
+        string verdict,
+        string news,
+        string isOver,
+        string isTold,
+        string muted,
+        string expected
+    )
     {
         var text =
             $"[{{\"receiver\":\"r\",\"cluster\":\"c\",\"verdict\":\"{verdict}\",\"key\":\"k\",\"news\":\"{news}\","
@@ -63,7 +70,10 @@ public sealed class NotificationLogTests
         var log = NotificationLog.Empty.With([Delivered], Now);
 
         Assert.Equal(NotificationState.Delivered, log.With([Entry("orders")], Now).Find(Delivered.Subject)!.State);
-        Assert.Equal(NotificationState.Sending, log.With([Entry("orders") with { Fingerprint = "other" }], Now).Find(Delivered.Subject)!.State);
+        Assert.Equal(
+            NotificationState.Sending,
+            log.With([Entry("orders") with { Fingerprint = "other" }], Now).Find(Delivered.Subject)!.State
+        );
     }
 
     [Fact]
@@ -137,7 +147,16 @@ public sealed class NotificationLogTests
         Assert.Equal(seen, cache.Find(fast.Subject)!.At);
         Assert.Equal(slow.At, cache.Find(slow.Subject)!.At);
 
-        var (deliveredFast, deliveredSlow) = (fast with { State = NotificationState.Delivered }, slow with { State = NotificationState.Delivered });
+        var (deliveredFast, deliveredSlow) = (
+            fast with
+            {
+                State = NotificationState.Delivered,
+            },
+            slow with
+            {
+                State = NotificationState.Delivered,
+            }
+        );
         var later = NotificationLog.Empty.With([deliveredFast, deliveredSlow], Now);
         cache.ApplyRemote(later, seen.AddSeconds(1), wasCurrent: true);
         cache.ApplyRemote(later, seen.AddSeconds(2), wasCurrent: true);
@@ -147,5 +166,14 @@ public sealed class NotificationLogTests
     }
 
     static NotificationLogEntry Entry(string cluster) =>
-        new("hook", cluster, "multiple-primaries", $"{cluster}/1", "digest", Kind: NotificationKind.Firing, By: "a", At: Now);
+        new(
+            "hook",
+            cluster,
+            "multiple-primaries",
+            $"{cluster}/1",
+            "digest",
+            Kind: NotificationKind.Firing,
+            By: "a",
+            At: Now
+        );
 }

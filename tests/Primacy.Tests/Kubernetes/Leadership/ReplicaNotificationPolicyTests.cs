@@ -35,7 +35,12 @@ public sealed class ReplicaNotificationPolicyTests
         {
             Assert.Equal(turn, Policy.FindDeferral(null, status, SplitIncident, Fired)?.Until);
             Assert.Null(Policy.FindDeferral(null, status, SplitIncident, turn));
-            var noted = Entry("over") with { Kind = NotificationKind.Resolved, State = NotificationState.Delivered, At = Fired.AddSeconds(5) };
+            var noted = Entry("over") with
+            {
+                Kind = NotificationKind.Resolved,
+                State = NotificationState.Delivered,
+                At = Fired.AddSeconds(5),
+            };
             Assert.Equal(Fired.AddSeconds(5) + Delay, Policy.FindDeferral(noted, status, SplitIncident, Fired)?.Until);
         }
     }
@@ -72,10 +77,18 @@ public sealed class ReplicaNotificationPolicyTests
             Assert.Equal((Fired.AddSeconds(17), "a"), (wait?.Until, wait?.By));
             Assert.Null(Policy.FindDeferral(intent, first, SplitIncident, Fired.AddSeconds(17)));
             Assert.Null(Policy.FindDeferral(intent with { By = "b" }, first, SplitIncident, Fired.AddSeconds(16)));
-            Assert.Null(Policy.FindDeferral(intent with { State = NotificationState.Delivered }, first, SplitIncident, Fired.AddSeconds(16)));
             Assert.Null(
-                Policy.FindDeferral(intent.AsMuted(Fired), first, SplitIncident, Fired.AddSeconds(16))
+                Policy.FindDeferral(
+                    intent with
+                    {
+                        State = NotificationState.Delivered,
+                    },
+                    first,
+                    SplitIncident,
+                    Fired.AddSeconds(16)
+                )
             );
+            Assert.Null(Policy.FindDeferral(intent.AsMuted(Fired), first, SplitIncident, Fired.AddSeconds(16)));
             Assert.Null(
                 Policy.FindDeferral(
                     intent with
@@ -177,7 +190,11 @@ public sealed class ReplicaNotificationPolicyTests
     [Fact]
     public void The_leader_and_the_replica_that_notified_last_repeat_notifications()
     {
-        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with { By = "b", State = NotificationState.Delivered };
+        var own = Entry(NotificationFingerprint.Of(SplitIncident)) with
+        {
+            By = "b",
+            State = NotificationState.Delivered,
+        };
 
         Assert.True(Policy.MayRepeat(null, Leader, SplitIncident));
         Assert.True(Policy.MayRepeat(own with { By = "a" }, LastLeader, SplitIncident));
@@ -187,7 +204,16 @@ public sealed class ReplicaNotificationPolicyTests
         Assert.False(Policy.MayRepeat(own with { Kind = NotificationKind.Resolved }, Follower, SplitIncident));
         Assert.False(Policy.MayRepeat(own with { State = NotificationState.Sending }, Follower, SplitIncident));
         Assert.False(Policy.MayRepeat(null, Follower, SplitIncident));
-        Assert.True(Policy.MayRepeat(own with { Kind = NotificationKind.Resolved }, Follower, TestIncidents.Resolved(SplitIncident)));
+        Assert.True(
+            Policy.MayRepeat(
+                own with
+                {
+                    Kind = NotificationKind.Resolved,
+                },
+                Follower,
+                TestIncidents.Resolved(SplitIncident)
+            )
+        );
     }
 
     [Fact]
@@ -196,7 +222,15 @@ public sealed class ReplicaNotificationPolicyTests
         var notified = Entry("other") with { State = NotificationState.Delivered };
 
         Assert.Equal("a", Policy.FindNotifier(notified, TestIncidents.FiredEvent(SplitIncident)));
-        Assert.Null(Policy.FindNotifier(notified with { State = NotificationState.Sending }, TestIncidents.FiredEvent(SplitIncident)));
+        Assert.Null(
+            Policy.FindNotifier(
+                notified with
+                {
+                    State = NotificationState.Sending,
+                },
+                TestIncidents.FiredEvent(SplitIncident)
+            )
+        );
         Assert.Null(
             Policy.FindNotifier(
                 notified with
@@ -212,7 +246,12 @@ public sealed class ReplicaNotificationPolicyTests
     public void The_resolution_of_an_earlier_incident_does_not_count()
     {
         var over = TestIncidents.Resolved(SplitIncident);
-        var notified = Entry("over") with { State = NotificationState.Delivered, Kind = NotificationKind.Resolved, At = SplitIncident.Since.AddSeconds(-1) };
+        var notified = Entry("over") with
+        {
+            State = NotificationState.Delivered,
+            Kind = NotificationKind.Resolved,
+            At = SplitIncident.Since.AddSeconds(-1),
+        };
 
         Assert.Null(Policy.FindNotifier(notified, TestIncidents.ResolvedEvent(over)));
         Assert.Equal(
@@ -248,7 +287,9 @@ public sealed class ReplicaNotificationPolicyTests
         var announced = Entry("other");
 
         Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced, TestIncidents.Resolved(SplitIncident)));
-        Assert.True(ReplicaNotificationPolicy.MayBeKnown(announced with { State = NotificationState.Delivered }, SplitIncident));
+        Assert.True(
+            ReplicaNotificationPolicy.MayBeKnown(announced with { State = NotificationState.Delivered }, SplitIncident)
+        );
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(null, SplitIncident));
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(announced.AsMuted(Fired), SplitIncident));
         Assert.False(
@@ -273,7 +314,14 @@ public sealed class ReplicaNotificationPolicyTests
         Assert.Equal("a's", ReplicaNotificationPolicy.KeyOf(notified, over));
         Assert.Equal(
             SplitIncident.Key,
-            ReplicaNotificationPolicy.KeyOf(notified with { Fingerprint = "over", Kind = NotificationKind.Resolved }, SplitIncident)
+            ReplicaNotificationPolicy.KeyOf(
+                notified with
+                {
+                    Fingerprint = "over",
+                    Kind = NotificationKind.Resolved,
+                },
+                SplitIncident
+            )
         );
         Assert.Equal(
             SplitIncident.Key,

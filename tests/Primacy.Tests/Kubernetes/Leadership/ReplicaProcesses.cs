@@ -120,7 +120,14 @@ sealed class ReplicaProcesses(ControlPlane plane, string ns, ServiceLab lab, Rec
         var log = lease.Metadata.Annotations?.TryGetValue("primacy/told", out var text) is true ? text : null;
         return NotificationLogJson
             .Read(log)
-            .Entries.Values.Any(entry => entry is { Verdict: "multiple-primaries", State: NotificationState.Delivered, Kind: NotificationKind.Firing });
+            .Entries.Values.Any(entry =>
+                entry
+                    is {
+                        Verdict: "multiple-primaries",
+                        State: NotificationState.Delivered,
+                        Kind: NotificationKind.Firing
+                    }
+            );
     }
 
     /// <summary>Drops all traffic between a replica and the API server without closing connections.</summary>

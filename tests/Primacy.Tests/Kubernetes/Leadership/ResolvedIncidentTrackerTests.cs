@@ -58,7 +58,9 @@ public sealed class ResolvedIncidentTrackerTests
         Assert.Equal("a's", _tracker.KeyOf(Subject, ResolvedFirst, secondNotification));
         Assert.Null(_tracker.KeyOf(Subject, Second, secondNotification));
         Assert.Null(_tracker.KeyOf(Subject, ResolvedFirst, FirstNotification));
-        Assert.Null(_tracker.KeyOf(Subject, ResolvedFirst, secondNotification with { Kind = NotificationKind.Resolved }));
+        Assert.Null(
+            _tracker.KeyOf(Subject, ResolvedFirst, secondNotification with { Kind = NotificationKind.Resolved })
+        );
     }
 
     [Fact]
