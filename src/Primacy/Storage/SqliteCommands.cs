@@ -42,6 +42,13 @@ internal readonly struct Sql(int literalLength, int formattedCount)
 
     public void AppendFormatted(TimelineId? value) => Add((long?)value?.Value);
 
+    /// <summary>Inserts the start of the statement, which several statements share.</summary>
+    public Sql After(string start)
+    {
+        _text.Insert(0, $"{start} ");
+        return this;
+    }
+
     public SqliteCommand ToCommand(SqliteConnection connection)
     {
         var command = connection.CreateCommand();

@@ -7,6 +7,14 @@ namespace Primacy.Storage;
 /// <summary>Stores repair runs and their steps, in one transaction with the audit log entry.</summary>
 internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
 {
+    /// <summary>Runs of a cluster only overlap if the later one replaces the earlier one.</summary>
+    const string SelectRuns = """
+        SELECT id, cluster, incident, hash, keep, loser, actor, how, came_from, reason, started_at, ended_at, state,
+            outcome, EXISTS (SELECT 1 FROM repair AS later WHERE later.cluster = repair.cluster
+                AND later.started_at > repair.started_at AND later.started_at <= repair.ended_at)
+        FROM repair
+        """;
+
     public void Save(RepairRun run, AuditEntry entry) =>
         file.Write(connection =>
         {
@@ -17,15 +25,14 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
         });
 
     public RepairRun? GetLatest(string cluster) =>
-        Read($"SELECT * FROM repair WHERE cluster = {cluster} ORDER BY started_at DESC, id LIMIT 1").SingleOrDefault();
+        Read($"WHERE cluster = {cluster} ORDER BY started_at DESC, id LIMIT 1").SingleOrDefault();
 
-    public IReadOnlyList<RepairRun> GetUnfinished() => Read("SELECT * FROM repair WHERE ended_at IS NULL");
+    public IReadOnlyList<RepairRun> GetUnfinished() => Read("WHERE ended_at IS NULL");
 
     public RepairRun? GetLatestAutomatic(string cluster)
     {
         var how = RepairRun.Automation.AuthenticatedBy;
-        return Read($"SELECT * FROM repair WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1")
-            .SingleOrDefault();
+        return Read($"WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1").SingleOrDefault();
     }
 
     public void Save(AuditEntry entry, RepairInstructions? instructions) =>
@@ -38,7 +45,10 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
 
     public IReadOnlyList<RepairInstructions> GetInstructions() =>
         file.Query(
-            "SELECT * FROM repair_instruction",
+            """
+            SELECT cluster, vetoed_incident, vetoed_by, rearmed_after, order_loser, order_keep, order_timeline, order_by
+            FROM repair_instruction
+            """,
             row => new RepairInstructions(row.GetString(0))
             {
                 VetoedIncident = row.Text(1),
@@ -81,18 +91,19 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             $"""
             INSERT INTO repair_step (repair, number, slug, means, action, state, begun_at,
                 ended_at, outcome)
-            VALUES ({run}, {number}, {step.Slug}, {step.Means}, {step.Action}, {step.State}, {step.BegunAt},
+            VALUES ({run}, {number}, {step.Slug}, {step.Method}, {step.Action}, {step.State}, {step.BegunAt},
                 {step.EndedAt}, {step.Outcome})
             ON CONFLICT (repair, number) DO UPDATE SET state = excluded.state, begun_at = excluded.begun_at,
                 ended_at = excluded.ended_at, outcome = excluded.outcome
             """
         );
 
-    /// <summary>Reads runs with all columns, in the order of the table; migrations only append columns.</summary>
-    RepairRun[] Read(Sql sql) =>
+    RepairRun[] Read(Sql where) =>
         file.Read(connection =>
-            connection.Query(sql, ReadRun).Select(run => run with { Steps = ReadSteps(connection, run.Id) }).ToArray()
-        );
+        {
+            var runs = connection.Query(where.After(SelectRuns), ReadRun);
+            return runs.Select(run => run with { Steps = ReadSteps(connection, run.Id) }).ToArray();
+        });
 
     static RepairRun ReadRun(SqliteDataReader row) =>
         new()
@@ -109,6 +120,7 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             EndedAt = row.TimeOrNull(11),
             State = Enum.Parse<RepairRunState>(row.GetString(12)),
             Outcome = row.Text(13),
+            WasReplaced = row.GetBoolean(14),
             Steps = [],
         };
 

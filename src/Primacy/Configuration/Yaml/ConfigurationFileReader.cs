@@ -60,10 +60,10 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
 
     SplitOptions ReadSplits(MappingReader reader)
     {
-        var options = new SplitOptions { ExportsRows = reader.TakeFlag("exportRows") ?? false };
+        var options = new SplitOptions { ExportsRows = reader.TakeFlag("exportRows") };
         if (reader.TakeNumber("maxMiB", 0u, "a whole number without a unit") is not { } mebibytes)
             return options;
-        if (mebibytes == 0 && options.ExportsRows)
+        if (mebibytes == 0 && options.ExportsRows is true)
             problems.Add(reader.Take("maxMiB")!.At, "'maxMiB' must be more than 0 with 'exportRows'");
         return options with { BytesMax = (long)mebibytes << 20 };
     }

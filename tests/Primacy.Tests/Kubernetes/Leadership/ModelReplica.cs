@@ -126,7 +126,16 @@ sealed class ModelReplica(string name, ModelLease lease, Incident incident, Date
         _policy.FindDeferral(Entry, status, incident, start + now) is null;
 
     NotificationLogEntry CreateEntry(TimeSpan now) =>
-        new("hook", incident.Cluster, incident.Code.Slug, incident.Key, "news", NotificationKind.Firing, name, start + now);
+        new(
+            "hook",
+            incident.Cluster,
+            incident.Code.Slug,
+            incident.Key,
+            "news",
+            NotificationKind.Firing,
+            name,
+            start + now
+        );
 }
 
 /// <summary>The Lease in the simulation.</summary>
