@@ -171,7 +171,7 @@ public sealed class JournalMigrationTests : IDisposable
     {
         using var connection = Connect(directory);
         return connection.Query(
-            $"SELECT * FROM {table}",
+            "SELECT * FROM " + table,
             row =>
                 string.Join(
                     '\n',

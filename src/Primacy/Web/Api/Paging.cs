@@ -27,7 +27,7 @@ internal sealed class Paging(ApiRequest request)
     public IReadOnlyList<T> PageOf<T>(IEnumerable<T> all, Func<T, string> key) =>
         Page((After is null ? all : all.SkipWhile(one => key(one) != After).Skip(1)).Take(Limit), key);
 
-    /// <summary>Returns the items, and links to the next page if this one is full, and so may not be the last.</summary>
+    /// <summary>Returns the items, and links to the next page if this one is full and may not be the last.</summary>
     public IReadOnlyList<T> Page<T>(IEnumerable<T> items, Func<T, string> key)
     {
         T[] page = [.. items];
