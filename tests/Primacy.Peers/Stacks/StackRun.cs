@@ -41,7 +41,9 @@ internal sealed class StackRun : IAsyncDisposable
     /// <summary>The moment from which the manager or a person may make db1 the primary again.</summary>
     public double EligibleAt { get; set; } = double.MaxValue;
 
-    /// <summary>The moment from which the cluster is without a primary for so long that pages about it are right.</summary>
+    /// <summary>
+    /// The moment from which the cluster is without a primary for so long that pages about it are right.
+    /// </summary>
     public double OutageAt { get; set; } = double.MaxValue;
 
     /// <summary>The primary with which the cluster last settled.</summary>

@@ -4,8 +4,8 @@ using Xunit;
 namespace Primacy.Tests.Mechanisms;
 
 /// <summary>
-/// The PostgreSQL versions for tests of mechanisms: the oldest and the newest one. bench/mechanisms adds two more, which
-/// takes twice as long.
+/// The PostgreSQL versions for tests of mechanisms: the oldest and the newest one. bench/mechanisms adds two more,
+/// which takes twice as long.
 /// </summary>
 public static class MechanismVersions
 {

@@ -32,8 +32,8 @@ internal static class UnmanagedPrimary
     }
 
     /// <summary>
-    /// Checks whether Patroni is about to replace a primary: it has no session there, no member confirms the leader key,
-    /// and it runs on a standby. The session alone is also missing for a moment while Patroni reconnects.
+    /// Checks whether Patroni is about to replace a primary: it has no session there, no member confirms the leader
+    /// key, and it runs on a standby. The session alone is also missing for a moment while Patroni reconnects.
     /// </summary>
     public static bool AwaitsFailover(ClusterView view, Member primary) =>
         !HasPatroni(primary)

@@ -21,8 +21,8 @@ internal sealed partial class SplitRowExport(
     readonly ConcurrentDictionary<string, (string Incident, DataDivergence Result, string Path)> _latest = new();
 
     /// <summary>
-    /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side that
-    /// is not fenced at any moment.
+    /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side
+    /// that is not fenced at any moment.
     /// </summary>
     public bool IsContinuous(string cluster) => IsEnabled(cluster) && policy.GetMode(cluster) is RepairMode.Protect;
 

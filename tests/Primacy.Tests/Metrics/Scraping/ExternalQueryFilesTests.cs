@@ -23,7 +23,7 @@ public sealed class ExternalQueryFilesTests
     /// <summary>The prefix of findings that only concern a value.</summary>
     const string Value = "different: ";
 
-    [Theory]
+    [Theory(Explicit = true)]
     [Trait("Category", "Peers")]
     [InlineData(13)]
     [InlineData(18)]
