@@ -267,7 +267,6 @@ internal sealed class WatchHost : IAsyncDisposable
     {
         services.AddSingleton(TimeProvider.System);
         services.AddSingleton<SnapshotFeed>();
-        services.AddSingleton<AdmissionControl>();
         JournalServices.Add(services, journal);
         services.AddSingleton<Outbox>();
         services.AddSingleton(reload);

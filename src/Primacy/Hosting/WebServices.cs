@@ -9,6 +9,7 @@ using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
+using Primacy.Postgres;
 using Primacy.Timelines;
 using Primacy.Web;
 using Primacy.Web.Access;
@@ -58,6 +59,7 @@ internal static class WebServices
         AddEndpoints(services);
         services.AddSingleton<MeterReadings>();
         services.AddSingleton<MetricsPage>();
+        services.AddSingleton<AdmissionControl>();
         services.AddSingleton<ConfiguredTargets>();
         services.AddSingleton<TargetResolver>(new ScrapeTargetReader(ProcessEnvironment.Current).Read);
         services.AddSingleton<AdHocTargets>();
