@@ -2,7 +2,7 @@
 <linker>
   <assembly fullname="primacy">
     <type fullname="Program">
-      <method name="&lt;Main&gt;" body="remove" />
+      <method signature="System.Int32 &lt;Main&gt;(System.String[])" body="remove" />
     </type>
   </assembly>
 </linker>
