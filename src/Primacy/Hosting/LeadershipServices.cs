@@ -6,7 +6,7 @@ using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Notifications.Pipeline;
 using Primacy.Storage;
-using Primacy.Web.Api;
+using Primacy.Web;
 
 namespace Primacy.Hosting;
 

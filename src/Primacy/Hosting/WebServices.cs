@@ -14,7 +14,6 @@ using Primacy.Timelines;
 using Primacy.Web;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
-using Primacy.Web.Docs;
 using Primacy.Web.Live;
 using Primacy.Web.Pages;
 

@@ -7,11 +7,13 @@ namespace Primacy.Tests.Tidy;
 public sealed class FolderDependencyTests
 {
     [Theory]
-    [InlineData(typeof(Primacy.Cli.CommandLine), "Hosting", "Monitoring")]
-    [InlineData(typeof(ClusterStateMachine), "Incidents", "Analysis")]
-    public void Folders_HaveNoCyclicDependencies(Type ofProject, string knownUser, string knownUsed)
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy", "Hosting", "Monitoring")]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Web", "Live", "Pages")]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Configuration", "Yaml", "Libpq")]
+    [InlineData(typeof(ClusterStateMachine), "Primacy", "Incidents", "Analysis")]
+    public void Folders_HaveNoCyclicDependencies(Type ofProject, string root, string knownUser, string knownUsed)
     {
-        var references = TypeReferences.In(ofProject.Assembly, "Primacy").ToList();
+        var references = TypeReferences.In(ofProject.Assembly, root).ToList();
         Assert.Contains(references, reference => (reference.FromFolder, reference.ToFolder) == (knownUser, knownUsed));
 
         var cycle = FolderGraph.FindCycle(references.Select(reference => (reference.FromFolder, reference.ToFolder)));

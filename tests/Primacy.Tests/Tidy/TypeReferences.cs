@@ -35,8 +35,11 @@ static class TypeReferences
         where toFolder is not null && toFolder != fromFolder
         select new TypeReference(Outermost(type), fromFolder, Outermost(used), toFolder);
 
-    static string? Folder(Type type, string root) =>
-        Outermost(type).Namespace?.Split('.') is [var first, var folder, ..] && first == root ? folder : null;
+    static string? Folder(Type type, string root)
+    {
+        var space = Outermost(type).Namespace ?? "";
+        return space.StartsWith($"{root}.", StringComparison.Ordinal) ? space[(root.Length + 1)..].Split('.')[0] : null;
+    }
 
     static Type Outermost(Type type) => type.DeclaringType is { } outer ? Outermost(outer) : type;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Numerics;
 using Primacy.Notifications.Muting;
-using Primacy.Web.Api;
 
 namespace Primacy.Web.Access;
 

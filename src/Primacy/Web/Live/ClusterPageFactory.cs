@@ -149,19 +149,13 @@ internal sealed class PlanFragment(RepairCoordinator repairs, DivergenceMonitor 
             ? PlanSection.Of(
                 StatusOf(snapshot),
                 snapshot.Cluster,
-                NamesOfPrimaries(snapshot),
+                PlanSection.NamesOfPrimaries(snapshot),
                 run,
                 divergences.GetLatest(snapshot)
             )
             : new PlanSection { Cluster = snapshot.Cluster, Run = run is null ? null : RepairRunSummary.Of(run) };
         return [new PageFragment("plan", () => Templates.Of(model))];
     }
-
-    /// <summary>Returns the names of the current primaries.</summary>
-    public static IReadOnlyList<string> NamesOfPrimaries(ClusterSnapshot snapshot) =>
-        snapshot.Assessment.Of(VerdictCode.MultiplePrimaries) is Detection.Present { Verdict: var split }
-            ? [.. split.Primaries.Select(primary => primary.Name)]
-            : [];
 
     /// <summary>Returns the current or last repair; null if there was none recently.</summary>
     public RepairRun? RunOf(string cluster)

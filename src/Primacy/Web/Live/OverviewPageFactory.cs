@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
@@ -167,41 +166,4 @@ internal sealed record OverviewSelection
             pages.Add(start..healthy.Length);
         return pages;
     }
-}
-
-/// <summary>A search on the overview.</summary>
-/// <param name="Search">The search text; empty for all clusters.</param>
-/// <param name="Page">The page of the healthy clusters, starting at 1.</param>
-internal sealed record OverviewQuery(string Search, int Page)
-{
-    const int SearchMax = 100;
-
-    public string[] Words { get; } =
-        Search.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-
-    public static OverviewQuery Of(HttpRequest request)
-    {
-        var search = request.Query["q"].ToString().Trim();
-        return new OverviewQuery(
-            search.Length > SearchMax ? search[..SearchMax] : search,
-            int.TryParse(request.Query["page"], NumberStyles.None, CultureInfo.InvariantCulture, out var page)
-                ? Math.Max(1, page)
-                : 1
-        );
-    }
-
-    /// <summary>Returns the query string of a page, "?q=eu&amp;page=2", or an empty text.</summary>
-    public string ForPage(int page)
-    {
-        var search = Search.Length == 0 ? null : $"q={Uri.EscapeDataString(Search)}";
-        var number = page <= 1 ? null : string.Create(CultureInfo.InvariantCulture, $"page={page}");
-        return (search, number) switch
-        {
-            (null, null) => "",
-            ({ } one, { } other) => $"?{one}&{other}",
-            var (one, other) => $"?{one ?? other}",
-        };
-    }
-
-    public string QueryString => ForPage(Page);
 }

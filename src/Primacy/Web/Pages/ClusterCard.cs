@@ -3,7 +3,6 @@ using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Web.Api;
-using Primacy.Web.Live;
 
 namespace Primacy.Web.Pages;
 

@@ -1,5 +1,3 @@
-using Primacy.Web.Live;
-
 namespace Primacy.Web.Pages;
 
 /// <summary>The page of one cluster.</summary>

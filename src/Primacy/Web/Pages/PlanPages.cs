@@ -2,7 +2,6 @@ using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Web.Access;
-using Primacy.Web.Live;
 
 namespace Primacy.Web.Pages;
 
@@ -57,7 +56,7 @@ internal sealed class PlanPages(
         {
             throw new RequestException(503, [.. errors, fault.Message]);
         }
-        var primaries = clusters.Find(cluster) is { } snapshot ? PlanFragment.NamesOfPrimaries(snapshot) : [];
+        var primaries = clusters.Find(cluster) is { } snapshot ? PlanSection.NamesOfPrimaries(snapshot) : [];
         var model = new ApprovePlanPage
         {
             Form = forms.For(typed.Actor),

@@ -1,3 +1,5 @@
+using Primacy.Analysis;
+using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Web.Api;
 
@@ -47,6 +49,12 @@ internal sealed record PlanSection
     public string ApproveUrl => Links.ToPlan(Cluster, null);
 
     public bool MayBeApproved => Hash is not null && Objection is null;
+
+    /// <summary>Returns the names of the current primaries.</summary>
+    public static IReadOnlyList<string> NamesOfPrimaries(ClusterSnapshot snapshot) =>
+        snapshot.Assessment.Of(VerdictCode.MultiplePrimaries) is Detection.Present { Verdict: var split }
+            ? [.. split.Primaries.Select(primary => primary.Name)]
+            : [];
 
     /// <param name="shown">The current proposal; null while the available fences are being checked.</param>
     /// <param name="cluster">The cluster's name.</param>

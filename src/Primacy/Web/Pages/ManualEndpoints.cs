@@ -1,6 +1,6 @@
-using Primacy.Web.Pages;
+using Primacy.Web.Docs;
 
-namespace Primacy.Web.Docs;
+namespace Primacy.Web.Pages;
 
 /// <summary>Serves the manual, and the files for Prometheus and Grafana that it links to.</summary>
 internal sealed class ManualEndpoints : IEndpoints

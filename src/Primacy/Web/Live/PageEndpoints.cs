@@ -1,10 +1,9 @@
 using System.Globalization;
 using System.Net.ServerSentEvents;
 using Primacy.Web.Access;
-using Primacy.Web.Api;
-using Primacy.Web.Live;
+using Primacy.Web.Pages;
 
-namespace Primacy.Web.Pages;
+namespace Primacy.Web.Live;
 
 /// <summary>The overview, the cluster pages, their event streams and assets.</summary>
 internal sealed class PageEndpoints(

@@ -1,6 +1,6 @@
 using RazorSlices;
 
-namespace Primacy.Web.Live;
+namespace Primacy.Web.Pages;
 
 /// <summary>The parts of a page that change while it is open.</summary>
 /// <param name="Title">The title of the browser tab.</param>
