@@ -46,7 +46,9 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
     public async Task<ProgramResult> RunAsync(CancellationToken cancellation)
     {
         var result = await RunUntilAsync(cancellation);
-        cancellation.ThrowIfCancellationRequested();
+        // A program that has succeeded was not killed, even if the time ran out while its output was awaited.
+        if (result.ExitCode != 0)
+            cancellation.ThrowIfCancellationRequested();
         return result;
     }
 
@@ -63,6 +65,9 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
         await process.WaitForExitAsync(CancellationToken.None);
         Task reading = Task.WhenAll(output, errors).WaitAsync(OutputTimeout, kill);
         await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // The cancellation may have ended the wait before it reached the registration.
+        if (kill.IsCancellationRequested)
+            Kill(process);
         return new ProgramResult(
             Path.GetFileName(program),
             process.ExitCode,

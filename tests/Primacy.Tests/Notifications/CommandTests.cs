@@ -58,11 +58,14 @@ public sealed class CommandTests : IDisposable
         );
     }
 
-    [Fact]
-    public async Task Command_is_killed_with_its_child_processes_on_timeout()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Command_is_killed_with_its_child_processes_on_timeout(bool hasExited)
     {
         // The child outlives its parent and keeps the output open.
-        var options = Shell("""cd "$1"; (sleep 1000 & echo $! > child); exec sleep 1000""") with
+        var end = hasExited ? "exit 0" : "exec sleep 1000";
+        var options = Shell($"""cd "$1"; echo $$ > parent; (sleep 1000 & echo $! > child); {end}""") with
         {
             Timeout = TimeSpan.FromSeconds(1),
         };
@@ -76,6 +79,8 @@ public sealed class CommandTests : IDisposable
             () => File.Exists(_directory["child"]) && Text("child").EndsWith('\n'),
             "it has a child"
         );
+        var parent = int.Parse(Text("parent"), CultureInfo.InvariantCulture);
+        await Eventually.Holds(() => IsRunning(parent) != hasExited, "the parent has reached its end");
         time.Advance(options.Timeout);
         var outcome = await delivery;
 
