@@ -11,7 +11,7 @@ namespace Primacy.Lab.Networking;
 /// <param name="front">The listen address.</param>
 internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
 {
-    readonly Valve _valve = new();
+    readonly AsyncGate _gate = new();
     readonly CancellationTokenSource _stopping = new();
     CancellationTokenSource _connections = new();
     Socket? _listener;
@@ -30,7 +30,7 @@ internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
             // Not disposed, as a connection that was just accepted may still read its token.
             Interlocked.Exchange(ref _connections, new CancellationTokenSource()).Cancel();
         }
-        _valve.Set(isCutOff);
+        _gate.Set(isCutOff);
     }
 
     /// <summary>
@@ -40,7 +40,7 @@ internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
     /// </summary>
     public async Task MirrorAsync(HashSet<int> listening)
     {
-        var isWanted = _valve.IsClosed || (_target is { } target && listening.Contains(target));
+        var isWanted = _gate.IsClosed || (_target is { } target && listening.Contains(target));
         if (isWanted && _listener is null)
             TryListen();
         else if (!isWanted && _listener is { } idle)
@@ -86,7 +86,7 @@ internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
             while (true)
             {
                 var client = await listener.AcceptAsync(_stopping.Token);
-                _ = new ProxyConnection(client, _valve).RunAsync(() => _target, _connections.Token);
+                _ = new ProxyConnection(client, _gate).RunAsync(() => _target, _connections.Token);
             }
         }
         catch (Exception closed)
@@ -98,10 +98,10 @@ internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
 }
 
 /// <summary>
-/// Forwards a client connection to the server. While the valve is closed nothing is forwarded, including the end or
+/// Forwards a client connection to the server. While the gate is closed nothing is forwarded, including the end or
 /// reset of a connection.
 /// </summary>
-internal sealed class ProxyConnection(Socket client, Valve valve)
+internal sealed class ProxyConnection(Socket client, AsyncGate gate)
 {
     const int BufferBytes = 64 * 1024;
 
@@ -112,7 +112,7 @@ internal sealed class ProxyConnection(Socket client, Valve valve)
         {
             try
             {
-                await valve.PassAsync(cancellationToken);
+                await gate.PassAsync(cancellationToken);
                 if (target() is not { } port)
                     throw new SocketException((int)SocketError.ConnectionRefused);
                 client.NoDelay = server.NoDelay = true;
@@ -139,7 +139,7 @@ internal sealed class ProxyConnection(Socket client, Valve valve)
             do
             {
                 count = await from.ReceiveAsync(buffer, cancellationToken);
-                await valve.PassAsync(cancellationToken);
+                await gate.PassAsync(cancellationToken);
                 for (var sent = 0; sent < count; )
                     sent += await to.SendAsync(buffer.AsMemory(sent, count - sent), cancellationToken);
             } while (count > 0);
@@ -147,8 +147,8 @@ internal sealed class ProxyConnection(Socket client, Valve valve)
         }
         catch (SocketException)
         {
-            // Resetting both sockets also ends the other direction, but only once the valve is open.
-            await valve.PassAsync(cancellationToken);
+            // Resetting both sockets also ends the other direction, but only once the gate is open.
+            await gate.PassAsync(cancellationToken);
             Reset(from);
             Reset(to);
             throw;
@@ -174,7 +174,7 @@ internal sealed class ProxyConnection(Socket client, Valve valve)
 }
 
 /// <summary>An asynchronous gate: callers pass while it is open and wait while it is closed.</summary>
-internal sealed class Valve
+internal sealed class AsyncGate
 {
     static readonly TaskCompletionSource Open = Opened();
 

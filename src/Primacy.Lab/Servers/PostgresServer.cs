@@ -23,6 +23,11 @@ internal sealed class PostgresServer(
     /// </summary>
     static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(60);
 
+    /// <summary>
+    /// Lets tests share the results of initdb. It gets a key for the options, the call of initdb, and the directory.
+    /// </summary>
+    public static Func<string, Func<string, Task>, string, Task>? Initializer { get; set; }
+
     public LabInstance Instance => instance;
 
     public ServerProcesses Processes { get; } = new(instance.DataDirectory, time);
@@ -33,8 +38,8 @@ internal sealed class PostgresServer(
         string[] options = ["-U", "postgres", "-A", "trust", "--encoding=UTF8", "--locale=C", "--data-checksums"];
         if (walSegmentMebibytes is { } size)
             options = [.. options, $"--wal-segsize={size}"];
-        return ClusterTemplates.Shared is { } templates
-            ? templates.CopyAsync(
+        return Initializer is { } shared
+            ? shared(
                 $"{binaries.Directory} {walSegmentMebibytes}",
                 template => RunAsync(template, CancellationToken.None),
                 instance.DataDirectory

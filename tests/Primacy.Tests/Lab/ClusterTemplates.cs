@@ -1,43 +1,52 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Numerics;
+using Primacy.Lab.Servers;
+using Xunit;
 
-namespace Primacy.Lab.Servers;
+[assembly: AssemblyFixture(typeof(Primacy.Tests.Lab.ClusterTemplates))]
+
+namespace Primacy.Tests.Lab;
 
 /// <summary>
-/// Runs initdb once per installation and copies the result, which takes a tenth of the processor time. That pays in a
-/// process that starts hundreds of labs.
+/// Runs initdb once per installation and copies the result, which takes a tenth of the processor time.
 /// </summary>
-internal sealed class ClusterTemplates(string directory, ServerAccount account, TimeProvider time)
+public sealed class ClusterTemplates : IAsyncDisposable
 {
     /// <summary>The offset of xlp_sysid in the first page of a WAL segment.</summary>
     const int WalSystemOffset = 24;
 
     readonly ConcurrentDictionary<string, Lazy<Task<string>>> _templates = new();
+    readonly ServerAccount _account = ServerAccount.Choose();
+    readonly string _directory = Path.Combine(Path.GetTempPath(), $"primacy-templates-{Guid.NewGuid():N}");
+    readonly CleanupProcess _cleanup;
 
-    /// <summary>The templates of this process; null to run initdb for each lab.</summary>
-    public static ClusterTemplates? Shared { get; set; }
+    public ClusterTemplates()
+    {
+        _account.CreateDirectory(_directory);
+        _cleanup = CleanupProcess.Start(_directory);
+        PostgresServer.Initializer = CopyAsync;
+    }
 
-    /// <param name="key">Identifies the installation and the options of initdb.</param>
-    /// <param name="initialize">Runs initdb on a directory.</param>
-    /// <param name="target">The new data directory.</param>
-    public async Task CopyAsync(string key, Func<string, Task> initialize, string target)
+    public ValueTask DisposeAsync() => _cleanup.DisposeAsync();
+
+    async Task CopyAsync(string key, Func<string, Task> initialize, string target)
     {
         var template = await _templates.GetOrAdd(key, _ => new(() => CreateAsync(initialize))).Value;
-        new DataDirectoryCopy(account, isRunning: false).Copy(template, target);
+        new DataDirectoryCopy(_account, isRunning: false).Copy(template, target);
         AssignNewSystemIdentifier(target);
     }
 
     async Task<string> CreateAsync(Func<string, Task> initialize)
     {
-        var template = Path.Combine(directory, Guid.NewGuid().ToString("N"));
-        account.CreateDirectory(template);
+        var template = Path.Combine(_directory, Guid.NewGuid().ToString("N"));
+        _account.CreateDirectory(template);
         await initialize(template);
         return template;
     }
 
     /// <summary>Like initdb, it puts the current time into the upper half.</summary>
-    void AssignNewSystemIdentifier(string data)
+    static void AssignNewSystemIdentifier(string data)
     {
         var path = Path.Combine(data, "global", "pg_control");
         var control = File.ReadAllBytes(path);
@@ -46,7 +55,8 @@ internal sealed class ClusterTemplates(string directory, ServerAccount account, 
             .Range(2, 128)
             .Select(words => words * sizeof(uint))
             .First(end => Checksum(control[..end]) == BinaryPrimitives.ReadUInt32LittleEndian(control.AsSpan(end)));
-        var system = (time.GetUtcNow().ToUnixTimeSeconds() << 32) | Random.Shared.NextInt64(uint.MaxValue);
+        var system =
+            (TimeProvider.System.GetUtcNow().ToUnixTimeSeconds() << 32) | Random.Shared.NextInt64(uint.MaxValue);
         BinaryPrimitives.WriteInt64LittleEndian(control, system);
         BinaryPrimitives.WriteUInt32LittleEndian(control.AsSpan(size), Checksum(control[..size]));
         File.WriteAllBytes(path, control);
