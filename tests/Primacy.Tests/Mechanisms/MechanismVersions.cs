@@ -13,5 +13,6 @@ public static class MechanismVersions
         NotificationTimes.IsReported ? [13, 15, 17, 19] : [PostgresSource.MajorMin, PostgresSource.MajorMax];
 
     /// <summary>Versions that Debian's Patroni 3.0.2 supports: up to 15, like its pg_basebackup.</summary>
-    public static TheoryData<int> UnderPatroni { get; } = [13, 15];
+    public static TheoryData<int> UnderPatroni { get; } =
+        NotificationTimes.IsReported || PostgresVersions.AreAllWanted ? [13, 15] : [15];
 }
