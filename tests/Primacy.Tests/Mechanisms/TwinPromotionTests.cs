@@ -64,6 +64,16 @@ public sealed class TwinPromotionTests
             new(VerdictCode.MultiplePrimaries) { Kind = SubKind.SameTimelineFork, Keep = "node-1" }
         );
         await cluster.InsertOrdersAsync(2);
+        // The proof compares the times of files before and after, which have a resolution of one second.
+        await cluster.Service.WaitForAsync(
+            () =>
+                cluster.Service.Newest!.View.DivergedMembers.Any(one =>
+                    one is { Instance.Name: "node-2", Postmasters.SeenAt: not null }
+                ),
+            "the clock of node-2 is known"
+        );
+        await cluster.Lab.KillAsync(2, MonitoredCluster.Cancellation);
+        await cluster.Service.WaitUntilUnreachableAsync("node-2");
 
         await cluster.Lab.RejoinAsync(2, 1, MonitoredCluster.Cancellation);
 
