@@ -214,7 +214,6 @@ internal sealed record DiscoveryReport(
 
     /// <param name="Name">The name of its pod.</param>
     /// <param name="Address">The address of the pod; null until it has one.</param>
-    /// <param name="Port">The port.</param>
     /// <param name="Believed">The roles that Kubernetes labels and the HA manager report, each with its source.</param>
     internal sealed record Instance(string Name, string? Address, int Port, IReadOnlyList<string> Believed);
 

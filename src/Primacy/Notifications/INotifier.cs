@@ -89,9 +89,7 @@ internal interface IGroupNotifier : INotifier
 }
 
 /// <summary>Settings that notifiers of every kind need.</summary>
-/// <param name="Receiver">Name of the receiver.</param>
 /// <param name="ExternalUrl">URL of Primacy's web interface; null if none is served.</param>
-/// <param name="Time">The clock.</param>
 internal sealed record NotifierContext(string Receiver, Uri? ExternalUrl, TimeProvider Time)
 {
     /// <summary>Custom templates for titles and texts.</summary>

@@ -82,7 +82,6 @@ internal sealed class ReceiverTester(TimeProvider time)
 }
 
 /// <summary>Response of a receiver to a test.</summary>
-/// <param name="Receiver">Name of the receiver.</param>
 /// <param name="Kind">Fired or Resolved.</param>
 /// <param name="IsAccepted">True if the receiver accepted the notification.</param>
 /// <param name="Answer">The response, or the reason of the failure as a phrase whose subject is the receiver.</param>

@@ -54,7 +54,6 @@ internal sealed class ResultRow
         DateTimeOffset.ParseExact(GetString(column), "yyyy-MM-dd HH:mm:ss.FFFFFFzz", CultureInfo.InvariantCulture);
 
     /// <summary>Points the row to the body of a DataRow message, without copying it.</summary>
-    /// <param name="texts">Caches the strings of the result.</param>
     public void Read(RowDescription columns, ReadOnlyMemory<byte> body, ResultStringCache texts)
     {
         var count = columns.Types.Length;

@@ -43,7 +43,6 @@ internal sealed class ConnectionLayer
 
     /// <summary>Sets a parameter of libpq or a setting of the server, or reports why it is not accepted.</summary>
     /// <param name="name">The keyword.</param>
-    /// <param name="value">The value.</param>
     /// <param name="problems">Receives the problems.</param>
     /// <param name="isFromExporter">True to accept all settings of the server, as postgres_exporter does.</param>
     public void Add(Setting name, Setting value, Problems problems, bool isFromExporter = false)

@@ -7,7 +7,6 @@ namespace Primacy.Configuration.Libpq;
 /// <param name="Name">The configured name; null to use the address.</param>
 /// <param name="Host">The host, or the directory of a Unix socket.</param>
 /// <param name="Address">The IP address to connect to, without resolving the host.</param>
-/// <param name="Port">The port.</param>
 /// <param name="At">The position in the configuration.</param>
 internal sealed record ServerAddress(string? Name, string Host, string? Address, int Port, SourceLocation At)
 {

@@ -21,7 +21,6 @@ internal sealed record PostgresExporterEnvironment
     /// <summary>
     /// Reads the variables. Reports those in use and those without effect. Not used with a configuration file.
     /// </summary>
-    /// <param name="environment">The environment of the process.</param>
     /// <param name="hasConnections">Whether connection strings are given, which take precedence.</param>
     /// <param name="problems">Receives the problems.</param>
     public static PostgresExporterEnvironment Read(

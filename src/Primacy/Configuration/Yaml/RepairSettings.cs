@@ -7,7 +7,6 @@ namespace Primacy.Configuration.Yaml;
 /// <summary>
 /// The value of <c>repair</c> in a cluster or the defaults: the mode, or a mapping with mode, role and options.
 /// </summary>
-/// <param name="Mode">The mode.</param>
 /// <param name="Login">The role that stops servers by SQL; null when it is not set.</param>
 /// <param name="Options">The commands and limits.</param>
 internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, RepairOptions Options)

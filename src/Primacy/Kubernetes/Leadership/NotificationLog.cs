@@ -61,8 +61,6 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
 /// <summary>
 /// The latest notification that a receiver got, or is about to get, about one verdict of one cluster.
 /// </summary>
-/// <param name="Receiver">The name of the receiver.</param>
-/// <param name="Cluster">The cluster.</param>
 /// <param name="Verdict">The verdict code.</param>
 /// <param name="Key">The incident key that the receiver knows.</param>
 /// <param name="Fingerprint">The fingerprint of the notification; null for an update claim that is finished.</param>

@@ -40,7 +40,6 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
     public TimeSpan? ThrottledDelay { get; init; }
 
     /// <summary>Sends a request.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="secrets">Texts to mask in errors, which may quote the response.</param>
     /// <param name="findError">
     /// Checks the body of a 2xx response, which may come from a proxy: returns the error as a phrase whose subject is

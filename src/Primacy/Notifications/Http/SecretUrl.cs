@@ -1,7 +1,6 @@
 namespace Primacy.Notifications.Http;
 
 /// <summary>A URL that contains a secret, such as the incoming webhooks of Slack and Teams.</summary>
-/// <param name="Url">The URL.</param>
 /// <param name="Secrets">Parts of the URL that must never appear in a log or an error.</param>
 internal sealed record SecretUrl(Uri Url, IReadOnlyList<string> Secrets)
 {

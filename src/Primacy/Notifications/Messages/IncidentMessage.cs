@@ -97,7 +97,6 @@ internal sealed record IncidentMessage
     ) => group.Deliveries is [var one] ? Of(one, context, escape) : GroupMessage.Of(group, context, escape);
 
     /// <summary>Builds the message for one incident and renders the user's templates.</summary>
-    /// <param name="delivery">The delivery.</param>
     /// <param name="context">The receiver, with its templates.</param>
     /// <param name="escape">Escapes template values for the receiver's markup; null if it has none.</param>
     public static IncidentMessage Of(Delivery delivery, NotifierContext context, Func<string, string>? escape = null)

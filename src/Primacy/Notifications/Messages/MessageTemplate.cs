@@ -124,7 +124,6 @@ internal sealed record MessageTemplates(MessageTemplate? Title, MessageTemplate?
 }
 
 /// <summary>A placeholder for templates, written as its name in braces.</summary>
-/// <param name="Name">The name.</param>
 /// <param name="GetValue">Returns the value for a message; empty if the message has none.</param>
 internal sealed record TemplatePlaceholder(string Name, Func<IncidentMessage, string> GetValue);
 

@@ -98,7 +98,6 @@ internal sealed partial class DeliveryQueue(
 
 /// <summary>A pending delivery.</summary>
 /// <param name="Store">Store that contains the delivery.</param>
-/// <param name="Delivery">The delivery.</param>
 /// <param name="DueAt">Time from which it can be sent.</param>
 internal sealed record QueuedDelivery(IDeliveryStore Store, Delivery Delivery, DateTimeOffset DueAt)
 {

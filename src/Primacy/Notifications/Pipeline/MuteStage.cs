@@ -9,7 +9,6 @@ namespace Primacy.Notifications.Pipeline;
 /// Holds back notifications that users have muted, or for which another replica is responsible. Mutes are applied when
 /// a delivery is due. Held deliveries stay in the store, so that they neither delay others nor are lost in a restart.
 /// </summary>
-/// <param name="receiver">Name of the receiver.</param>
 /// <param name="needsResend">
 /// True if the receiver resolves incidents that are not sent again. Repeats are then sent despite mutes: they cause no
 /// new notification there, while their absence would cause a false one.

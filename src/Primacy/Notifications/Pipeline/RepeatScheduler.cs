@@ -35,7 +35,6 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
 
     /// <summary>Schedules the next repeat after a delivery, or none if the receiver needs no more.</summary>
     /// <param name="store">Store that contains the delivery.</param>
-    /// <param name="delivery">The delivery.</param>
     /// <param name="deliveredAt">Time of the delivery.</param>
     /// <param name="isIncomplete">True if a part of the receiver was not reached and is tried again soon.</param>
     public void Schedule(IDeliveryStore store, Delivery delivery, DateTimeOffset deliveredAt, bool isIncomplete = false)

@@ -35,7 +35,6 @@ internal sealed class Routing
     public IReadOnlyList<string> Receivers => [.. _receivers.Select(receiver => receiver.Name)];
 
     /// <summary>Returns the names of the receivers to notify of an event.</summary>
-    /// <param name="happened">The event.</param>
     /// <param name="notified">
     /// Receivers that were notified of the incident before. They also get its end if a reload has changed the routes
     /// since.

@@ -34,7 +34,6 @@ internal sealed record WebhookMessage(
     const string Firing = "firing";
 
     /// <param name="group">Incidents to notify.</param>
-    /// <param name="receiver">Name of the receiver.</param>
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
     public static WebhookMessage Of(DeliveryGroup group, string receiver, Uri? page)
     {
@@ -185,7 +184,6 @@ internal sealed record WebhookAnnotations(
         string? RunbookUrl
 )
 {
-    /// <param name="incident">The incident.</param>
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
     public static WebhookAnnotations Of(Primacy.Incidents.Incident incident, Uri? page)
     {

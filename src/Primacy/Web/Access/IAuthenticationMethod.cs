@@ -83,7 +83,6 @@ internal sealed class ListenerAuthentication : IAuthenticationMethod
 /// <summary>
 /// A user that the listener has authenticated by a password or certificate, stored as a feature of the request.
 /// </summary>
-/// <param name="Name">The name.</param>
 /// <param name="Method">The method: "basic" or "certificate".</param>
 internal sealed record ListenerIdentity(string Name, string Method);
 

@@ -25,7 +25,6 @@ internal static class FailoverRoutes
 
 /// <summary>A change of the primary.</summary>
 /// <param name="Key">The key under which its timeline is available, like that of an incident.</param>
-/// <param name="Cluster">The cluster.</param>
 /// <param name="From">The former primary.</param>
 /// <param name="To">The new primary.</param>
 /// <param name="Since">The last answer of the former primary.</param>

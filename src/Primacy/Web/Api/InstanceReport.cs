@@ -110,7 +110,6 @@ internal sealed record InstanceReport
 
 /// <summary>The origin of an instance's timeline.</summary>
 /// <param name="At">The time when it was read.</param>
-/// <param name="Timeline">The timeline.</param>
 /// <param name="Switches">Its ancestors, oldest first; null if the role may not read them.</param>
 /// <param name="HistoryWrittenAt">The time when its history file was written, by the server's clock.</param>
 /// <param name="WalFiles">The files in pg_wal; null if they may not be listed.</param>

@@ -143,7 +143,6 @@ internal sealed record PlanApprovalBody
 /// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
 /// <param name="Means">The fence's name; null if the step uses none.</param>
 /// <param name="Precondition">The condition that is checked right before the step.</param>
-/// <param name="Action">The action.</param>
 /// <param name="Effect">The expected result.</param>
 internal sealed record PlanStepReport(string Kind, string? Means, string Precondition, string Action, string Effect)
 {
@@ -229,7 +228,6 @@ internal sealed record RunReport
 /// <summary>One step of a run as the API returns it.</summary>
 /// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
 /// <param name="Means">The fence's name; null if the step uses none.</param>
-/// <param name="Action">The action.</param>
 /// <param name="State">waiting, begun, done or failed.</param>
 /// <param name="BegunAt">The start; null before that.</param>
 /// <param name="EndedAt">The end; null before that.</param>

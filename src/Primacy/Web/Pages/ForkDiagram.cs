@@ -116,7 +116,6 @@ internal sealed record ForkDiagram
 }
 
 /// <summary>A branch with its position in the diagram.</summary>
-/// <param name="Branch">The branch.</param>
 /// <param name="Path">Its line, as the d attribute of an SVG path.</param>
 /// <param name="TextX">The start of its text.</param>
 /// <param name="EndX">The end of its line.</param>

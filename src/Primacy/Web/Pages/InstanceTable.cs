@@ -7,7 +7,6 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The table of a cluster's instances.</summary>
-/// <param name="Cluster">The cluster.</param>
 /// <param name="Rows">One row per instance.</param>
 /// <param name="OmittedCount">The number of instances that do not fit.</param>
 internal sealed record InstanceTable(string Cluster, IReadOnlyList<InstanceRow> Rows, int OmittedCount)

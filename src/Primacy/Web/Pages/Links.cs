@@ -13,14 +13,11 @@ internal static class Links
     public static string ToCluster(string cluster) => $"/clusters/{Uri.EscapeDataString(cluster)}";
 
     /// <summary>Returns the form that approves a cluster's repair plan.</summary>
-    /// <param name="cluster">The cluster's name.</param>
     /// <param name="keep">The primary that the operator chose; null if the evidence decides.</param>
     public static string ToPlan(string cluster, string? keep) =>
         $"/plan?cluster={Uri.EscapeDataString(cluster)}" + (keep is null ? "" : $"&keep={Uri.EscapeDataString(keep)}");
 
     /// <summary>Returns the page that shows a cluster at a past time.</summary>
-    /// <param name="cluster">The cluster's name.</param>
-    /// <param name="at">The time.</param>
     /// <param name="incident">The incident that the page links back to; null for none.</param>
     public static string ToHistory(string cluster, DateTimeOffset at, string? incident) =>
         $"/clusters/{Uri.EscapeDataString(cluster)}/then?at={Instant(at)}"

@@ -15,7 +15,6 @@ internal sealed record OpenIncidents(string Cluster, IReadOnlyList<OpenIncidentL
 }
 
 /// <summary>The delivery of one notification.</summary>
-/// <param name="Receiver">The receiver.</param>
 /// <param name="Event">fired, changed or resolved.</param>
 /// <param name="Tone">good, doubtful or grave.</param>
 /// <param name="Text">The delivery status.</param>

@@ -57,7 +57,6 @@ internal sealed record PlanSection
             : [];
 
     /// <param name="shown">The current proposal; null while the available fences are being checked.</param>
-    /// <param name="cluster">The cluster's name.</param>
     /// <param name="primaries">The current primaries.</param>
     /// <param name="last">The current or last run.</param>
     /// <param name="divergence">The rows that each side has changed; null if not known.</param>

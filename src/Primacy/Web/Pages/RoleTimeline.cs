@@ -181,7 +181,6 @@ internal sealed record RoleTimeline
 
 /// <summary>The row of one instance.</summary>
 /// <param name="Name">The instance.</param>
-/// <param name="CurrentRole">The current role.</param>
 /// <param name="Y">The vertical position of the name; the bars are below it.</param>
 /// <param name="Bars">The roles over time.</param>
 /// <param name="TimelineChanges">The points at which its PostgreSQL timeline changed.</param>
@@ -198,7 +197,6 @@ internal sealed record RoleTimelineRow(
 }
 
 /// <summary>A bar in an instance's row, in per cent of the width.</summary>
-/// <param name="Start">The start.</param>
 /// <param name="Width">The length.</param>
 /// <param name="Tone">The CSS class, which sets the colour.</param>
 /// <param name="Label">The label inside the bar, if there is room.</param>

@@ -100,7 +100,6 @@ internal sealed record MaintenanceForm
 /// <param name="Target">The muted incidents.</param>
 /// <param name="Times">The start and end.</param>
 /// <param name="By">The user who created it.</param>
-/// <param name="Reason">The reason.</param>
 /// <param name="MayEnd">
 /// Whether it can be ended here; recurring windows can only be changed in the configuration.
 /// </param>

@@ -103,7 +103,6 @@ internal sealed partial class WebConfigFile(WebConfigSource source, ILogger<WebC
 }
 
 /// <summary>The web configuration file, which is read again whenever it may have changed.</summary>
-/// <param name="Path">The path.</param>
 /// <param name="Content">The content at the start.</param>
 /// <param name="Options">The options in that content.</param>
 /// <param name="Read">Parses new content; returns errors instead of options if it is invalid.</param>
