@@ -1,7 +1,5 @@
-using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
-using Npgsql;
 using Primacy.Lab.Registry;
 using Primacy.Lab.Servers;
 
@@ -25,18 +23,17 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
     readonly string _directory;
     readonly CleanupProcess _guard;
     readonly PodAddresses _addresses = new();
-    readonly TimeProvider _time;
+    readonly TimeProvider _time = TimeProvider.System;
     LabControlPlane? _plane;
     LabNode? _node;
 
     KubernetesLab(string directory, KubernetesLabOptions options)
     {
-        (_directory, _time, _guard) = (directory, options.Time, CleanupProcess.Start(directory));
+        (_directory, _guard) = (directory, CleanupProcess.Start(directory));
         Release = new PostgresqlHaChart
         {
             Password = RandomNumberGenerator.GetHexString(24, lowercase: true),
             Port = _addresses.IsFree(PortDefault) ? PortDefault : PortPicker.Pick(1, [])[0],
-            Replicas = options.Replicas,
             ReconnectAttempts = options.Reconnect.Attempts,
             ReconnectIntervalSeconds = options.Reconnect.IntervalSeconds,
         };
@@ -167,7 +164,7 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         {
             progress?.Report($"Starting a Kubernetes {plane.Version} control plane");
             lab._plane = await LabControlPlane.StartAsync(lab._directory, plane, lab._time, cancellation);
-            progress?.Report($"Starting {options.Replicas} pods of Bitnami's postgresql-ha chart");
+            progress?.Report($"Starting {lab.Release.Replicas} pods of Bitnami's postgresql-ha chart");
             await lab.BeginAsync(repmgr, progress, cancellation);
             return lab;
         }
@@ -182,8 +179,7 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
     {
         var volumes = Path.Combine(_directory, "volumes");
         programs.Account.CreateDirectory(volumes);
-        var images = new ContainerImages(_addresses, programs, _time);
-        _node = new LabNode(Client, volumes, images, _time, progress);
+        _node = new LabNode(Client, volumes, _addresses, programs, _time, progress);
         await MakeObjectsAsync(cancellation);
         foreach (var pod in Release.Pods)
             await ReadyAsync(pod, formerUid: null, cancellation);
@@ -208,19 +204,8 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         Task CreateAsync(string path, string json) => Client.SendAsync(HttpMethod.Post, path, json, cancellation);
     }
 
-    /// <summary>Returns a superuser's connection string for the PostgreSQL server of a pod.</summary>
-    public string ConnectionStringOf(string pod) =>
-        new NpgsqlConnectionStringBuilder
-        {
-            Host = _addresses.Of(Release.Namespace, pod),
-            Port = Release.Port,
-            Username = RepmgrSettings.Superuser,
-            Password = Release.Password,
-            Database = RepmgrSettings.Superuser,
-            Pooling = false,
-            Timeout = 5,
-            CommandTimeout = 5,
-        }.ConnectionString;
+    PodDatabase DatabaseOf(string pod) =>
+        new(_addresses.Of(Release.Namespace, pod), Release.Port, Release.Password, TimeSpan.FromSeconds(5));
 
     /// <summary>Returns the pods whose servers are not in recovery.</summary>
     public async Task<IReadOnlyList<string>> PrimariesAsync(CancellationToken cancellation)
@@ -228,27 +213,15 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         var primaries = new List<string>();
         foreach (var pod in Release.Pods)
         {
-            try
-            {
-                if (await QueryAsync<bool>(pod, "SELECT NOT pg_is_in_recovery()", cancellation))
-                    primaries.Add(pod);
-            }
-            catch (Exception silent) when (silent is NpgsqlException or SocketException or TimeoutException)
-            {
-                // The server is not running.
-            }
+            if (await DatabaseOf(pod).TryQueryAsync<bool>("SELECT NOT pg_is_in_recovery()", cancellation))
+                primaries.Add(pod);
         }
         return primaries;
     }
 
     /// <summary>Returns the first column of the first row.</summary>
-    public async Task<T?> QueryAsync<T>(string pod, string sql, CancellationToken cancellation)
-    {
-        await using var connection = new NpgsqlConnection(ConnectionStringOf(pod));
-        await connection.OpenAsync(cancellation);
-        await using var command = new NpgsqlCommand(sql, connection);
-        return await command.ExecuteScalarAsync(cancellation) is T value ? value : default;
-    }
+    public Task<T?> QueryAsync<T>(string pod, string sql, CancellationToken cancellation) =>
+        DatabaseOf(pod).QueryAsync<T>(sql, cancellation);
 
     /// <summary>Returns the primary; null unless there is exactly one and all other pods stream from it.</summary>
     public async Task<string?> OnePrimaryAsync(CancellationToken cancellation)
@@ -271,8 +244,4 @@ internal sealed record KubernetesLabOptions
     /// of the chart.
     /// </summary>
     public (int Attempts, int IntervalSeconds) Reconnect { get; init; } = (2, 3);
-
-    public int Replicas { get; init; } = 3;
-
-    public TimeProvider Time { get; init; } = TimeProvider.System;
 }

@@ -21,7 +21,8 @@ internal sealed class LabNode : IAsyncDisposable
     public const string Alone = "alone";
 
     readonly string _volumes;
-    readonly ContainerImages _images;
+    readonly PodAddresses _addresses;
+    readonly RepmgrPrograms _programs;
     readonly IProgress<string>? _progress;
     readonly CancellationTokenSource _end = new();
     readonly Dictionary<string, PodWorker> _workers = [];
@@ -31,12 +32,13 @@ internal sealed class LabNode : IAsyncDisposable
     public LabNode(
         LabApiClient client,
         string volumes,
-        ContainerImages images,
+        PodAddresses addresses,
+        RepmgrPrograms programs,
         TimeProvider time,
         IProgress<string>? progress
     )
     {
-        (_volumes, _images, _progress, Time) = (volumes, images, progress, time);
+        (_volumes, _addresses, _programs, _progress, Time) = (volumes, addresses, programs, progress, time);
         Api = new KubeletApi(client, time);
         var watch = new PodWatch(client, time)
         {
@@ -60,14 +62,23 @@ internal sealed class LabNode : IAsyncDisposable
             .Spec.Volumes?.Select(volume => volume.PersistentVolumeClaim?.ClaimName)
             .FirstOrDefault(c => c is not null);
         return new PodPlacement(
-            _images.Addresses.Of(space, name),
+            _addresses.Of(space, name),
             Path.Combine(_volumes, $"{space}.{claim ?? name}"),
             isAlone
         );
     }
 
-    public Task<IContainer> ContainerOfAsync(LabPod pod, PodPlacement place, CancellationToken cancellation) =>
-        _images.CreateAsync(pod, place, Api, cancellation);
+    /// <summary>Creates the container of a pod. Only Bitnami's postgresql-repmgr image runs; others are idle.</summary>
+    public async Task<IContainer> ContainerOfAsync(LabPod pod, PodPlacement place, CancellationToken cancellation)
+    {
+        var container = pod.Spec.Containers.FirstOrDefault(c =>
+            c.Image?.Contains("postgresql-repmgr", StringComparison.Ordinal) is true
+        );
+        if (container is null)
+            return new IdleContainer();
+        var environment = await PodEnvironment.ReadAsync(pod, container, place.Address, Api, cancellation);
+        return new RepmgrContainer(RepmgrSettings.From(environment), place, _addresses, _programs, Time);
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -113,31 +124,6 @@ internal sealed class LabNode : IAsyncDisposable
         worker.Start(_latestByName.GetValueOrDefault(key, Task.FromResult(false)), _end.Token);
         _latestByName[key] = worker.Completion;
         worker.Update(pod);
-    }
-}
-
-/// <summary>Creates the container of a pod. Only Bitnami's postgresql-repmgr image runs; others are idle.</summary>
-internal sealed class ContainerImages(PodAddresses addresses, RepmgrPrograms programs, TimeProvider time)
-{
-    const string Image = "postgresql-repmgr";
-
-    public PodAddresses Addresses => addresses;
-
-    public async Task<IContainer> CreateAsync(
-        LabPod pod,
-        PodPlacement place,
-        KubeletApi api,
-        CancellationToken cancellation
-    )
-    {
-        var container = pod.Spec.Containers.FirstOrDefault(c =>
-            c.Image?.Contains(Image, StringComparison.Ordinal) is true
-        );
-        if (container is null)
-            return new IdleContainer();
-        var environment = await PodEnvironment.ReadAsync(pod, container, place.Address, api, cancellation);
-        var settings = RepmgrSettings.From(environment);
-        return new RepmgrContainer(settings, place, addresses, programs, time);
     }
 }
 

@@ -21,7 +21,12 @@ internal sealed class RepmgrContainer(
     static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     readonly RepmgrFiles _files = new(settings, place, programs);
-    readonly RepmgrDatabase _database = new(settings, place.Address);
+    readonly PodDatabase _database = new(
+        place.Address,
+        settings.Port,
+        settings.SuperuserPassword,
+        settings.ConnectTimeout
+    );
     readonly RepmgrPartners _partners = new(settings, addresses);
     readonly TaskCompletionSource _killed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     LabProcess? _server;
@@ -48,7 +53,7 @@ internal sealed class RepmgrContainer(
 
     /// <summary>Corresponds to the chart's probe, which runs pg_isready.</summary>
     public Task<bool> IsReadyAsync(CancellationToken cancellation) =>
-        _database.IsTrueAsync("SELECT true", cancellation);
+        _database.TryQueryAsync<bool>("SELECT true", cancellation);
 
     /// <summary>
     /// The preStop hook of a primary stops PostgreSQL, which triggers a failover, and waits until there is a new
@@ -58,7 +63,7 @@ internal sealed class RepmgrContainer(
     {
         try
         {
-            var isPrimary = await _database.IsTrueAsync("SELECT NOT pg_is_in_recovery()", gracePeriod);
+            var isPrimary = await _database.TryQueryAsync<bool>("SELECT NOT pg_is_in_recovery()", gracePeriod);
             _server?.Send(UnixSignal.FastShutdown);
             if (_server is not null)
                 await _server.Exited.WaitAsync(gracePeriod);
@@ -89,8 +94,20 @@ internal sealed class RepmgrContainer(
             await InitializeAsync(cancellation);
         _files.WasPrimary = true;
         await StartServerAsync(cancellation);
-        await _database.MakeRepmgrAsync(cancellation);
+        await CreateRepmgrDatabaseAsync(cancellation);
         await RepmgrAsync(["primary", "register", "--force"], cancellation);
+    }
+
+    /// <summary>Creates repmgr's role and database, unless they exist after an interrupted start.</summary>
+    async Task CreateRepmgrDatabaseAsync(CancellationToken cancellation)
+    {
+        var (user, database) = (settings.User, settings.Database);
+        if (!await QueryAsync($"SELECT true FROM pg_roles WHERE rolname = '{user}'"))
+            await QueryAsync($"CREATE ROLE {user} SUPERUSER LOGIN PASSWORD '{settings.Password}'");
+        if (!await QueryAsync($"SELECT true FROM pg_database WHERE datname = '{database}'"))
+            await QueryAsync($"CREATE DATABASE {database} OWNER {user}");
+
+        Task<bool> QueryAsync(string sql) => _database.QueryAsync<bool>(sql, cancellation);
     }
 
     async Task StartStandbyAsync(string upstream, CancellationToken cancellation)
@@ -163,71 +180,43 @@ internal sealed class RepmgrContainer(
     static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }
 
-/// <summary>Queries the PostgreSQL server of a pod as superuser.</summary>
-internal sealed class RepmgrDatabase(RepmgrSettings settings, string address)
+/// <summary>Queries the PostgreSQL server of a pod, each time over a new connection.</summary>
+internal sealed class PodDatabase(string address, int port, string password, TimeSpan timeout)
 {
-    /// <summary>Creates repmgr's role and database, unless they exist after an interrupted start.</summary>
-    public async Task MakeRepmgrAsync(CancellationToken cancellation)
+    public string User { get; init; } = RepmgrSettings.Superuser;
+
+    public string Database { get; init; } = RepmgrSettings.Superuser;
+
+    /// <summary>Returns the first column of the first row.</summary>
+    public async Task<T?> QueryAsync<T>(string sql, CancellationToken cancellation)
     {
-        await using var connection = await OpenAsync(cancellation);
-        var (user, database) = (settings.User, settings.Database);
-        if (!await ExistsAsync($"SELECT FROM pg_roles WHERE rolname = '{user}'"))
-            await ExecuteAsync($"CREATE ROLE {user} SUPERUSER LOGIN PASSWORD '{settings.Password}'");
-        if (!await ExistsAsync($"SELECT FROM pg_database WHERE datname = '{database}'"))
-            await ExecuteAsync($"CREATE DATABASE {database} OWNER {user}");
-
-        async Task<bool> ExistsAsync(string query)
+        var settings = new NpgsqlConnectionStringBuilder
         {
-            await using var command = new NpgsqlCommand($"SELECT EXISTS ({query})", connection);
-            return await command.ExecuteScalarAsync(cancellation) is true;
-        }
-
-        async Task ExecuteAsync(string statement)
-        {
-            await using var command = new NpgsqlCommand(statement, connection);
-            await command.ExecuteNonQueryAsync(cancellation);
-        }
+            Host = address,
+            Port = port,
+            Username = User,
+            Password = password,
+            Database = Database,
+            Timeout = (int)timeout.TotalSeconds,
+            CommandTimeout = (int)timeout.TotalSeconds,
+            Pooling = false,
+        };
+        await using var connection = new NpgsqlConnection(settings.ConnectionString);
+        await connection.OpenAsync(cancellation);
+        await using var command = new NpgsqlCommand(sql, connection);
+        return await command.ExecuteScalarAsync(cancellation) is T value ? value : default;
     }
 
-    /// <summary>Returns true if the server responds to the query with true.</summary>
-    public async Task<bool> IsTrueAsync(string sql, CancellationToken cancellation)
+    /// <summary>Returns the default value if the query fails, as when the server is not running.</summary>
+    public async Task<T?> TryQueryAsync<T>(string sql, CancellationToken cancellation)
     {
         try
         {
-            await using var connection = await OpenAsync(cancellation);
-            await using var command = new NpgsqlCommand(sql, connection);
-            return await command.ExecuteScalarAsync(cancellation) is true;
+            return await QueryAsync<T>(sql, cancellation);
         }
         catch (Exception silent) when (silent is NpgsqlException or SocketException or TimeoutException)
         {
-            return false;
-        }
-    }
-
-    async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellation)
-    {
-        var connection = new NpgsqlConnection(
-            new NpgsqlConnectionStringBuilder
-            {
-                Host = address,
-                Port = settings.Port,
-                Username = RepmgrSettings.Superuser,
-                Password = settings.SuperuserPassword,
-                Database = RepmgrSettings.Superuser,
-                Timeout = (int)settings.ConnectTimeout.TotalSeconds,
-                CommandTimeout = (int)settings.ConnectTimeout.TotalSeconds,
-                Pooling = false,
-            }.ConnectionString
-        );
-        try
-        {
-            await connection.OpenAsync(cancellation);
-            return connection;
-        }
-        catch (Exception)
-        {
-            await connection.DisposeAsync();
-            throw;
+            return default;
         }
     }
 }
@@ -249,32 +238,19 @@ internal sealed class RepmgrPartners(RepmgrSettings settings, PodAddresses addre
     /// <summary>Returns the primary according to one pod; null when it does not respond.</summary>
     public async Task<string?> AskAsync(string partner, CancellationToken cancellation)
     {
-        try
+        var database = new PodDatabase(
+            addresses.Resolve(partner),
+            settings.Port,
+            settings.Password,
+            settings.ConnectTimeout
+        )
         {
-            await using var connection = new NpgsqlConnection(
-                new NpgsqlConnectionStringBuilder
-                {
-                    Host = addresses.Resolve(partner),
-                    Port = settings.Port,
-                    Username = settings.User,
-                    Password = settings.Password,
-                    Database = settings.Database,
-                    Timeout = (int)settings.ConnectTimeout.TotalSeconds,
-                    CommandTimeout = (int)settings.ConnectTimeout.TotalSeconds,
-                    Pooling = false,
-                }.ConnectionString
-            );
-            await connection.OpenAsync(cancellation);
-            await using var command = new NpgsqlCommand(PrimaryQuery, connection);
-            return await command.ExecuteScalarAsync(cancellation) is string node ? HostOf(node) : null;
-        }
-        catch (Exception silent) when (silent is NpgsqlException or SocketException or TimeoutException)
-        {
-            return null;
-        }
+            User = settings.User,
+            Database = settings.Database,
+        };
+        var node = await database.TryQueryAsync<string>(PrimaryQuery, cancellation);
+        return settings.Partners.FirstOrDefault(host => host.Split('.')[0] == node);
     }
-
-    string? HostOf(string node) => settings.Partners.FirstOrDefault(partner => partner.Split('.')[0] == node);
 }
 
 /// <summary>The role in which a pod starts, as selected by Bitnami's image.</summary>
