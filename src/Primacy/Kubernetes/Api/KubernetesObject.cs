@@ -132,26 +132,20 @@ internal sealed record ObjectMeta
     public ControllerReference? Owner { get; init; }
 
     /// <summary>Returns the value of a label; null if the label is not set.</summary>
-    public string? Label(string key) => Find(Labels, key);
+    public string? Label(string key) => KeyValue.Find(Labels, key);
 
-    public string? Annotation(string key) => Find(Annotations, key);
-
-    static string? Find(EquatableArray<KeyValue> pairs, string key)
-    {
-        foreach (var pair in pairs)
-        {
-            if (pair.Key == key)
-                return pair.Value;
-        }
-        return null;
-    }
+    public string? Annotation(string key) => KeyValue.Find(Annotations, key);
 }
 
 /// <summary>A reference to the controller of an object.</summary>
 internal sealed record ControllerReference(string Kind, string Name);
 
 /// <summary>A label, an annotation or an entry of a Secret.</summary>
-internal readonly record struct KeyValue(string Key, string Value);
+internal readonly record struct KeyValue(string Key, string Value)
+{
+    public static string? Find(EquatableArray<KeyValue> pairs, string key) =>
+        pairs.FirstOrDefault(pair => pair.Key == key).Value;
+}
 
 internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
 {
@@ -168,17 +162,6 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
     public bool IsCompleted { get; init; }
 
     public EquatableArray<NamedPort> Ports { get; init; }
-
-    /// <summary>Returns the number of a named port; null if no container declares it.</summary>
-    public int? Port(string name)
-    {
-        foreach (var port in Ports)
-        {
-            if (port.Name == name)
-                return port.Number;
-        }
-        return null;
-    }
 }
 
 /// <summary>A Secret with its values in Base64. Only its name is printed.</summary>
@@ -187,15 +170,7 @@ internal sealed record KubernetesSecret(ObjectMeta Meta) : KubernetesObject(Meta
     public EquatableArray<KeyValue> Data { get; init; }
 
     /// <summary>Returns a decoded value; null if the key is missing or the value is not valid Base64.</summary>
-    public string? Value(string key)
-    {
-        foreach (var pair in Data)
-        {
-            if (pair.Key == key)
-                return Decode(pair.Value);
-        }
-        return null;
-    }
+    public string? Value(string key) => KeyValue.Find(Data, key) is { } text ? Decode(text) : null;
 
     public override string ToString() => $"Secret {Namespace}/{Name}";
 

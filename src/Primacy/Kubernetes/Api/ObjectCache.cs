@@ -29,13 +29,10 @@ internal sealed class ObjectCache(ObjectKind kind, Action changed, TimeProvider 
         }
     }
 
-    public void Read(ICollection<KubernetesObject> into)
+    public KubernetesObject[] Read()
     {
         lock (_lock)
-        {
-            foreach (var item in _objects.Values)
-                into.Add(item);
-        }
+            return [.. _objects.Values];
     }
 
     /// <summary>Replaces all objects after a list request.</summary>

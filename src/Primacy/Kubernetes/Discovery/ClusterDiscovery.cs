@@ -104,9 +104,7 @@ internal sealed partial class ClusterDiscovery(
     async Task<EquatableArray<ClusterTarget>> DiscoverAsync(PresetCache[] presets, SecretWatches secrets)
     {
         var now = time.GetUtcNow();
-        var all = ClusterAssembler.Assemble(
-            presets.Select(preset => (preset.Preset, (IReadOnlyCollection<KubernetesObject>)preset.Objects))
-        );
+        var all = ClusterAssembler.Assemble(presets.Select(preset => (preset.Preset, preset.Objects)));
         var found = all with
         {
             Clusters = [.. all.Clusters.Where(cluster => IsWanted(cluster.Key))],

@@ -132,15 +132,8 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
             ? CreateMember(pod, ServerRole.Primary, "behind the read-write Service")
             : CreateMember(pod, ServerRole.Standby, "not behind the read-write Service");
 
-    static bool IsBehind(ServicePods service, Pod pod)
-    {
-        foreach (var target in service.Ready)
-        {
-            if (target.Pod is { } name ? name == pod.Name : target.Address == pod.Address)
-                return true;
-        }
-        return false;
-    }
+    static bool IsBehind(ServicePods service, Pod pod) =>
+        service.Ready.Any(target => target.Pod is { } name ? name == pod.Name : target.Address == pod.Address);
 
     /// <summary>Returns the role that a Service selects.</summary>
     ServerRole? FindServiceRole(string name)

@@ -16,16 +16,7 @@ internal sealed class PresetCache(IPreset preset, IReadOnlyList<ObjectCache> cac
             cache is { IsAccessDenied: true, Kind: ObjectKind.Pod or ObjectKind.StatefulSet or ObjectKind.Service }
         );
 
-    public List<KubernetesObject> Objects
-    {
-        get
-        {
-            var objects = new List<KubernetesObject>();
-            foreach (var cache in caches)
-                cache.Read(objects);
-            return objects;
-        }
-    }
+    public IReadOnlyCollection<KubernetesObject> Objects => [.. caches.SelectMany(cache => cache.Read())];
 
     /// <summary>
     /// Returns the time up to which all cached objects of a kind are known to be current; null if they never were.

@@ -40,9 +40,7 @@ internal sealed class SecretWatches(
     {
         if (!_watched.TryGetValue((ns, name), out var watched))
             return null;
-        var found = new List<KubernetesObject>();
-        watched.Cache.Read(found);
-        if (found is [KubernetesSecret secret])
+        if (watched.Cache.Read() is [KubernetesSecret secret])
             watched.Newest = secret;
         return watched.Newest;
     }

@@ -45,7 +45,9 @@ internal sealed class BitnamiPreset : IPreset
         };
 
     public int? GetPgpoolPort(Pod pod) =>
-        pod.Meta.Label(Component) == "pgpool" ? pod.Port("postgresql") ?? PostgresPorts.Default : null;
+        pod.Meta.Label(Component) == "pgpool"
+            ? PostgresPorts.Named(pod.Ports, "postgresql") ?? PostgresPorts.Default
+            : null;
 
     public bool HasInstances(StatefulSet set) =>
         set.Meta.Label(Component) == "postgresql" && set.Meta.Label("role") != "witness";

@@ -108,18 +108,8 @@ internal static class PostgresPorts
     public const int Default = 5432;
 
     /// <summary>Returns the port with the first of these names that is declared; null if none is.</summary>
-    public static int? Named(EquatableArray<NamedPort> ports, params ReadOnlySpan<string> names)
-    {
-        foreach (var name in names)
-        {
-            foreach (var port in ports)
-            {
-                if (port.Name == name)
-                    return port.Number;
-            }
-        }
-        return null;
-    }
+    public static int? Named(EquatableArray<NamedPort> ports, params string[] names) =>
+        names.SelectMany(name => ports.Where(port => port.Name == name)).FirstOrDefault()?.Number;
 }
 
 /// <summary>Role names used by HA managers.</summary>
