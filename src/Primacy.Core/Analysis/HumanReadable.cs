@@ -56,6 +56,10 @@ internal static class HumanReadable
             _ => string.Create(CultureInfo.InvariantCulture, $"{time.TotalHours:F0} h"),
         };
 
+    /// <summary>"2026-03-01 03:12:00 UTC".</summary>
+    public static string Utc(DateTimeOffset time) =>
+        time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
+
     /// <summary>"timeline 3", or "an unknown timeline".</summary>
     public static string Timeline(TimelineId? timeline) =>
         timeline is { } known ? $"timeline {known}" : "an unknown timeline";

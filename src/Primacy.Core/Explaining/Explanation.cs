@@ -38,7 +38,7 @@ internal static class ExplanationTimes
     public static string Of(DateTimeOffset at, DateTimeOffset viewTime) =>
         at.UtcDateTime.Date == viewTime.UtcDateTime.Date
             ? at.UtcDateTime.ToString("HH:mm:ss.fff 'UTC'", CultureInfo.InvariantCulture)
-            : at.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
+            : HumanReadable.Utc(at);
 
     /// <summary>"5 ms" below one second, "3.2 s" above.</summary>
     public static string Length(TimeSpan time) =>

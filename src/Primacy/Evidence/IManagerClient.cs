@@ -29,15 +29,7 @@ internal static class UntrustedText
     public static string Sanitize(string text)
     {
         var line = text.Length <= LengthMax ? text : string.Concat(text.AsSpan(0, LengthMax), "…");
-        return string.Create(
-            line.Length,
-            line,
-            static (span, text) =>
-            {
-                for (var i = 0; i < span.Length; i++)
-                    span[i] = char.IsControl(text[i]) ? ' ' : text[i];
-            }
-        );
+        return string.Concat(line.Select(c => char.IsControl(c) ? ' ' : c));
     }
 
     /// <summary>Sanitizes a host name; null if it is empty.</summary>

@@ -160,15 +160,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
     {
         var tls = new SslClientAuthenticationOptions();
         if (options.AuthorityFile is { } authority)
-        {
-            var trust = new X509ChainPolicy
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                RevocationMode = X509RevocationMode.NoCheck,
-            };
-            trust.CustomTrustStore.ImportFromPemFile(authority);
-            tls.CertificateChainPolicy = trust;
-        }
+            tls.CertificateChainPolicy = CertificateFiles.TrustOnly(authority);
         if (options.CertificateFile is { } certificate)
             tls.ClientCertificates = [X509Certificate2.CreateFromPemFile(certificate, options.KeyFile)];
         return tls;

@@ -57,6 +57,18 @@ internal static partial class CertificateFiles
         );
     }
 
+    /// <summary>Returns a policy that trusts only the certificates of a file in PEM.</summary>
+    public static X509ChainPolicy TrustOnly(string path)
+    {
+        var trust = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+        trust.CustomTrustStore.ImportFromPemFile(path);
+        return trust;
+    }
+
     static X509Certificate2 WithKey(X509Certificate2 certificate, string path, string password)
     {
         if (certificate.GetKeyAlgorithm() is Ed25519 or Ed448)

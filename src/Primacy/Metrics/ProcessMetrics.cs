@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Reflection;
 using Primacy.Metrics.Exposition;
 
 namespace Primacy.Metrics;
@@ -15,16 +14,10 @@ internal static class ProcessMetrics
 
     static readonly double StartedAtSeconds = StartedAt();
 
-    static readonly string Version =
-        typeof(ProcessMetrics)
-            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()
-            ?.InformationalVersion
-        ?? "unknown";
-
     public static void Write(ExpositionWriter writer)
     {
         writer.Gauge("primacy_build_info", "Always 1; the labels have the version of Primacy and of the runtime.");
-        writer.Sample(1, ("version", Version), ("runtime", Environment.Version.ToString()));
+        writer.Sample(1, ("version", ProgramVersion.Full), ("runtime", Environment.Version.ToString()));
         if (!OperatingSystem.IsIOS() && !OperatingSystem.IsTvOS())
         {
             writer.Counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.");

@@ -1,4 +1,4 @@
-using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -18,10 +18,7 @@ internal sealed record HistoricalView(ClusterView? View, DateTimeOffset? First, 
     /// <summary>Explains why there is no view, and for which period there is one.</summary>
     public string ExplainMissing(string cluster, DateTimeOffset at) =>
         First is { } first
-            ? $"There is no data on '{cluster}' for {Utc(at)}: the first stored check was at {Utc(first)}, the last at "
-                + $"{Utc(Last ?? first)}."
+            ? $"There is no data on '{cluster}' for {HumanReadable.Utc(at)}: the first stored check was at "
+                + $"{HumanReadable.Utc(first)}, the last at {HumanReadable.Utc(Last ?? first)}."
             : $"There is no stored check of a cluster '{cluster}'.";
-
-    static string Utc(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
 }

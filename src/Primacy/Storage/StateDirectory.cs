@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Runtime.Versioning;
+using Primacy.Files;
 using Primacy.Monitoring;
 
 namespace Primacy.Storage;
@@ -11,8 +12,6 @@ namespace Primacy.Storage;
 internal sealed class StateDirectory : IDisposable
 {
     public const string JournalName = "primacy.db";
-
-    const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     const UnixFileMode OwnerOnlyFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
@@ -35,10 +34,7 @@ internal sealed class StateDirectory : IDisposable
         var path = System.IO.Path.GetFullPath(directory);
         try
         {
-            if (OperatingSystem.IsWindows())
-                Directory.CreateDirectory(path);
-            else
-                Directory.CreateDirectory(path, OwnerOnly);
+            PrivateDirectory.Create(path);
             return new StateDirectory(path, Claim(path, Lock(path)));
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
@@ -77,7 +73,7 @@ internal sealed class StateDirectory : IDisposable
             foreach (var file in Directory.EnumerateFiles(path, $"{JournalName}*"))
                 File.SetUnixFileMode(file, OwnerOnlyFile);
             if (Directory.EnumerateFileSystemEntries(path).All(IsOurs))
-                File.SetUnixFileMode(path, OwnerOnly);
+                File.SetUnixFileMode(path, PrivateDirectory.Mode);
         }
         catch (UnauthorizedAccessException)
         {

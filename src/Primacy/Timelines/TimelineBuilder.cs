@@ -97,7 +97,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         if (range.First is null)
             yield return "No observations of the cluster are stored for this period.";
         else if (range.First > record.Incident.Since + StoredEvery)
-            yield return $"Observations before {Utc(range.First.Value)} are not stored.";
+            yield return $"Observations before {HumanReadable.Utc(range.First.Value)} are not stored.";
         if (range.Omitted > 0)
             yield return string.Create(
                 CultureInfo.InvariantCulture,
@@ -114,9 +114,6 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         record.NextIncidentSince is { } next && next < end + After ? Later(end, next.AddTicks(-1)) : end + After;
 
     static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
-
-    static string Utc(DateTimeOffset at) =>
-        at.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
 }
 
 /// <summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using Primacy.Files;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -20,7 +21,7 @@ internal sealed class ExportDirectory
     {
         var full = System.IO.Path.GetFullPath(path);
         EnsureIsNew(path);
-        Make(full);
+        PrivateDirectory.Create(full);
         return new ExportDirectory(full);
     }
 
@@ -60,7 +61,7 @@ internal sealed class ExportDirectory
     /// <summary>Creates a file.</summary>
     public StreamWriter CreateFile(string name, string extension)
     {
-        Make(Path);
+        PrivateDirectory.Create(Path);
         var options = new FileStreamOptions
         {
             Mode = FileMode.CreateNew,
@@ -80,14 +81,6 @@ internal sealed class ExportDirectory
     {
         if (System.IO.Path.Exists(path))
             throw new IOException($"'{path}' already exists. Name a new directory.");
-    }
-
-    static void Make(string path)
-    {
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(path);
-        else
-            Directory.CreateDirectory(path, OwnerOnly | UnixFileMode.UserExecute);
     }
 
     /// <summary>

@@ -18,9 +18,7 @@ internal sealed class ExportFile(ExportDirectory directory, string name, string 
         }
     }
 
-    public void Dispose() => Close();
-
-    void Close()
+    public void Dispose()
     {
         try
         {

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Primacy.Files;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -126,7 +127,6 @@ internal sealed class BranchArchive : IDisposable
 /// </summary>
 internal sealed class BranchDirectory
 {
-    const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
     const int NameLengthMax = 100;
     const int RecordingsMax = 100;
 
@@ -144,13 +144,13 @@ internal sealed class BranchDirectory
         var cluster = System.IO.Path.Combine(root, Sanitize(loser.Cluster));
         var position = string.Create(CultureInfo.InvariantCulture, $"{fork.Value >> 32:X}_{(uint)fork.Value:X8}");
         var name = $"{Sanitize(loser.Instance.Name)}-{loser.Timeline}-{position}";
-        CreatePrivateDirectory(cluster);
+        PrivateDirectory.Create(cluster);
         for (var number = 1; number <= RecordingsMax; number++)
         {
             var path = System.IO.Path.Combine(cluster, number == 1 ? name : $"{name}-{number}");
             if (Directory.Exists(path))
                 continue;
-            CreatePrivateDirectory(path);
+            PrivateDirectory.Create(path);
             DurableFile.SyncDirectory(cluster);
             return new BranchDirectory(path);
         }
@@ -224,14 +224,6 @@ internal sealed class BranchDirectory
         if (sanitized.Length > NameLengthMax)
             sanitized.Length = NameLengthMax;
         return sanitized.Length == 0 || sanitized[0] == '.' ? $"_{sanitized}" : sanitized.ToString();
-    }
-
-    static void CreatePrivateDirectory(string path)
-    {
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(path);
-        else
-            Directory.CreateDirectory(path, OwnerOnly);
     }
 }
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Schema;
@@ -33,7 +32,7 @@ internal static class OpenApiDocument
             {
                 ["title"] = "Primacy",
                 ["description"] = "State, incidents and repairs of PostgreSQL clusters.",
-                ["version"] = Version,
+                ["version"] = ProgramVersion.Number,
             },
             ["security"] = new JsonArray(new JsonObject()),
             ["paths"] = paths,
@@ -49,13 +48,6 @@ internal static class OpenApiDocument
         };
         return JsonSerializer.SerializeToUtf8Bytes(document, ApiJson.Readable.JsonObject);
     }
-
-    /// <summary>The version of Primacy.</summary>
-    public static string Version =>
-        typeof(OpenApiDocument).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()
-            is { InformationalVersion: var version }
-            ? version.Split('+')[0]
-            : "0";
 
     static JsonObject Describe(ApiOperation operation, OpenApiSchemas shapes)
     {

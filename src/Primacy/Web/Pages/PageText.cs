@@ -70,11 +70,7 @@ internal static class VerdictLabels
 internal sealed record DisplayedTime(long AtMilliseconds, string Age, string Utc)
 {
     public static DisplayedTime Of(DateTimeOffset at, DateTimeOffset? now) =>
-        new(
-            at.ToUnixTimeMilliseconds(),
-            AgeText.Of(at, now),
-            at.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture)
-        );
+        new(at.ToUnixTimeMilliseconds(), AgeText.Of(at, now), TimeText.Second(at));
 }
 
 /// <summary>Formats times for pages: in UTC, like the servers' logs.</summary>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -172,7 +173,7 @@ internal sealed record RoleTimeline
                 .OrderByDescending(change => change.Second.From)
                 .Take(ChangesMax)
                 .Select(change => new RoleChange(
-                    TimeScale.Utc(change.Second.From),
+                    HumanReadable.Utc(change.Second.From),
                     $"{PageText.Name(change.Instance.Name)} from {change.First.Text} to {change.Second.Text}",
                     Links.ToHistory(cluster, change.Second.From, null)
                 )),
@@ -252,7 +253,7 @@ internal sealed class TimeScale(DateTimeOffset from, DateTimeOffset to)
                     Math.Max(end - start, grain),
                     ObservedRoleText.ToneOf(gravest.Role),
                     ObservedRoleText.Short(gravest.Role),
-                    $"{words}, {Utc(first.From)} to {Utc(last.To)}"
+                    $"{words}, {HumanReadable.Utc(first.From)} to {HumanReadable.Utc(last.To)}"
                 )
             );
         }
@@ -288,9 +289,6 @@ internal sealed class TimeScale(DateTimeOffset from, DateTimeOffset to)
             ticks.Add(new TimeTick(At(at), at.ToString(form, CultureInfo.InvariantCulture)));
         return ticks;
     }
-
-    public static string Utc(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
 
     double At(DateTimeOffset time) => Math.Clamp(100 * ((time - from) / (to - from)), 0, 100);
 
