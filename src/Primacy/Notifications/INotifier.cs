@@ -67,16 +67,18 @@ internal abstract record DeliveryOutcome
         public bool IsIncomplete { get; init; }
     }
 
-    /// <summary>A temporary failure of the receiver or the network.</summary>
+    /// <summary>The notification has to be sent again.</summary>
     /// <param name="Reason">The reason, as a phrase whose subject is the receiver: "answered HTTP 503".</param>
+    public abstract record Undelivered(string Reason) : DeliveryOutcome;
+
+    /// <summary>A temporary failure of the receiver or the network.</summary>
     /// <param name="RetryAfter">Delay before the next attempt that the receiver asked for, as by Retry-After.</param>
-    public sealed record Failed(string Reason, TimeSpan? RetryAfter = null) : DeliveryOutcome;
+    public sealed record Failed(string Reason, TimeSpan? RetryAfter = null) : Undelivered(Reason);
 
     /// <summary>
     /// The receiver rejected the request, such as for a wrong URL or token: the configuration must change.
     /// </summary>
-    /// <param name="Reason">The reason, as a phrase whose subject is the receiver.</param>
-    public sealed record Rejected(string Reason) : DeliveryOutcome;
+    public sealed record Rejected(string Reason) : Undelivered(Reason);
 }
 
 /// <summary>A notifier that can send several incidents in one message.</summary>

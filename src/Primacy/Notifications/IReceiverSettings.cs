@@ -56,14 +56,8 @@ internal interface IReceiverSettings
 /// <summary>Settings that several receiver kinds share.</summary>
 internal static class ReceiverSettingsExtensions
 {
-    static readonly TimeSpan TimeoutLeast = TimeSpan.FromMilliseconds(100);
-    static readonly TimeSpan TimeoutMost = TimeSpan.FromMinutes(2);
-
     extension(IReceiverSettings settings)
     {
-        public TimeSpan Timeout =>
-            settings.Duration("timeout", TimeoutLeast, TimeoutMost) ?? ReceiverOptions.TimeoutDefault;
-
         /// <summary>Reads a required secret; reports an error if it is absent.</summary>
         public ReceiverSecret? RequiredSecret(string key)
         {

@@ -49,10 +49,11 @@ internal sealed record Receiver(string Name, ReceiverOptions Options)
 /// <summary>Connection settings of a receiver. Every kind of receiver derives its own record.</summary>
 internal abstract record ReceiverOptions
 {
-    public static TimeSpan TimeoutDefault { get; } = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan TimeoutLeast = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan TimeoutMost = TimeSpan.FromMinutes(2);
 
     /// <summary>Timeout of a delivery attempt.</summary>
-    public TimeSpan Timeout { get; init; } = TimeoutDefault;
+    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Creates the notifier that delivers to this receiver.</summary>
     public abstract INotifier Open(NotifierContext context);

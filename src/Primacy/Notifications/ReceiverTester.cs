@@ -71,8 +71,7 @@ internal sealed class ReceiverTester(TimeProvider time)
             var outcome = await notifier.DeliverAsync(delivery);
             var answer = outcome switch
             {
-                DeliveryOutcome.Failed failed => failed.Reason,
-                DeliveryOutcome.Rejected rejected => rejected.Reason,
+                DeliveryOutcome.Undelivered failure => failure.Reason,
                 DeliveryOutcome.Delivered { Warning: { } warning } => warning,
                 _ => string.Join("; ", answers),
             };

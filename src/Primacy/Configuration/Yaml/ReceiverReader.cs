@@ -86,8 +86,11 @@ internal sealed class ReceiverReader(Problems problems)
         var given = ReceiverKinds.All.Where(kind => entry.Take(kind.Key) is not null).ToArray();
         if (given is [var only])
         {
-            var reader = entry.TakeMapping(only.Key, only.ShorthandKey);
-            return reader is null ? null : only.Read(new ReceiverKeysReader(reader, () => HasSecretInPlace = true));
+            if (entry.TakeMapping(only.Key, only.ShorthandKey) is not { } reader)
+                return null;
+            var timeout = reader.TakeDuration("timeout", ReceiverOptions.TimeoutLeast, ReceiverOptions.TimeoutMost);
+            var options = only.Read(new ReceiverKeysReader(reader, () => HasSecretInPlace = true));
+            return options is null ? null : options with { Timeout = timeout ?? options.Timeout };
         }
         var keys = string.Join(", ", ReceiverKinds.All.Select(kind => kind.Key));
         if (given.Length == 0)

@@ -33,15 +33,11 @@ internal sealed class PodEventNotifier(PodEventOptions options, NotifierContext 
         if (pods.Length == 0)
             return DeliveryOutcome.Accepted;
         var outcome = await WriteEventsAsync(pods, PodEventText.Of(delivery, context));
-        var reason = outcome switch
-        {
-            DeliveryOutcome.Failed failed => failed.Reason,
-            DeliveryOutcome.Rejected rejected => rejected.Reason,
-            _ => null,
-        };
-        return reason is not null && context.Time.GetUtcNow() - delivery.CreatedAt > EventLifetime
+        return
+            outcome is DeliveryOutcome.Undelivered failure
+            && context.Time.GetUtcNow() - delivery.CreatedAt > EventLifetime
             ? new DeliveryOutcome.Delivered(
-                $"{reason}; gave up because no Event was written within {EventLifetime.TotalHours:0} h"
+                $"{failure.Reason}; gave up because no Event was written within {EventLifetime.TotalHours:0} h"
             )
             : outcome;
     }

@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Net.Http.Headers;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Primacy.Incidents;
@@ -56,12 +54,7 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
     /// <summary>Names a peer without the password that its URL may contain, and the reason.</summary>
     static string Describe((Uri Peer, DeliveryOutcome Outcome) missed)
     {
-        var reason = missed.Outcome switch
-        {
-            DeliveryOutcome.Failed failed => failed.Reason,
-            DeliveryOutcome.Rejected rejected => rejected.Reason,
-            _ => "",
-        };
+        var reason = (missed.Outcome as DeliveryOutcome.Undelivered)?.Reason;
         return $"{missed.Peer.GetComponents(UriComponents.SchemeAndServer, UriFormat.Unescaped)}, which {reason}";
     }
 
@@ -76,7 +69,7 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
     {
         var url = new Uri(peer.GetLeftPart(UriPartial.Path).TrimEnd('/') + "/api/v2/alerts");
         using var request = JsonRequests.Post(url, alerts);
-        request.Headers.Authorization = authorization ?? Basic(Uri.UnescapeDataString(peer.UserInfo));
+        request.Headers.Authorization = authorization ?? BasicLogin.Of(peer);
         return await _sender.SendAsync(
             request,
             [.. secrets, peer.UserInfo],
@@ -100,15 +93,10 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
             return false;
         header = options.BearerToken is { }
             ? new AuthenticationHeaderValue("Bearer", value)
-            : Basic($"{options.Username}:{value}");
+            : BasicLogin.Of($"{options.Username}:{value}");
         secrets = [value];
         return true;
     }
-
-    static AuthenticationHeaderValue? Basic(string userAndPassword) =>
-        userAndPassword.Length == 0
-            ? null
-            : new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(userAndPassword)));
 }
 
 /// <summary>
@@ -128,16 +116,13 @@ internal static class AlertmanagerAlerts
         {
             ["labels"] = JsonSerializer.SerializeToNode(WebhookLabels.Of(incident), WebhookJson.Default.WebhookLabels),
             ["annotations"] = annotations,
-            ["startsAt"] = Time(incident.FiredAt ?? incident.Since),
-            ["endsAt"] = Time(incident.ResolvedAt ?? context.Time.GetUtcNow() + lasts),
+            ["startsAt"] = WebhookMessage.Time(incident.FiredAt ?? incident.Since),
+            ["endsAt"] = WebhookMessage.Time(incident.ResolvedAt ?? context.Time.GetUtcNow() + lasts),
         };
         if (IncidentMessage.LinkTo(incident.Cluster, context.ExternalUrl) is { } link)
             alert["generatorURL"] = link.AbsoluteUri;
         return JsonRequests.Write(new JsonArray(alert));
     }
-
-    static string Time(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture);
 }
 
 /// <summary>An Alertmanager, or all peers of an Alertmanager cluster, reached through API v2.</summary>
@@ -174,7 +159,6 @@ internal sealed record AlertmanagerOptions : ReceiverOptions
             Username = settings.Text("username"),
             Password = settings.Secret("password"),
             BearerToken = settings.Secret("bearerToken"),
-            Timeout = settings.Timeout,
         };
         return urls.Count == 0 ? null : options;
     }

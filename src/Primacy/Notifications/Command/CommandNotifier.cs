@@ -93,15 +93,7 @@ internal sealed record CommandOptions : ReceiverOptions
         var run = settings.Texts("run");
         if (run.Count == 0 && !settings.Has("run"))
             settings.AddError("run", "'run' is required: a list with the program and its arguments");
-        var timeout = settings.Timeout;
-        return run.Count == 0
-            ? null
-            : new CommandOptions
-            {
-                Program = run[0],
-                Arguments = [.. run.Skip(1)],
-                Timeout = timeout,
-            };
+        return run.Count == 0 ? null : new CommandOptions { Program = run[0], Arguments = [.. run.Skip(1)] };
     }
 
     public override INotifier Open(NotifierContext context) => new CommandNotifier(this, context);

@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using System.Text;
 using System.Text.Json.Nodes;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
@@ -30,9 +29,8 @@ internal sealed class HttpNotifier(HttpOptions options, NotifierContext context)
         };
         request.Headers.Authorization =
             token.Length > 0 ? new AuthenticationHeaderValue("Bearer", token)
-            : options.Username is { } user ? Basic($"{user}:{password}")
-            : target.Url.UserInfo is { Length: > 0 } login ? Basic(Uri.UnescapeDataString(login))
-            : null;
+            : options.Username is { } user ? BasicLogin.Of($"{user}:{password}")
+            : BasicLogin.Of(target.Url);
         foreach (var (name, value) in options.Headers)
             request.Headers.TryAddWithoutValidation(name, value.Fill(_ => secret));
         return await _sender.SendAsync(
@@ -43,9 +41,6 @@ internal sealed class HttpNotifier(HttpOptions options, NotifierContext context)
     }
 
     public void Dispose() => _sender.Dispose();
-
-    static AuthenticationHeaderValue Basic(string login) =>
-        new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(login)));
 }
 
 /// <summary>A service that takes HTTP requests of the user's own.</summary>
@@ -81,7 +76,7 @@ internal sealed record HttpOptions(ReceiverSecret Url, HttpBody Body) : Receiver
         var url = settings.RequiredUrl("url");
         var method = settings.OneOf("method", "POST", "PUT", "PATCH") ?? "POST";
         var (secret, token) = (settings.Secret("secret"), settings.Secret("bearerToken"));
-        var (user, password, timeout) = (settings.Text("username"), settings.Secret("password"), settings.Timeout);
+        var (user, password) = (settings.Text("username"), settings.Secret("password"));
         var headers = ReadHeaders(settings, out var type);
         var body = ReadBody(settings, "body", type);
         var resolved = settings.Has("resolvedBody") ? ReadBody(settings, "resolvedBody", type) : null;
@@ -100,7 +95,6 @@ internal sealed record HttpOptions(ReceiverSecret Url, HttpBody Body) : Receiver
                 BearerToken = token,
                 Username = user,
                 Password = password,
-                Timeout = timeout,
             };
     }
 

@@ -62,11 +62,8 @@ internal sealed class DiscordNotifier(DiscordOptions options, NotifierContext co
 /// <param name="Url">URL of the webhook, which is a secret.</param>
 internal sealed record DiscordOptions(ReceiverSecret Url) : ReceiverOptions
 {
-    public static ReceiverOptions? Read(IReceiverSettings settings)
-    {
-        var (url, timeout) = (settings.RequiredUrl("url"), settings.Timeout);
-        return url is null ? null : new DiscordOptions(url) { Timeout = timeout };
-    }
+    public static ReceiverOptions? Read(IReceiverSettings settings) =>
+        settings.RequiredUrl("url") is { } url ? new DiscordOptions(url) : null;
 
     public override INotifier Open(NotifierContext context) => new DiscordNotifier(this, context);
 }

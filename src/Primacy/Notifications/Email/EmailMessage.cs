@@ -5,6 +5,7 @@ using System.Text;
 using MailKit;
 using MailKit.Net.Smtp;
 using MimeKit;
+using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Notifications.Messages;
 
@@ -95,9 +96,7 @@ internal sealed class SmtpSession : SmtpClient
         if (certificate is null || chain is null || (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) != 0)
             return false;
         using var ownChain = new X509Chain();
-        ownChain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        ownChain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        ownChain.ChainPolicy.CustomTrustStore.ImportFromPemFile(roots);
+        ownChain.ChainPolicy = CertificateFiles.TrustOnly(roots);
         foreach (var element in chain.ChainElements.Skip(1))
             ownChain.ChainPolicy.ExtraStore.Add(element.Certificate);
         using var server = new X509Certificate2(certificate);

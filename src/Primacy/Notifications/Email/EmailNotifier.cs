@@ -145,12 +145,12 @@ internal sealed class EmailNotifier(EmailOptions options, NotifierContext contex
             : new DeliveryOutcome.Failed($"answered SMTP {code}: {response}");
 
     DeliveryOutcome Hidden(DeliveryOutcome outcome, string password) =>
-        outcome switch
-        {
-            DeliveryOutcome.Failed failed => failed with { Reason = Line(failed.Reason, password) },
-            DeliveryOutcome.Rejected refused => refused with { Reason = Line(refused.Reason, password) },
-            _ => outcome,
-        };
+        outcome is DeliveryOutcome.Undelivered failure
+            ? failure with
+            {
+                Reason = Line(failure.Reason, password),
+            }
+            : outcome;
 
     /// <summary>
     /// Returns the text as one line without the password, or the login in the form of the mechanisms PLAIN and XOAUTH2.
@@ -222,7 +222,7 @@ internal sealed record EmailOptions : ReceiverOptions
         var hello = settings.Text("hello");
         if (hello is not null && Uri.CheckHostName(hello) is UriHostNameType.Unknown)
             settings.AddError("hello", $"'hello' must be a host name such as primacy.example, got '{hello}'");
-        var (roots, timeout) = (settings.Path("ca"), settings.Timeout);
+        var roots = settings.Path("ca");
         if (server is null || from is null || Split(server, settings) is not var (host, port))
             return null;
         return new EmailOptions
@@ -237,7 +237,6 @@ internal sealed record EmailOptions : ReceiverOptions
             Password = password,
             OAuth = oauth,
             Hello = hello,
-            Timeout = timeout,
         };
     }
 

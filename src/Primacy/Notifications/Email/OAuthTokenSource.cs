@@ -42,27 +42,17 @@ internal sealed class OAuthTokenSource(OAuthOptions options, TimeSpan timeout, N
                 return token.Length == 0 ? "answered without an access token" : null;
             }
         );
-        return outcome switch
-        {
-            DeliveryOutcome.Delivered => (token, null),
-            DeliveryOutcome.Failed failed => Failed(failed with { Reason = About(failed.Reason) }),
-            DeliveryOutcome.Rejected refused => Failed(refused with { Reason = About(refused.Reason) }),
-            _ => throw new System.Diagnostics.UnreachableException(),
-        };
+        if (outcome is not DeliveryOutcome.Undelivered failure)
+            return (token, null);
+        Forget();
+        var reason = $"cannot be notified: the token server {options.TokenUrl.Host} {failure.Reason}";
+        return ("", failure with { Reason = reason });
     }
 
     /// <summary>Makes the next call request a new token.</summary>
     public void Forget() => _known = null;
 
     public void Dispose() => _sender.Dispose();
-
-    (string, DeliveryOutcome?) Failed(DeliveryOutcome outcome)
-    {
-        Forget();
-        return ("", outcome);
-    }
-
-    string About(string reason) => $"cannot be notified: the token server {options.TokenUrl.Host} {reason}";
 
     static TimeSpan Lifetime(ResponseBody body)
     {

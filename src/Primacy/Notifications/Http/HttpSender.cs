@@ -1,6 +1,5 @@
 using System.Net.Http.Headers;
 using System.Net.Sockets;
-using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -14,13 +13,7 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
     /// <summary>Number of bytes read from a response; receivers answer in a few words.</summary>
     const int ResponseBytesMax = 16 * 1024;
 
-    static readonly ProductInfoHeaderValue Agent = new(
-        "primacy",
-        typeof(HttpSender).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()
-            is { InformationalVersion: var version }
-            ? version.Split('+')[0]
-            : "0"
-    );
+    static readonly ProductInfoHeaderValue Agent = new("primacy", ProgramVersion.Number);
 
     readonly HttpClient _client = new(
         new SocketsHttpHandler
@@ -73,24 +66,9 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
                 ? new DeliveryOutcome.Failed(SecretMask.ToSingleLine(error, secrets))
                 : DeliveryOutcome.Accepted;
         }
-        catch (HttpRequestException exception)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException)
         {
-            return new DeliveryOutcome.Failed(
-                SecretMask.ToSingleLine($"cannot be reached: {Describe(exception)}", secrets)
-            );
-        }
-        catch (SocketException exception)
-        {
-            // HttpClient does not wrap it if a connection ends right after it was made.
-            return new DeliveryOutcome.Failed(
-                SecretMask.ToSingleLine($"cannot be reached: {exception.Message}", secrets)
-            );
-        }
-        catch (IOException exception)
-        {
-            return new DeliveryOutcome.Failed(
-                SecretMask.ToSingleLine($"closed the connection during its response: {exception.Message}", secrets)
-            );
+            return new DeliveryOutcome.Failed(SecretMask.ToSingleLine(Describe(exception), secrets));
         }
         catch (OperationCanceledException)
         {
@@ -131,12 +109,16 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
         body.IsPage || string.IsNullOrWhiteSpace(body.Text) ? "" : $": {SecretMask.ToSingleLine(body.Text, secrets)}";
 
     /// <summary>Describes the innermost exception, because the message of the outer one may contain the URL.</summary>
-    static string Describe(HttpRequestException exception) =>
-        exception.HttpRequestError switch
+    static string Describe(Exception exception) =>
+        exception switch
         {
-            HttpRequestError.NameResolutionError => "its host name does not resolve",
-            HttpRequestError.SecureConnectionError => $"TLS failed: {exception.GetBaseException().Message}",
-            _ => exception.GetBaseException().Message,
+            HttpRequestException { HttpRequestError: HttpRequestError.NameResolutionError } =>
+                "cannot be reached: its host name does not resolve",
+            HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } =>
+                $"cannot be reached: TLS failed: {exception.GetBaseException().Message}",
+            IOException => $"closed the connection during its response: {exception.Message}",
+            // Also a SocketException, which HttpClient does not wrap if a connection ends right after it was made.
+            _ => $"cannot be reached: {exception.GetBaseException().Message}",
         };
 }
 

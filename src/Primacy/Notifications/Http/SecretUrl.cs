@@ -1,3 +1,6 @@
+using System.Net.Http.Headers;
+using System.Text;
+
 namespace Primacy.Notifications.Http;
 
 /// <summary>A URL that contains a secret, such as the incoming webhooks of Slack and Teams.</summary>
@@ -49,4 +52,15 @@ internal static class HttpUrl
         && url.Host.Length > 0
             ? url
             : null;
+}
+
+/// <summary>Creates the Authorization header of HTTP's basic authentication.</summary>
+internal static class BasicLogin
+{
+    public static AuthenticationHeaderValue Of(string userAndPassword) =>
+        new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(userAndPassword)));
+
+    /// <summary>Returns null if the URL contains no login.</summary>
+    public static AuthenticationHeaderValue? Of(Uri url) =>
+        url.UserInfo.Length == 0 ? null : Of(Uri.UnescapeDataString(url.UserInfo));
 }

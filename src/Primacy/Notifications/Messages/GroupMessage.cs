@@ -94,9 +94,7 @@ internal static class GroupMessage
     }
 
     static string When(Incident incident) =>
-        incident.ResolvedAt is { } end
-            ? $"at {IncidentMessage.Time(end)}"
-            : $"since {IncidentMessage.Time(incident.Since)}";
+        incident.ResolvedAt is { } end ? $"at {HumanReadable.Utc(end)}" : $"since {HumanReadable.Utc(incident.Since)}";
 
     static string OwnTexts(DeliveryGroup group, NotifierContext context, Func<string, string>? escape)
     {

@@ -165,9 +165,9 @@ internal sealed record IncidentMessage
 
     static IEnumerable<MessageFact> FactsOf(Incident incident, Uri? page)
     {
-        yield return new("Since", Time(incident.Since));
+        yield return new("Since", HumanReadable.Utc(incident.Since));
         if (incident.ResolvedAt is { } end)
-            yield return new("Resolved", Time(end));
+            yield return new("Resolved", HumanReadable.Utc(end));
         yield return new("Next", NextSteps.ActionOf(incident));
         if (incident.ResolvedAt is null)
         {
@@ -246,9 +246,6 @@ internal sealed record IncidentMessage
             { ClientCommits: { } count } => HumanReadable.ClientCommits(count),
             _ => side.Written,
         };
-
-    internal static string Time(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
 }
 
 /// <summary>Names the problem in a few words, so that a phone's lock screen shows all of them.</summary>

@@ -10,24 +10,15 @@ internal static class Markdown
     /// <summary>An invisible character that keeps "@all" and "&lt;!channel>" from being mentions.</summary>
     const char WordJoiner = '\u2060';
 
-    /// <summary>Escapes the text and truncates it without splitting an escape.</summary>
-    public static string Escape(string text, int most)
-    {
-        var escaped = new StringBuilder();
-        foreach (var rune in text.EnumerateRunes())
+    public static string Escape(string text, int most) => TextSanitizer.Escape(text, most, Escape);
+
+    static string Escape(Rune rune) =>
+        rune.Value switch
         {
-            var shown = rune.Value switch
-            {
-                '@' or '<' => $"{rune}{WordJoiner}",
-                < 128 when Special.Contains((char)rune.Value, StringComparison.Ordinal) => $"\\{rune}",
-                _ => rune.ToString(),
-            };
-            if (escaped.Length + shown.Length > most - 1)
-                return escaped.Append('…').ToString();
-            escaped.Append(shown);
-        }
-        return escaped.ToString();
-    }
+            '@' or '<' => $"{rune}{WordJoiner}",
+            < 128 when Special.Contains((char)rune.Value, StringComparison.Ordinal) => $"\\{rune}",
+            _ => rune.ToString(),
+        };
 
     /// <summary>Renders the title. The brackets around the status need no escape, which a phone might show.</summary>
     public static string TitleOf(IncidentMessage message, int most) =>

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Primacy.Analysis;
@@ -139,8 +138,8 @@ internal static class TemplatePlaceholders
         new("status", message => message.Status),
         new("severity", message => message.Severity),
         new("summary", message => message.Summary),
-        new("since", message => Time(message.Incident.Since)),
-        new("resolved", message => message.Incident.ResolvedAt is { } end ? Time(end) : ""),
+        new("since", message => HumanReadable.Utc(message.Incident.Since)),
+        new("resolved", message => message.Incident.ResolvedAt is { } end ? HumanReadable.Utc(end) : ""),
         new("lasted", Lasted),
         new("keep", Keep),
         new("reason", Reason),
@@ -183,9 +182,6 @@ internal static class TemplatePlaceholders
 
     static IEnumerable<MessageFact> Written(IncidentMessage message) =>
         message.Facts.Where(fact => fact.Kind is FactKind.Written);
-
-    static string Time(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
 }
 
 /// <summary>Error in a template.</summary>

@@ -47,6 +47,19 @@ internal static class TextSanitizer
         return line.ToString().TrimEnd();
     }
 
+    /// <summary>Escapes the text and truncates it without splitting an escape.</summary>
+    public static string Escape(string text, int most, Func<Rune, string> escape)
+    {
+        var escaped = new StringBuilder();
+        foreach (var shown in text.EnumerateRunes().Select(escape))
+        {
+            if (escaped.Length + shown.Length > most - 1)
+                return escaped.Append(Ellipsis).ToString();
+            escaped.Append(shown);
+        }
+        return escaped.ToString();
+    }
+
     /// <summary>Truncates text of several lines to at most <paramref name="most"/> characters.</summary>
     public static string Truncate(string text, int most)
     {

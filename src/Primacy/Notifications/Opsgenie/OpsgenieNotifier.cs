@@ -150,11 +150,7 @@ internal sealed record OpsgenieOptions(ReceiverSecret ApiKey, Uri Url) : Receive
 
     static OpsgenieOptions? Read(IReceiverSettings settings, Uri defaultUrl)
     {
-        var (key, url, timeout) = (
-            settings.RequiredSecret("apiKey"),
-            settings.Url("url") ?? defaultUrl,
-            settings.Timeout
-        );
-        return key is null ? null : new OpsgenieOptions(key, url) { Timeout = timeout };
+        var (key, url) = (settings.RequiredSecret("apiKey"), settings.Url("url") ?? defaultUrl);
+        return key is null ? null : new OpsgenieOptions(key, url);
     }
 }

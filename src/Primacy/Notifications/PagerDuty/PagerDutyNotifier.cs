@@ -82,12 +82,8 @@ internal sealed record PagerDutyOptions(ReceiverSecret RoutingKey, Uri Url) : Re
 
     public static ReceiverOptions? Read(IReceiverSettings settings)
     {
-        var (key, url, timeout) = (
-            settings.RequiredSecret("routingKey"),
-            settings.Url("url") ?? UrlDefault,
-            settings.Timeout
-        );
-        return key is null ? null : new PagerDutyOptions(key, url) { Timeout = timeout };
+        var (key, url) = (settings.RequiredSecret("routingKey"), settings.Url("url") ?? UrlDefault);
+        return key is null ? null : new PagerDutyOptions(key, url);
     }
 
     public override INotifier Open(NotifierContext context) => new PagerDutyNotifier(this, context);

@@ -41,13 +41,9 @@ internal sealed partial class SendStage(
                 if (delivered.Warning is { } warning && !deliveries[0].Delivery.IsRepeat)
                     LogWarning(receiver, NameOf(deliveries), warning);
                 break;
-            case DeliveryOutcome.Failed failed:
-                Retry(deliveries, outcome, failed.Reason);
-                metrics.Count(receiver, "failed", deliveries.Length);
-                break;
-            case DeliveryOutcome.Rejected rejected:
-                Retry(deliveries, outcome, rejected.Reason);
-                metrics.Count(receiver, "refused", deliveries.Length);
+            case DeliveryOutcome.Undelivered failure:
+                Retry(deliveries, outcome, failure.Reason);
+                metrics.Count(receiver, failure is DeliveryOutcome.Rejected ? "refused" : "failed", deliveries.Length);
                 break;
         }
     }

@@ -105,24 +105,16 @@ internal sealed class SlackNotifier(SlackOptions options, NotifierContext contex
         options.IsMattermost ? Markdown.Escape(text, most) : EscapeForSlack(text, most);
 
     /// <summary>Escapes characters that start links and mentions, and truncates without splitting an escape.</summary>
-    static string EscapeForSlack(string text, int most)
-    {
-        var escaped = new StringBuilder();
-        foreach (var rune in text.EnumerateRunes())
+    static string EscapeForSlack(string text, int most) => TextSanitizer.Escape(text, most, EscapeForSlack);
+
+    static string EscapeForSlack(Rune rune) =>
+        rune.Value switch
         {
-            var shown = rune.Value switch
-            {
-                '&' => "&amp;",
-                '<' => "&lt;",
-                '>' => "&gt;",
-                _ => rune.ToString(),
-            };
-            if (escaped.Length + shown.Length > most - 1)
-                return escaped.Append('…').ToString();
-            escaped.Append(shown);
-        }
-        return escaped.ToString();
-    }
+            '&' => "&amp;",
+            '<' => "&lt;",
+            '>' => "&gt;",
+            _ => rune.ToString(),
+        };
 }
 
 /// <summary>A channel of Slack or Mattermost, reached through an incoming webhook.</summary>
@@ -137,23 +129,13 @@ internal sealed record SlackOptions(ReceiverSecret Url) : ReceiverOptions
 
     public string Service => IsMattermost ? "Mattermost" : "Slack";
 
-    public static ReceiverOptions? Read(IReceiverSettings settings)
-    {
-        var (url, timeout) = (settings.RequiredUrl("url"), settings.Timeout);
-        return url is null ? null : new SlackOptions(url) { Timeout = timeout };
-    }
+    public static ReceiverOptions? Read(IReceiverSettings settings) =>
+        settings.RequiredUrl("url") is { } url ? new SlackOptions(url) : null;
 
     public static ReceiverOptions? ReadMattermost(IReceiverSettings settings)
     {
-        var (url, channel, timeout) = (settings.RequiredUrl("url"), settings.Text("channel"), settings.Timeout);
-        return url is null
-            ? null
-            : new SlackOptions(url)
-            {
-                IsMattermost = true,
-                Channel = channel,
-                Timeout = timeout,
-            };
+        var (url, channel) = (settings.RequiredUrl("url"), settings.Text("channel"));
+        return url is null ? null : new SlackOptions(url) { IsMattermost = true, Channel = channel };
     }
 
     public override INotifier Open(NotifierContext context) => new SlackNotifier(this, context);

@@ -117,11 +117,8 @@ internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext contex
 /// <param name="Url">URL of the workflow, which contains its secret.</param>
 internal sealed record TeamsOptions(ReceiverSecret Url) : ReceiverOptions
 {
-    public static ReceiverOptions? Read(IReceiverSettings settings)
-    {
-        var (url, timeout) = (settings.RequiredUrl("url"), settings.Timeout);
-        return url is null ? null : new TeamsOptions(url) { Timeout = timeout };
-    }
+    public static ReceiverOptions? Read(IReceiverSettings settings) =>
+        settings.RequiredUrl("url") is { } url ? new TeamsOptions(url) : null;
 
     public override INotifier Open(NotifierContext context) => new TeamsNotifier(this, context);
 }

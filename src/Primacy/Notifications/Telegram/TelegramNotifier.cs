@@ -59,7 +59,7 @@ internal sealed record TelegramOptions(ReceiverSecret Token, string ChatId) : Re
         );
         if (chat is not null && !chat.StartsWith('@') && !long.TryParse(chat, out _))
             settings.AddError("chatId", $"'chatId' must be a number, or a channel such as @dba, got '{chat}'");
-        var (thread, timeout) = (settings.Text("threadId"), settings.Timeout);
+        var thread = settings.Text("threadId");
         if (thread is not null && !int.TryParse(thread, out _))
             settings.AddError("threadId", $"'threadId' must be a number, got '{thread}'");
         return token is null || chat is null
@@ -68,7 +68,6 @@ internal sealed record TelegramOptions(ReceiverSecret Token, string ChatId) : Re
             {
                 Url = url ?? UrlDefault,
                 ThreadId = int.TryParse(thread, out var number) ? number : null,
-                Timeout = timeout,
             };
     }
 

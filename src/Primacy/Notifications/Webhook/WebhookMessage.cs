@@ -106,7 +106,7 @@ internal sealed record WebhookMessage(
     static string KeyOf(JsonObject groupLabels) =>
         $"{{}}:{{{string.Join(", ", groupLabels.Select(label => $"{label.Key}={Quoted($"{label.Value}")}"))}}}";
 
-    static string Time(DateTimeOffset time) =>
+    public static string Time(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture);
 
     static string Quoted(string text) =>

@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using System.Text;
 using Primacy.Notifications.Http;
 
 namespace Primacy.Notifications.Webhook;
@@ -13,29 +12,19 @@ internal sealed class WebhookNotifier(WebhookOptions options, NotifierContext co
     {
         if (SecretUrl.Read(options.Address, out var error) is not { } target)
             return new DeliveryOutcome.Rejected(error);
-        var (token, isReadable) = ("", true);
-        if (options.BearerToken is { } secret)
-            isReadable = secret.TryRead(out token, out error);
-        if (!isReadable)
+        var token = "";
+        if (options.BearerToken is { } secret && !secret.TryRead(out token, out error))
             return new DeliveryOutcome.Rejected(error);
         using var request = JsonRequests.Post(
             target.Url,
             WebhookMessage.Of(group, context.Receiver, context.ExternalUrl).ToJson()
         );
         request.Headers.Authorization =
-            token.Length > 0 ? new AuthenticationHeaderValue("Bearer", token) : Credentials(target.Url);
+            token.Length > 0 ? new AuthenticationHeaderValue("Bearer", token) : BasicLogin.Of(target.Url);
         return await _sender.SendAsync(request, [.. target.Secrets, token]);
     }
 
     public void Dispose() => _sender.Dispose();
-
-    static AuthenticationHeaderValue? Credentials(Uri url) =>
-        url.UserInfo.Length == 0
-            ? null
-            : new AuthenticationHeaderValue(
-                "Basic",
-                Convert.ToBase64String(Encoding.UTF8.GetBytes(Uri.UnescapeDataString(url.UserInfo)))
-            );
 }
 
 /// <summary>A receiver of Alertmanager's webhook format, version 4.</summary>
@@ -62,8 +51,8 @@ internal sealed record WebhookOptions(ReceiverSecret Address) : ReceiverOptions
 
     public static ReceiverOptions? Read(IReceiverSettings settings)
     {
-        var (address, timeout, token) = (settings.RequiredUrl("url"), settings.Timeout, settings.Secret("bearerToken"));
-        return address is null ? null : new WebhookOptions(address) { Timeout = timeout, BearerToken = token };
+        var (address, token) = (settings.RequiredUrl("url"), settings.Secret("bearerToken"));
+        return address is null ? null : new WebhookOptions(address) { BearerToken = token };
     }
 
     public override INotifier Open(NotifierContext context) => new WebhookNotifier(this, context);
