@@ -82,8 +82,7 @@ internal static class CheckCommand
     {
         var error = arguments.InvocationConfiguration.Error;
         var settings = Settings(arguments);
-        var loaded = new ConfigurationSource(settings, services.Environment).Load();
-        if (ConfigurationMessages.Print(loaded, error) is not { } options)
+        if (services.Load(settings, error) is not { } options)
             return ExitCodes.CheckUnknown;
         var only = arguments.GetValue(Cluster);
         var clusters = options.Clusters.Where(c => only is null || c.Name == only).ToArray();

@@ -226,6 +226,10 @@ internal sealed record CliServices
             Check = new SingleCheck().RunAsync,
             IsKubectlPlugin = KubectlPlugin.IsStartedAsPlugin(),
         };
+
+    /// <summary>Loads the configuration and prints its messages. Returns null if it has errors.</summary>
+    public WatchOptions? Load(CommandLineSettings settings, TextWriter error) =>
+        ConfigurationMessages.Print(new ConfigurationSource(settings, Environment).Load(), error);
 }
 
 /// <summary>A command whose help has sections after the options; examples come first.</summary>

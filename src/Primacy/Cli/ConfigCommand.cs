@@ -77,11 +77,8 @@ internal static class ConfigCommand
     static async Task<int> CheckAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
         var path = arguments.GetRequiredValue(File);
-        var loaded = new ConfigurationSource(
-            new CommandLineSettings { ConfigFile = path },
-            services.Environment
-        ).Load();
-        if (ConfigurationMessages.Print(loaded, arguments.InvocationConfiguration.Error) is not { } options)
+        var settings = new CommandLineSettings { ConfigFile = path };
+        if (services.Load(settings, arguments.InvocationConfiguration.Error) is not { } options)
             return ExitCodes.Failed;
         var instances = options.Clusters.Sum(c => c.Instances.Count);
         arguments.InvocationConfiguration.Output.WriteLine(

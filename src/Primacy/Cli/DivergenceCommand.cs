@@ -168,8 +168,7 @@ internal static class DivergenceCommand
             Connections = file is null ? [given] : [],
             Timeout = arguments.GetValue(SharedOptions.Timeout),
         };
-        var loaded = new ConfigurationSource(settings, services.Environment).Load();
-        if (ConfigurationMessages.Print(loaded, error) is not { } options)
+        if (services.Load(settings, error) is not { } options)
             return null;
         var name = file is null ? options.Clusters[0].Name : given;
         if (options.Clusters.FirstOrDefault(cluster => cluster.Name == name) is not { } cluster)

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Storage;
@@ -99,7 +98,7 @@ internal static class ExplainCommand
     /// <summary>Explains a verdict from the journal, without a service.</summary>
     static int Read(ParseResult arguments, string directory, string cluster, DateTimeOffset at)
     {
-        var (output, error) = (arguments.InvocationConfiguration.Output, arguments.InvocationConfiguration.Error);
+        var error = arguments.InvocationConfiguration.Error;
         try
         {
             var past = JournalReader.ViewAt(directory, cluster, at);
@@ -109,10 +108,7 @@ internal static class ExplainCommand
                 return ExitCodes.Failed;
             }
             var report = ExplanationReport.From(view, ClusterPolicy.Default.Analysis, at);
-            if (SharedOptions.IsJson(arguments))
-                output.WriteLine(JsonSerializer.Serialize(report, ApiJson.Readable.ExplanationReport));
-            else
-                Write(new ConsoleOutput(output), report);
+            ServiceClient.Show(arguments, report, json => json.ExplanationReport, Write);
             return ExitCodes.Success;
         }
         catch (JournalException fault)

@@ -84,11 +84,7 @@ internal static class NotifyCommand
     )
     {
         var error = arguments.InvocationConfiguration.Error;
-        var loaded = new ConfigurationSource(
-            new CommandLineSettings { ConfigFile = file },
-            services.Environment
-        ).Load();
-        if (ConfigurationMessages.Print(loaded, error) is not { } options)
+        if (services.Load(new CommandLineSettings { ConfigFile = file }, error) is not { } options)
             return null;
         var tester = new ReceiverTester(services.Time);
         tester.Use(

@@ -137,7 +137,7 @@ internal static class PlanCommand
         return report.Ready ? ExitCodes.Success : ExitCodes.NoPlan;
     }
 
-    static async Task<int> InstructAsync(ParseResult arguments, Option control, CancellationToken cancellation)
+    static Task<int> InstructAsync(ParseResult arguments, Option control, CancellationToken cancellation)
     {
         var body = new RepairControlBody
         {
@@ -149,15 +149,13 @@ internal static class PlanCommand
         {
             Timeout = CommandTimeout,
         };
-        var type = ApiJson.Readable.RepairControlReport;
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } report)
-            return ExitCodes.Failed;
-        arguments.InvocationConfiguration.Output.WriteLine(
-            SharedOptions.IsJson(arguments)
-                ? JsonSerializer.Serialize(report, type)
-                : ConsoleOutput.Sanitize(report.Effect)
+        return ServiceClient.ShowAsync(
+            arguments,
+            request,
+            json => json.RepairControlReport,
+            (screen, report) => screen.Line(ConsoleOutput.Sanitize(report.Effect)),
+            cancellation
         );
-        return ExitCodes.Success;
     }
 
     static async Task<int> ShowAsync(ParseResult arguments, CancellationToken cancellation)

@@ -113,7 +113,7 @@ internal static class RejoinCommand
     static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
         var (output, error) = (arguments.InvocationConfiguration.Output, arguments.InvocationConfiguration.Error);
-        if (ReadPrimary(arguments, services.Environment) is not { } primary)
+        if (ReadPrimary(arguments, services) is not { } primary)
             return ExitCodes.Failed;
         var options = new RejoinOptions
         {
@@ -155,12 +155,11 @@ internal static class RejoinCommand
     }
 
     /// <summary>Returns the settings of the only server in the connection string; null after printing errors.</summary>
-    static ConnectionSettings? ReadPrimary(ParseResult arguments, ProcessEnvironment environment)
+    static ConnectionSettings? ReadPrimary(ParseResult arguments, CliServices services)
     {
         var settings = new CommandLineSettings { Connections = [arguments.GetRequiredValue(Primary)] };
-        var loaded = new ConfigurationSource(settings, environment).Load();
         var error = arguments.InvocationConfiguration.Error;
-        if (ConfigurationMessages.Print(loaded, error) is not { } options)
+        if (services.Load(settings, error) is not { } options)
             return null;
         if (options.Clusters is [{ Instances: [var primary] }])
             return primary.Connection;

@@ -5,10 +5,10 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Files;
+using Primacy.Notifications.Http;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -204,45 +204,34 @@ internal static class ServiceConnection
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
         var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseCookies = false };
         if (arguments.GetValue(Authority) is { } authority)
-        {
-            var trust = new X509ChainPolicy
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                RevocationMode = X509RevocationMode.NoCheck,
-            };
-            ReadFile(authority, path => trust.CustomTrustStore.ImportFromPemFile(path));
-            handler.SslOptions.CertificateChainPolicy = trust;
-        }
+            handler.SslOptions.CertificateChainPolicy = ReadFile(authority, CertificateFiles.TrustOnly);
         if (arguments.GetValue(Certificate) is { } certificate)
             handler.SslOptions.ClientCertificateContext = Identity(certificate, arguments.GetValue(Key) ?? certificate);
         var client = new HttpClient(handler) { Timeout = timeout };
         var user = Uri.UnescapeDataString(arguments.GetRequiredValue(SharedOptions.Url).UserInfo);
-        var password = "";
-        if (arguments.GetValue(PasswordFile) is { } file)
-            ReadFile(file, path => password = TextFile.Read(path).TrimEnd('\r', '\n'));
+        var password = arguments.GetValue(PasswordFile) is { } file
+            ? ReadFile(file, TextFile.Read).TrimEnd('\r', '\n')
+            : "";
         if (user.Length > 0)
-            client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue(
-                "Basic",
-                Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))
-            );
+            client.DefaultRequestHeaders.Authorization = BasicLogin.Of($"{user}:{password}");
         return client;
     }
 
     static SslStreamCertificateContext Identity(string file, string keyFile)
     {
-        var chain = new X509Certificate2Collection();
-        ReadFile(file, chain.ImportFromPemFile);
-        SslStreamCertificateContext? identity = null;
-        ReadFile(
+        var chain = ReadFile(file, ReadChain);
+        return ReadFile(
             keyFile,
             key =>
-                identity = SslStreamCertificateContext.Create(
-                    X509Certificate2.CreateFromPemFile(file, key),
-                    chain,
-                    offline: true
-                )
+                SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(file, key), chain, offline: true)
         );
-        return identity!;
+    }
+
+    static X509Certificate2Collection ReadChain(string file)
+    {
+        var chain = new X509Certificate2Collection();
+        chain.ImportFromPemFile(file);
+        return chain;
     }
 
     static Option<string?> NewKey()
@@ -260,11 +249,11 @@ internal static class ServiceConnection
         return key;
     }
 
-    static void ReadFile(string path, Action<string> read)
+    static T ReadFile<T>(string path, Func<string, T> read)
     {
         try
         {
-            read(path);
+            return read(path);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or CryptographicException)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Primacy.Notifications.Http;
 
 namespace Primacy.Cli;
 
@@ -62,10 +63,7 @@ internal static class SharedOptions
             DefaultValueFactory = _ => new Uri("http://127.0.0.1:9432"),
             CustomParser = result =>
             {
-                if (
-                    Uri.TryCreate(result.Tokens[0].Value, UriKind.Absolute, out var url)
-                    && (url.Scheme == Uri.UriSchemeHttp || url.Scheme == Uri.UriSchemeHttps)
-                )
+                if (HttpUrl.Parse(result.Tokens[0].Value) is { } url)
                 {
                     // Every local user can read the command line of a process.
                     if (url.UserInfo.Contains(':', StringComparison.Ordinal))

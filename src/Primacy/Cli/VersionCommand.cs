@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
-using System.Reflection;
 
 namespace Primacy.Cli;
 
@@ -14,13 +13,7 @@ internal sealed class VersionCommand : SynchronousCommandLineAction
 
     public override int Invoke(ParseResult parseResult)
     {
-        parseResult.InvocationConfiguration.Output.WriteLine($"primacy {Version}");
+        parseResult.InvocationConfiguration.Output.WriteLine($"primacy {ProgramVersion.Number}");
         return ExitCodes.Success;
     }
-
-    /// <summary>The version without the commit hash, which the build appends after a plus sign.</summary>
-    static string Version =>
-        typeof(VersionCommand)
-            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
-            .InformationalVersion.Split('+')[0];
 }
