@@ -36,11 +36,20 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         return view.Standbys.Where(standby =>
             standby.State is { ClosedDatabases: null } state
             && (mayBeIdle || state.Upstream is { IsStreaming: true })
-            && (view.Replication.RootOf(standby)?.Id ?? standby.LastKnown?.FollowedPrimary) == source.Id
+            && FindFollowed(view, standby) == source.Id
             && last.Lsn.BytesSince(state.Lsn) <= lagMax
             && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == source.Id)
         );
     }
+
+    /// <summary>
+    /// A probe during the shutdown of a primary can end the proof that a standby follows it. Without a stream, its last
+    /// source then counts.
+    /// </summary>
+    static InstanceId? FindFollowed(ClusterView view, Member standby) =>
+        view.Replication.RootOf(standby)?.Id
+        ?? standby.LastKnown?.FollowedPrimary
+        ?? (standby.State!.Upstream is { IsStreaming: true } ? null : standby.LastKnown?.Source);
 
     static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
     {

@@ -108,6 +108,20 @@ public sealed class PrimarySuccessionTests
         string routing
     ) => Assert.Equal(routing, Poll($"{Old} {primary}", $"b standby of=a {standby}", $"claim Patroni {report}"));
 
+    [Theory]
+    [InlineData("b standby of=a via=orders-rw")]
+    [InlineData("b standby lsn=0/4F00")]
+    public void Standby_SeenDuringTheShutdownOfItsPrimary_StaysTheLastReplica(string during)
+    {
+        Poll("a shutting-down", during, "c refused");
+
+        var step = _cluster.Look("a refused", "b standby lsn=0/5080");
+
+        var routing = ClientRouting.Of(step.View, step.State.Incidents, _succession);
+        Assert.Equal("b", Assert.Single(routing.Replicas(step.View, 1024, acceptsLast: true)).Id.Name);
+        Assert.Empty(routing.Replicas(step.View, 1024));
+    }
+
     [Fact]
     public void Split_PatroniIsNotConfigured_RoutesToThePrimaryUnderPatroni() =>
         Assert.Equal("b []", Poll($"{Promoted} patroni", "a primary tl=3 lsn=0/5300", "c refused"));
