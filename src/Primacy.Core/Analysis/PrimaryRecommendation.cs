@@ -20,7 +20,7 @@ internal abstract record PrimaryRecommendation
     /// <summary>One primary is the right one according to a rule.</summary>
     public sealed record Keep(InstanceId Instance, string Reason) : PrimaryRecommendation
     {
-        /// <summary>True if the evidence is no longer visible. The reason then says so.</summary>
+        /// <summary>True if it rests on an earlier observation.</summary>
         public bool IsHeld { get; init; }
     }
 

@@ -49,7 +49,7 @@ internal static class VerdictCodes
     /// <summary>The states of a cluster, most important first. The first one that is present is the headline.</summary>
     public static IReadOnlyList<VerdictCode> ByImportance { get; } = [.. All.OrderBy(code => Define(code).Rank)];
 
-    // There is no default case, so that a code without a line does not compile.
+    // Without a default case, a missing code is a compile error.
     static (int Rank, VerdictDescriptor Descriptor) Define(VerdictCode code) =>
         code switch
         {

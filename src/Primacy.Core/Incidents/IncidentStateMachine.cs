@@ -11,7 +11,7 @@ internal static class IncidentStateMachine
     /// <param name="current">The incident before the poll; null if there was none.</param>
     /// <param name="observed">The part of the time since the previous poll that counts as observed.</param>
     /// <param name="isInhibited">
-    /// True to keep a pending incident from firing. Its duration starts when it is no longer held back.
+    /// True to keep a pending incident from firing. Its duration starts when this becomes false.
     /// </param>
     public static (Incident? Next, IncidentEventKind? Event) Step(
         Incident? current,
