@@ -36,20 +36,23 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         return view.Standbys.Where(standby =>
             standby.State is { ClosedDatabases: null } state
             && (mayBeIdle || state.Upstream is { IsStreaming: true })
-            && FindFollowed(view, standby) == source.Id
+            && (FindFollowed(view, standby) ?? (mayBeIdle ? FindLastSource(standby, last) : null)) == source.Id
             && last.Lsn.BytesSince(state.Lsn) <= lagMax
             && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == source.Id)
         );
     }
 
-    /// <summary>
-    /// A probe during the shutdown of a primary can end the proof that a standby follows it. Without a stream, its last
-    /// source then counts.
-    /// </summary>
     static InstanceId? FindFollowed(ClusterView view, Member standby) =>
-        view.Replication.RootOf(standby)?.Id
-        ?? standby.LastKnown?.FollowedPrimary
-        ?? (standby.State!.Upstream is { IsStreaming: true } ? null : standby.LastKnown?.Source);
+        view.Replication.RootOf(standby)?.Id ?? standby.LastKnown?.FollowedPrimary;
+
+    /// <summary>
+    /// A probe during the shutdown of a primary can end the proof that a standby follows it. Its last source then
+    /// counts, unless it receives another timeline.
+    /// </summary>
+    static InstanceId? FindLastSource(Member standby, LastKnownState primary) =>
+        standby.State!.Upstream is { IsStreaming: true } && standby.State.Timeline != primary.Timeline
+            ? null
+            : standby.LastKnown?.Source;
 
     static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
     {

@@ -122,6 +122,20 @@ public sealed class PrimarySuccessionTests
         Assert.Empty(routing.Replicas(step.View, 1024));
     }
 
+    [Theory]
+    [InlineData("tl=3", 1)]
+    [InlineData("tl=7", 0)]
+    public void Standby_StreamsThroughAProxyWhileItsPrimaryShutsDown_StaysRoutedOnThatTimeline(
+        string timeline,
+        int count
+    )
+    {
+        var step = _cluster.Look("a shutting-down", $"b standby of=a via=orders-rw {timeline}", "c refused");
+
+        var routing = ClientRouting.Of(step.View, step.State.Incidents, _succession);
+        Assert.Equal(count, routing.Replicas(step.View, 1024, acceptsLast: true).Count());
+    }
+
     [Fact]
     public void Split_PatroniIsNotConfigured_RoutesToThePrimaryUnderPatroni() =>
         Assert.Equal("b []", Poll($"{Promoted} patroni", "a primary tl=3 lsn=0/5300", "c refused"));

@@ -129,10 +129,8 @@ public sealed class ProtectionTests : IAsyncLifetime
         await Lab.StopAsync(1, Cancellation);
 
         await service.PageShowsAsync("/api/v1/clusters/orders", "no-primary");
-        await LabPolling.UntilAsync(async () =>
-            !await service.RoutesAsync("replica/node-2")
-            && await service.RoutesAsync("replica/node-2?unknown=last&lag=16 MB")
-        );
+        Assert.True(await service.RoutesAsync("replica/node-2?unknown=last&lag=16 MB"));
+        Assert.False(await service.RoutesAsync("replica/node-2"));
     }
 
     /// <summary>
