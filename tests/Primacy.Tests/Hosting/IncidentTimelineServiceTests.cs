@@ -17,7 +17,7 @@ public sealed class IncidentTimelineServiceTests(ServiceLab fixture) : IClassFix
     {
         await using var receiver = await RecordingReceiver.Start();
         using var directory = new TemporaryDirectory();
-        await fixture.ConfigureAsync(directory, receiver);
+        await fixture.ConfigureAsync(directory, receiver, timeout: "10s");
         var key = "";
         IReadOnlyList<string> before = [];
         using (var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
@@ -79,8 +79,7 @@ public sealed class IncidentTimelineServiceTests(ServiceLab fixture) : IClassFix
     static void AssertComplete(IReadOnlyList<string> timeline)
     {
         var text = string.Join('\n', timeline);
-        // On a busy machine, the probe at the moment of the promotion may fail.
-        Assert.Matches("was promoted and accepts writes, on timeline 2|it is a primary on timeline 2", text);
+        Assert.Matches("was promoted and accepts writes, on timeline 2", text);
         Assert.Matches("seen Votes for the primary to keep:", text);
         Assert.Matches("harm Writes on each side so far:", text);
         Assert.Matches("phase Firing: ", text);

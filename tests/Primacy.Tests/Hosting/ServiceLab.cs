@@ -32,7 +32,7 @@ public sealed class ServiceLab : IAsyncLifetime
     }
 
     /// <summary>Writes a configuration with a receiver and an API token.</summary>
-    internal async Task ConfigureAsync(TemporaryDirectory directory, RecordingReceiver receiver)
+    internal async Task ConfigureAsync(TemporaryDirectory directory, RecordingReceiver receiver, string timeout = "2s")
     {
         var instances = string.Join(", ", Lab.Instances.Select(one => $"\"127.0.0.1:{one.Port}\""));
         var cancellation = TestContext.Current.CancellationToken;
@@ -45,7 +45,7 @@ public sealed class ServiceLab : IAsyncLifetime
             notify: [{ webhook: {{receiver.Url}} }]
             web: { tokens: [{ name: tester, file: token }] }
             clusters:
-              - { name: orders, instances: [{{instances}}], user: primacy }
+              - { name: orders, instances: [{{instances}}], user: primacy, timeout: {{timeout}} }
             """,
             cancellation
         );

@@ -33,10 +33,9 @@ public sealed class RepeatTests : IAsyncLifetime
     {
         Run();
         await FireAsync();
-        _time.Advance(TimeSpan.FromMinutes(59));
-        Assert.Single(Target.Posts);
+        _time.Advance(TimeSpan.FromMinutes(55));
 
-        await AdvanceUntilSentAsync(2);
+        Assert.True(await TimeUntilSentAsync(2) >= TimeSpan.FromMinutes(5));
         Assert.Contains("[STILL FIRING] orders", Target.Posts[1].Body, StringComparison.Ordinal);
         await AdvanceUntilSentAsync(3);
         Assert.Single(_harness.Records);

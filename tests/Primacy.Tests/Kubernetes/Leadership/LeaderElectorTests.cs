@@ -44,7 +44,7 @@ public sealed class LeaderElectorTests(ControlPlaneFixture kube) : IAsyncDisposa
         var plane = await kube.StartedAsync();
         var ns = await kube.NamespaceAsync();
         for (var number = 0; number < 3; number++)
-            Start(plane, ns, number, leave: Cancellation);
+            Start(plane, ns, number, 2 * Duration, Cancellation);
         var leader = await LeaderAsync();
         for (var round = 0; round < 3; round++)
         {
@@ -57,8 +57,7 @@ public sealed class LeaderElectorTests(ControlPlaneFixture kube) : IAsyncDisposa
                 "the former leader follows"
             );
         }
-        // One change per round, and one more if a busy machine delayed a leader for a whole lease.
-        Assert.InRange(_electors[leader].Transitions, 3, 6);
+        Assert.Equal(3, _electors[leader].Transitions);
     }
 
     [Fact]
