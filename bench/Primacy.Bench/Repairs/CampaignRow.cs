@@ -35,8 +35,7 @@ internal sealed record CampaignRow(Scenario Scenario, bool IsCompared)
             .. returns is [] ? [] : (string[])[Summary(returns)],
             "",
             "Pairs are: the manager alone → with `protect`. Commits and outages are counted from the promotion, and in",
-            "brackets from the fault if that differs. \"Died\" are commits of a server that was killed, and replaced before it",
-            "ran again.",
+            "brackets from the fault if that differs.",
         ];
         return string.Join('\n', lines);
     }
@@ -58,12 +57,7 @@ internal sealed record CampaignRow(Scenario Scenario, bool IsCompared)
         [
             Scenario.Name,
             Pair(run => WithTotal($"{run.MissingAfterPromotion.Count}", $"{run.Missing.Count}")),
-            Protect switch
-            {
-                null or { Survivor: null } => "–",
-                { Unreadable: 0 } => $"{Protect.Unexported}",
-                _ => $"{Protect.Unexported}; {Protect.Unreadable} died, {Protect.UnreadableInWal} of them in the WAL",
-            },
+            Protect is { Survivor: not null } ? $"{Protect.Unexported}" : "–",
             Pair(run => WithTotal($"{run.OutageAfterPromotion:0.0}", $"{run.Outage:0.0}")),
             Pair(run => run.SecondsToLastCommit is { } seconds ? $"{seconds:0.0}" : "–"),
             Pair(run => $"{run.OperatorActions.Count}"),

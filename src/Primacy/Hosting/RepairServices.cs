@@ -65,6 +65,8 @@ internal static class RepairServices
         services.AddSingleton(new SplitStore(options.StateDirectory, options.Splits));
         services.AddSingleton<SplitRowExport>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
+        services.AddSingleton<RecordedRowExport>();
+        services.AddLoop<RecordedRowExport>((export, stop) => export.RunAsync(stop));
         services.AddSingleton<SplitRecorder>();
         services.AddLoop<SplitRecorder>((recorder, stop) => recorder.RunAsync(stop));
     }

@@ -18,14 +18,8 @@ internal sealed record RunResult
     /// <summary>The missing commits that were acknowledged after the first promotion.</summary>
     public IReadOnlyList<Acknowledgement> MissingAfterPromotion { get; init; } = [];
 
-    /// <summary>Missing commits that are in no export, without <see cref="Unreadable"/>.</summary>
+    /// <summary>Missing commits that are in no export.</summary>
     public int Unexported { get; init; }
-
-    /// <summary>Missing commits in no export whose server died, and was replaced before it ran again.</summary>
-    public int Unreadable { get; init; }
-
-    /// <summary>The commits of <see cref="Unreadable"/> that are in Primacy's recording of the WAL.</summary>
-    public int UnreadableInWal { get; init; }
 
     /// <summary>The longest time without a commit through a router, in seconds.</summary>
     public double Outage { get; init; }
@@ -59,20 +53,12 @@ internal sealed record RunResult
         var all = run.Clients.SelectMany(client => client.Acknowledgements).ToList();
         var missing = all.Where(one => !rows.Contains(one.Mark)).ToList();
         var exported = run.Primacy?.ExportedMarks() ?? [];
-        var unexported = missing
-            .Where(one => !exported.Contains(one.Mark))
-            .ToLookup(one => IsUnreadable(one, run, starts));
-        var unreadable = unexported[true].Select(one => one.Mark).ToList();
         var gaps = Gaps(run, promotions, end);
         return new RunResult
         {
             Missing = missing,
             MissingAfterPromotion = [.. missing.Where(one => one.At > promotions.FirstOrDefault())],
-            Unexported = unexported[false].Count(),
-            Unreadable = unreadable.Count,
-            UnreadableInWal = run.Primacy is null
-                ? 0
-                : unreadable.Count - RecordedWal.CountMissing(run.Primacy.StateDirectory, unreadable),
+            Unexported = missing.Count(one => !exported.Contains(one.Mark)),
             Outage = gaps.Max(gap => gap.Seconds),
             OutageAfterPromotion = gaps.Max(gap => gap.Seconds - gap.Failover),
             WaitedForPromotion = gaps.Any(gap => gap.Failover > PauseSeconds),
@@ -108,19 +94,6 @@ internal sealed record RunResult
 
     static bool IsAboutOutage(TimelineEvent page, StackRun run) =>
         page.At > run.OutageAt && !page.Text.Contains("MultiplePrimaries", StringComparison.Ordinal);
-
-    /// <summary>Returns true if the server was killed after a commit, and next started as a standby or never.</summary>
-    static bool IsUnreadable(Acknowledgement commit, StackRun run, IReadOnlyList<ServerStart> starts)
-    {
-        var next = starts.FirstOrDefault(start => start.Node == commit.Server && start.At > commit.At);
-        // A client may log its last acknowledgement shortly after the kill.
-        return next?.Kind is not StartKind.Primary
-            && run.Crashes.Any(crash =>
-                crash.Node == commit.Server
-                && crash.At > commit.At - PauseSeconds
-                && crash.At < (next?.At ?? double.MaxValue)
-            );
-    }
 
     /// <summary>Returns the times between commits through a router, and how much of each was a failover.</summary>
     static List<(double Seconds, double Failover)> Gaps(StackRun run, List<double> promotions, double end)

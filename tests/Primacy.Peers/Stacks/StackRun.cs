@@ -32,9 +32,6 @@ internal sealed class StackRun : IAsyncDisposable
     /// <summary>The times of the faults that the manager has to answer.</summary>
     public List<double> Faults { get; } = [];
 
-    /// <summary>The times at which servers were killed.</summary>
-    public List<(double At, string Node)> Crashes { get; } = [];
-
     /// <summary>The moment from which db1 could be known as returned or passed over; null if it never was.</summary>
     public double? SupersededAt { get; set; }
 
@@ -114,7 +111,6 @@ internal sealed class StackRun : IAsyncDisposable
     {
         Fault(isWholeHost ? $"the host {node} fails" : $"PostgreSQL on {node} is killed");
         await (isWholeHost ? Hosts.PowerOffAsync(node) : Hosts.KillAsync(node, "postgres"));
-        Crashes.Add((Timeline.Now, node));
     }
 
     /// <summary>Returns the first promotion since the last fault, if there is one.</summary>

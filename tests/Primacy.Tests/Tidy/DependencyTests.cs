@@ -12,9 +12,11 @@ public sealed partial class DependencyTests
         "System",
         "System.Buffers",
         "System.Buffers.Binary",
+        "System.Buffers.Binary.BinaryPrimitives",
         "System.Collections",
         "System.Collections.Immutable",
         "System.Diagnostics",
+        "System.FormattableString",
         "System.Globalization",
         "System.Numerics",
         "System.Runtime.CompilerServices",
@@ -24,6 +26,7 @@ public sealed partial class DependencyTests
         "System.Runtime.Intrinsics",
         "System.Runtime.Intrinsics.X86",
         "System.Text",
+        "System.Text.Json",
         "System.Text.RegularExpressions",
     ];
 

@@ -34,16 +34,16 @@ internal static class RowJson
         foreach (var (index, column) in columns.Index())
         {
             json.WritePropertyName(column.Name);
-            WriteValue(json, column, row[index]);
+            WriteValue(json, row[index], column.IsNumberOrBoolean);
         }
         json.WriteEndObject();
     }
 
-    static void WriteValue(Utf8JsonWriter json, RowColumn column, string? value)
+    public static void WriteValue(Utf8JsonWriter json, string? value, bool isNumberOrBoolean)
     {
         if (value is null)
             json.WriteNullValue();
-        else if (!column.IsNumberOrBoolean)
+        else if (!isNumberOrBoolean)
             json.WriteStringValue(value);
         else if (value is "t" or "f")
             json.WriteBooleanValue(value == "t");

@@ -185,7 +185,8 @@ internal sealed class BranchDirectory
     }
 
     /// <summary>Updates the manifests of recordings that were in progress when the last process ended.</summary>
-    public static void CloseInterrupted(string root, DateTimeOffset now)
+    /// <param name="closed">Gets the directory of each.</param>
+    public static void CloseInterrupted(string root, DateTimeOffset now, Action<string>? closed = null)
     {
         if (!Directory.Exists(root))
             return;
@@ -205,6 +206,7 @@ internal sealed class BranchDirectory
                                 "Primacy was stopped during the recording. The files may contain more than is stated here.",
                         }
                     );
+                    closed?.Invoke(directory);
                 }
             }
             // The recording itself is intact, and a broken manifest must not prevent the start.

@@ -14,7 +14,7 @@ internal sealed partial class SplitRecorder(
     ServerLookup lookup,
     RepairPolicy policy,
     SplitStore store,
-    SplitRowExport rows,
+    RecordedRowExport rows,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
@@ -33,7 +33,7 @@ internal sealed partial class SplitRecorder(
     /// <summary>Records until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
+        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow(), rows.Add));
         using var timer = new PeriodicTimer(PollInterval, time);
         await using var stopped = stoppingToken.Register(timer.Dispose);
         var expiredAt = time.GetTimestamp();
@@ -109,6 +109,8 @@ internal sealed partial class SplitRecorder(
             LogEnded(target.Cluster, target.Instance, why);
         }
         CleanUp(() => recording.End(state, why));
+        if (recording.Directory is { } directory)
+            rows.Add(directory);
     }
 
     async Task RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)

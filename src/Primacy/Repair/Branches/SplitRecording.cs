@@ -15,7 +15,7 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
     : IDisposable
 {
     /// <summary>Transactions that commit after the fork may have changed rows before it.</summary>
-    const ulong SegmentsBeforeFork = 2;
+    public const ulong SegmentsBeforeFork = 2;
 
     /// <summary>WAL senders that are left to standbys and repairs.</summary>
     const int SpareSenders = 3;
@@ -32,6 +32,9 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
     BranchArchive? _archive;
     Lsn _position;
     long _bytes;
+
+    /// <summary>The directory of the files; null while nothing is recorded.</summary>
+    public string? Directory => _archive?.Directory;
 
     /// <summary>
     /// Records until the server has shut down. After an error of the connection, another call continues the recording.

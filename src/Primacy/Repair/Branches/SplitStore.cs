@@ -66,22 +66,31 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options)
     /// <summary>
     /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.
     /// </summary>
-    public RecordedWal Find(InstanceId instance, WalServerInfo server)
+    public RecordedWal Find(InstanceId instance, WalServerInfo server) =>
+        new(FindSegments(instance, server, withPartial: false), server.SegmentBytes);
+
+    /// <summary>Returns the recorded files of a postmaster, by the position of their start.</summary>
+    /// <param name="withPartial">True to include the last segment of a recording, which ends with zeros.</param>
+    public Dictionary<Lsn, string> FindSegments(InstanceId instance, WalServerInfo server, bool withPartial)
     {
         var segments = new Dictionary<Lsn, string>();
         try
         {
+            // A later recording has more of a segment than the one that it continues.
             var files =
                 from directory in List(Root).SelectMany(List)
+                let manifest = BranchDirectory.ReadManifest(directory)
                 where
-                    BranchDirectory.ReadManifest(directory) is { } manifest
+                    manifest is not null
                     && (manifest.Instance, manifest.SystemIdentifier, manifest.ServerStartedAt, manifest.Timeline)
                         == (instance.Name, server.System, server.StartedAt, server.Timeline?.Value)
                 from file in Directory.GetFiles(directory)
+                orderby Path.HasExtension(file) descending, manifest.BeganAt
                 select file;
             foreach (var file in files)
             {
-                if (WalSegmentWriter.ParseFileName(Path.GetFileName(file), server.SegmentBytes) is { } start)
+                var name = withPartial ? Path.GetFileNameWithoutExtension(file) : Path.GetFileName(file);
+                if (WalSegmentWriter.ParseFileName(name, server.SegmentBytes) is { } start)
                     segments[start] = file;
             }
         }
@@ -89,7 +98,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options)
         {
             // Other users than that of the service read from the servers only.
         }
-        return new RecordedWal(segments, server.SegmentBytes);
+        return segments;
     }
 
     /// <summary>Deletes what was last written before the retention time, except for clusters that are split.</summary>

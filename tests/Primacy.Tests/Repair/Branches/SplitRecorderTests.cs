@@ -131,7 +131,15 @@ public sealed class SplitRecorderTests : IDisposable
         return servers;
     }
 
-    Task<WatchHost> WatchAsync(WalEvidenceLab servers, SplitOptions splits, RepairMode mode = RepairMode.Observe)
+    Task<WatchHost> WatchAsync(WalEvidenceLab servers, SplitOptions splits, RepairMode mode = RepairMode.Observe) =>
+        WatchAsync(servers, _state.Path, splits, mode);
+
+    internal static Task<WatchHost> WatchAsync(
+        WalEvidenceLab servers,
+        string state,
+        SplitOptions splits,
+        RepairMode mode = RepairMode.Observe
+    )
     {
         var instances = servers.Lab.Instances.Select(one => new InstanceOptions(
             new Instance(new InstanceId(one.Name), one.Host, one.RealPort),
@@ -150,7 +158,7 @@ public sealed class SplitRecorderTests : IDisposable
                     },
                 ],
                 Splits = splits,
-                StateDirectory = _state.Path,
+                StateDirectory = state,
                 Listen = null,
             },
             _ => _ => Task.FromResult<IReadOnlyList<string>>([]),

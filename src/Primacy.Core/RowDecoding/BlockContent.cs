@@ -1,0 +1,81 @@
+using Primacy.Wal;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>What a record contains for one block. See access/xlogrecord.h of PostgreSQL.</summary>
+/// <param name="Id">The number of the block in its record.</param>
+/// <param name="Image">The stored image of the page after the change; empty without one.</param>
+internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHeader Header, byte[] Image, byte[] Data)
+{
+    const byte BlocksMax = 32;
+    const byte Origin = 253;
+    const byte TopTransaction = 252;
+    const byte HasImage = 0x10;
+
+    /// <summary>Returns the blocks of a complete record.</summary>
+    public static List<BlockContent> Of(in WalRecord record)
+    {
+        var content = record.Bytes[WalRecord.HeaderBytes..];
+        var cursor = new ByteCursor(content);
+        var end = WalRecordContent.Of(record).Main.Length;
+        var headers = new List<(byte Id, BlockReference Reference, ImageHeader Image)>();
+        var (block, bytes) = (default(BlockReference), 0);
+        while (
+            cursor.Left > bytes + end && cursor.TryRead(out byte id) && id is <= BlocksMax or Origin or TopTransaction
+        )
+        {
+            var header = content[^cursor.Left..];
+            if (id > BlocksMax)
+                _ = cursor.Skip(id == Origin ? (ulong)sizeof(ushort) : sizeof(uint));
+            else if (BlockReference.TryRead(ref cursor, record.Format, block.File, out block))
+            {
+                headers.Add((id, block, (header[0] & HasImage) == 0 ? default : ImageHeader.Read(header[3..])));
+                bytes += (int)block.Bytes;
+            }
+        }
+        var payload = content[^(bytes + end)..];
+        var blocks = new List<BlockContent>(headers.Count);
+        foreach (var (id, reference, image) in headers)
+        {
+            var data = payload[image.Length..(int)reference.Bytes];
+            blocks.Add(new(id, reference, image, payload[..image.Length].ToArray(), data.ToArray()));
+            payload = payload[(int)reference.Bytes..];
+        }
+        return blocks;
+    }
+
+    /// <summary>Returns the page of the image; null if it is compressed with zstd.</summary>
+    public byte[]? RestorePage(WalFormat format)
+    {
+        var method = Header.Flags & format.CompressionFlags;
+        var length = method == 0 ? Image.Length : WalReader.PageBytes - Header.CompressedHoleLength;
+        var stored = method switch
+        {
+            0 => Image,
+            // The flag of pglz has moved in PostgreSQL 15.
+            0x02 or 0x04 => Decompression.Pglz(Image, length),
+            0x08 => Decompression.Lz4(Image, length),
+            _ => null,
+        };
+        if (stored is null)
+            return null;
+        var page = new byte[WalReader.PageBytes];
+        stored.AsSpan(..Header.HoleOffset).CopyTo(page);
+        stored.AsSpan(Header.HoleOffset).CopyTo(page.AsSpan(^(length - Header.HoleOffset)));
+        return page;
+    }
+}
+
+/// <summary>Describes a page image, which lacks the unused middle of its page.</summary>
+/// <param name="CompressedHoleLength">The size of that hole; valid only if the image is compressed.</param>
+internal readonly record struct ImageHeader(ushort Length, ushort HoleOffset, byte Flags, ushort CompressedHoleLength)
+{
+    const byte HasHole = 1;
+
+    public static ImageHeader Read(ReadOnlySpan<byte> bytes)
+    {
+        var cursor = new ByteCursor(bytes);
+        _ = cursor.TryRead(out ushort length) & cursor.TryRead(out ushort offset) & cursor.TryRead(out byte flags);
+        return new(length, offset, flags, (flags & HasHole) != 0 && cursor.TryRead(out ushort hole) ? hole : default);
+    }
+}

@@ -1,0 +1,152 @@
+using Primacy.RowComparison;
+using Primacy.Wal;
+using static System.Buffers.Binary.BinaryPrimitives;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>
+/// The second pass over a recorded branch: finds the stored form of each row that a committed transaction changed. See
+/// access/heapam_xlog.h of PostgreSQL.
+/// </summary>
+/// <remarks>
+/// A record has the new row, but leaves out what it shares with the old one. So rows are remembered, from records and
+/// from the page images that follow each checkpoint. They begin at t_infomask2, as in records.
+/// </remarks>
+/// <param name="files">The files whose rows are needed.</param>
+internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile> files)
+{
+    /// <summary>The size of t_infomask2, t_infomask and t_hoff.</summary>
+    public const int RowHeaderBytes = 5;
+
+    /// <summary>The size of the fields that precede them on a page.</summary>
+    const int SkippedBytes = 18;
+
+    const int PageHeaderBytes = 24;
+    const long RememberedBytesMax = 64 << 20;
+    const int BytesPerEntry = 80;
+
+    readonly Dictionary<(RelationFile, RowPosition), byte[]> _rows = [];
+    long _rememberedBytes;
+
+    /// <summary>Returns the offset of the first value in a row.</summary>
+    public static int FindData(ReadOnlySpan<byte> row) => row[RowHeaderBytes - 1] - SkippedBytes;
+
+    /// <summary>Returns the committed changes of a record.</summary>
+    public List<StoredChange> Decode(in WalRecord record)
+    {
+        if (_rememberedBytes > RememberedBytesMax)
+            Forget();
+        var changes = new List<StoredChange>();
+        var content = WalRecordContent.Of(record);
+        if (!record.IsComplete || content.Relation == 0)
+            return changes;
+        var blocks = files.Contains(content.First.File) ? BlockContent.Of(record) : [];
+        foreach (var block in blocks.Where(block => block.Image.Length > 0 && block.Reference.Fork == 0))
+            Remember(block.Reference, block.RestorePage(record.Format));
+        var operation = record.Operation & HeapRecord.Operations;
+        if (record.ResourceManager is ResourceManager.Heap2 && operation == HeapRecord.MultiInsert)
+            AddInserted(record, content, blocks.FirstOrDefault(), changes);
+        else if (record.ResourceManager is ResourceManager.Heap)
+            AddChanged(operation, content, blocks.FirstOrDefault(), changes);
+        if (!survey.Commits.TryGetValue(record.TransactionId, out var commit))
+            changes.Clear();
+        return changes.ConvertAll(change => change with { Commit = commit });
+    }
+
+    void AddChanged(int operation, in WalRecordContent content, BlockContent? block, List<StoredChange> changes)
+    {
+        var (file, number) = (content.First.File, content.First.Block);
+        var former = content.Second is { File.Number: not 0, Fork: 0 } ? content.Second.Block : number;
+        if (!HeapRecord.TryRead(operation, content.Main, former, number, out var from, out var to))
+            return;
+        var old = _rows.GetValueOrDefault((file, from));
+        if (operation == HeapRecord.Delete)
+        {
+            changes.Add(new(file, RowOperation.Delete, old, null));
+            return;
+        }
+        var isInsert = operation == HeapRecord.Insert;
+        if (block is { Data.Length: > 0 })
+            Remember(file, to, isInsert ? block.Data : Assemble(block.Data, flags: content.Main[7], old));
+        var row = _rows.GetValueOrDefault((file, to));
+        changes.Add(new(file, isInsert ? RowOperation.Insert : RowOperation.Update, old, row));
+    }
+
+    void AddInserted(in WalRecord record, in WalRecordContent content, BlockContent? block, List<StoredChange> changes)
+    {
+        var offsets = HeapRecord.ReadOffsets(record, content.Main, out var count);
+        for (var (i, at) = (0, 0); i < count; i++)
+        {
+            var offset = offsets.IsEmpty ? (ushort)(i + 1) : ReadUInt16LittleEndian(offsets[(2 * i)..]);
+            var (file, position) = (content.First.File, new RowPosition(content.First.Block, offset));
+            if (block is { Data: [_, ..] data })
+            {
+                var end = at + sizeof(ushort) + RowHeaderBytes + ReadUInt16LittleEndian(data.AsSpan(at));
+                Remember(file, position, data[(at + sizeof(ushort))..end]);
+                at = StoredValue.Align(end, sizeof(ushort));
+            }
+            changes.Add(new(file, RowOperation.Insert, null, _rows.GetValueOrDefault((file, position))));
+        }
+    }
+
+    /// <summary>Adds the first and last bytes that an update has not changed; null if they are unknown.</summary>
+    static byte[]? Assemble(ReadOnlySpan<byte> data, byte flags, byte[]? old)
+    {
+        var cursor = new ByteCursor(data);
+        var prefix = (flags & 0x20) != 0 && cursor.TryRead(out ushort first) ? first : 0;
+        var suffix = (flags & 0x40) != 0 && cursor.TryRead(out ushort last) ? last : 0;
+        var row = data[^cursor.Left..];
+        if (prefix + suffix == 0)
+            return row.ToArray();
+        if (old is null)
+            return null;
+        var values = FindData(row);
+        return [.. row[..values], .. old.AsSpan(FindData(old), prefix), .. row[values..], .. old.AsSpan(^suffix)];
+    }
+
+    /// <param name="page">Null if the image cannot be read. What was known of the page may be outdated then.</param>
+    void Remember(BlockReference block, byte[]? page)
+    {
+        const int RowsPerPageMax = 291;
+        var count = page is null ? RowsPerPageMax : (ReadUInt16LittleEndian(page.AsSpan(12)) - PageHeaderBytes) / 4;
+        for (var i = 0; i < count; i++)
+        {
+            var item = page is null ? 0 : (int)ReadUInt32LittleEndian(page.AsSpan(PageHeaderBytes + 4 * i));
+            var (start, isInUse, length) = (item & 0x7FFF, (item >> 15 & 3) == 1, item >>> 17);
+            var row = isInUse ? page![(start + SkippedBytes)..(start + length)] : null;
+            Remember(block.File, new RowPosition(block.Block, (ushort)(i + 1)), row);
+        }
+    }
+
+    void Remember(RelationFile file, RowPosition position, byte[]? row)
+    {
+        if (_rows.Remove((file, position), out var former))
+            _rememberedBytes -= former.Length + BytesPerEntry;
+        if (row is null)
+            return;
+        _rows.Add((file, position), row);
+        _rememberedBytes += row.Length + BytesPerEntry;
+    }
+
+    void Forget()
+    {
+        _rows.Clear();
+        _rememberedBytes = 0;
+    }
+}
+
+/// <summary>The kind of a change.</summary>
+internal enum RowOperation
+{
+    Insert,
+    Update,
+    Delete,
+}
+
+/// <summary>The change of a row, in its stored form.</summary>
+/// <param name="Old">Null for an insert, and if the WAL does not have it.</param>
+/// <param name="New">Null for a delete, and if the WAL does not have it.</param>
+internal sealed record StoredChange(RelationFile File, RowOperation Operation, byte[]? Old, byte[]? New)
+{
+    public RecordedCommit Commit { get; init; }
+}

@@ -1,0 +1,145 @@
+using Primacy.Analysis;
+using Primacy.Wal;
+using static System.Buffers.Binary.BinaryPrimitives;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>Turns stored rows into names and values, by the catalog of another server of the cluster.</summary>
+/// <param name="tables">The relations that were there at the fork.</param>
+internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> tables)
+{
+    const uint PgAttribute = 1249;
+    const uint PgEnum = 3501;
+    const int ChunksMax = 50_000;
+
+    /// <summary>The chunks of large values, which precede the row that points to them.</summary>
+    readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
+
+    readonly HashSet<(string Database, uint Oid)> _withNewColumns = [];
+    readonly Dictionary<string, int> _skipped = [];
+    readonly SortedSet<string> _notes = new(StringComparer.Ordinal);
+
+    /// <summary>Everything that was not printed, one sentence each.</summary>
+    public IEnumerable<string> Gaps =>
+        _skipped.Select(one => $"{HumanReadable.Count(one.Value, "change")} of {one.Key}.").Concat(_notes);
+
+    /// <summary>Returns null for a change that is not one of a user's table, or cannot be printed.</summary>
+    public PrintedChange? Print(StoredChange change)
+    {
+        if (!tables.TryGetValue(change.File, out var table))
+            return Skip("tables that were created, truncated, rewritten or dropped since the fork");
+        if (table.Kind is not StoredTableKind.Table)
+        {
+            if (change is { Operation: RowOperation.Insert, New: { } row })
+                Note(table, row.AsSpan(RowDecoder.FindData(row)));
+            return null;
+        }
+        var name = $"{table.Name} in database {table.Database}";
+        if (!table.IsReadable)
+            return Skip($"{name}, which Primacy's role may not read");
+        if (_withNewColumns.Contains((table.Database, table.Oid)))
+            return Skip($"{name}, which got a column since the fork");
+        if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
+            return Skip($"{name} whose values are not in the recorded WAL");
+        try
+        {
+            return new(table, Print(table, change.Old), Print(table, change.New));
+        }
+        catch (Exception e) when (e is IndexOutOfRangeException or ArgumentException or OverflowException)
+        {
+            return Skip($"{name} whose rows have an unknown layout");
+        }
+    }
+
+    /// <summary>Remembers a new chunk, column or label.</summary>
+    void Note(StoredTable table, ReadOnlySpan<byte> values)
+    {
+        if (_chunks.Count == ChunksMax)
+        {
+            _chunks.Clear();
+            _notes.Add("Values of more than 100 MB are left out of their rows.");
+        }
+        if (table.Kind is StoredTableKind.Toast)
+            _chunks[(table.Oid, ReadUInt32LittleEndian(values), ReadInt32LittleEndian(values[4..]))] = StoredValue
+                .Unpack(values[8..])
+                .ToArray();
+        else if (table.Oid == PgAttribute)
+            _withNewColumns.Add((table.Database, ReadUInt32LittleEndian(values)));
+        else if (table.Oid == PgEnum)
+            table.Values.ForgetLabel(ReadUInt32LittleEndian(values));
+    }
+
+    /// <summary>Leaves out dropped columns, and large values that the change has not written.</summary>
+    List<(StoredColumn Column, string? Value)>? Print(StoredTable table, byte[]? row)
+    {
+        if (row is null)
+            return null;
+        var (count, hasNulls) = (ReadUInt16LittleEndian(row) & 0x07FF, (row[2] & 1) != 0);
+        var data = row.AsSpan(RowDecoder.FindData(row));
+        var (values, offset) = (new List<(StoredColumn Column, string? Value)>(), 0);
+        foreach (var (i, column) in table.Columns.Take(count).Index())
+        {
+            if (hasNulls && (row[RowDecoder.RowHeaderBytes + i / 8] >> i % 8 & 1) == 0)
+            {
+                values.Add((column, null));
+                continue;
+            }
+            var value = StoredValue.Take(data, ref offset, column.Type);
+            if (column.IsDropped)
+                continue;
+            if (column.Type.Length >= 0 || !StoredValue.IsPointer(value))
+                values.Add((column, Print(table, column, column.Type.Length < 0 ? StoredValue.Unpack(value) : value)));
+            else if (StoredValue.Fetch(value, TakeChunk) is { } content)
+                values.Add((column, Print(table, column, content)));
+        }
+        return values.FindAll(value => !value.Column.IsDropped);
+    }
+
+    string Print(StoredTable table, StoredColumn column, ReadOnlySpan<byte> value)
+    {
+        if (table.Values.Print(column.Type, value) is { } text)
+            return text;
+        _notes.Add($"Values of {table.Name}.{column.Name} in database {table.Database} are given as stored bytes.");
+        return ValuePrinter.PrintBytes(value);
+    }
+
+    byte[]? TakeChunk(uint table, uint value, int number) =>
+        _chunks.Remove((table, value, number), out var chunk) ? chunk : null;
+
+    PrintedChange? Skip(string what)
+    {
+        _skipped[what] = _skipped.GetValueOrDefault(what) + 1;
+        return null;
+    }
+}
+
+/// <summary>The purpose of a relation.</summary>
+internal enum StoredTableKind
+{
+    Table,
+    Toast,
+
+    /// <summary>A catalog or a materialized view.</summary>
+    Other,
+}
+
+/// <summary>A relation with the layout of its rows.</summary>
+/// <param name="Name">Its schema and name.</param>
+/// <param name="Values">Prints the values of its database.</param>
+internal sealed record StoredTable(string Database, uint Oid, string Name, StoredTableKind Kind, ValuePrinter Values)
+{
+    /// <summary>True if Primacy's role may read the rows.</summary>
+    public bool IsReadable { get; init; }
+
+    public List<StoredColumn> Columns { get; } = [];
+}
+
+/// <summary>A column. A dropped one still has values in older rows.</summary>
+internal sealed record StoredColumn(string Name, StoredType Type, bool IsDropped);
+
+/// <summary>The values of a row before and after a change; null where there are none.</summary>
+internal sealed record PrintedChange(
+    StoredTable Table,
+    List<(StoredColumn Column, string? Value)>? Old,
+    List<(StoredColumn Column, string? Value)>? New
+);
