@@ -27,6 +27,7 @@ internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSp
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
+        await CheckOwnersAsync("pgautofailover", "node", [], cancellation);
         var result = await Connection.QueryAsync(_query, cancellation);
         if (result.Rows.Count == 0)
             return empty with

@@ -40,6 +40,7 @@ internal sealed class RepmgrClient(
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
         const string NoNodes = "has no nodes: repmgr.nodes is empty; is this the database in repmgr.conf's conninfo?";
+        await CheckOwnersAsync("repmgr", "nodes", ["events", "repmgrd_is_paused"], cancellation);
         var result = await Connection.QueryAsync(Query, cancellation);
         if (result.Rows.Count == 0)
             return empty with { Error = NoNodes };

@@ -46,6 +46,21 @@ internal abstract class SqlManagerClient(
     /// <summary>Returns the description of an error that has a remedy; null for others.</summary>
     protected abstract string? Explain(Exception error);
 
+    /// <summary>Throws unless a table exists, and only trusted roles own it and the other objects of a query.</summary>
+    protected async Task CheckOwnersAsync(string schema, string table, string[] others, CancellationToken cancellation)
+    {
+        var sql = $"""
+            SELECT {ObjectOwners.FindUntrusted("n.oid", [table, .. others])}
+              FROM pg_namespace AS n JOIN pg_class AS t ON t.relnamespace = n.oid
+             WHERE n.nspname = '{schema}' AND t.relname = '{table}'
+            """;
+        var rows = (await Connection.QueryAsync(sql, cancellation)).Rows;
+        if (rows.Count == 0)
+            throw new ServerErrorException(SqlStates.UndefinedTable, $"{schema}.{table} does not exist");
+        if (rows[0] is [{ } owner])
+            throw ObjectOwners.Refusal(schema, owner, "give them to a superuser with ALTER ... OWNER TO");
+    }
+
     protected static bool IsTableMissing(Exception error) =>
         error is ServerErrorException { SqlState: SqlStates.UndefinedTable or SqlStates.InvalidSchemaName };
 

@@ -16,7 +16,15 @@ internal sealed class ScrapedServer(
     const string IdentificationSql =
         "SELECT current_setting('server_version_num'), CASE WHEN pg_catalog.pg_is_in_recovery() THEN 't' END";
 
-    const string ExtensionsSql = "SELECT extname, extnamespace::regnamespace FROM pg_catalog.pg_extension";
+    /// <summary>An old version of an extension may lack its function, which any role could then create.</summary>
+    static readonly string ExtensionsSql = $"""
+        SELECT e.extname, e.extnamespace::regnamespace, {ObjectOwners.FindUntrusted("e.extnamespace", [])}
+          FROM pg_extension AS e
+          JOIN pg_depend AS d ON (d.classid, d.refobjid, d.deptype) = ('pg_proc'::regclass, e.oid, 'e')
+          JOIN pg_proc AS p ON p.oid = d.objid AND p.pronamespace = e.extnamespace
+         WHERE (e.extname, p.proname) IN (('pg_stat_statements', 'pg_stat_statements'),
+                                          ('pg_buffercache', 'pg_buffercache_summary'))
+        """;
 
     const string OtherDatabasesSql = """
         SELECT datname FROM pg_catalog.pg_database
@@ -24,7 +32,7 @@ internal sealed class ScrapedServer(
         """;
 
     readonly Dictionary<string, PipelinedSession> _sessions = [];
-    readonly Dictionary<string, string> _extensionSchemas = [];
+    readonly Dictionary<string, (string Name, string? UntrustedOwner)> _extensionSchemas = [];
 
     public ServerVersion Version { get; private set; }
 
@@ -39,7 +47,17 @@ internal sealed class ScrapedServer(
 
     public bool IsExcluded(string database) => options.Databases.Exclude.Contains(database);
 
-    public string SchemaOf(string extension) => _extensionSchemas.GetValueOrDefault(extension, "pg_catalog");
+    public string SchemaOf(string extension) =>
+        _extensionSchemas.GetValueOrDefault(extension) switch
+        {
+            ({ } schema, { } owner) => throw ObjectOwners.Refusal(
+                schema,
+                owner,
+                "as a superuser, run CREATE SCHEMA stats; GRANT USAGE ON SCHEMA stats TO PUBLIC; "
+                    + $"ALTER EXTENSION {extension} SET SCHEMA stats"
+            ),
+            var (schema, _) => schema ?? "pg_catalog",
+        };
 
     /// <summary>
     /// Reads version, role, extensions and databases. Returns the error message if the server cannot be reached.
@@ -71,7 +89,7 @@ internal sealed class ScrapedServer(
         var extensions = new PipelinedQuery(
             "extensions",
             ExtensionsSql,
-            row => _extensionSchemas[row.Label(0)] = row.Label(1),
+            row => _extensionSchemas[row.Label(0)] = (row.Label(1), row.Text(2)),
             budget
         );
         _extensionSchemas.Clear();
