@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.IO.Enumeration;
 using System.Text.RegularExpressions;
 using Primacy.Notifications.Messages;
 using Primacy.Programs;
@@ -11,7 +12,7 @@ internal sealed partial class RepairCommand
 {
     const int OutputMax = 400;
 
-    /// <summary>Beginnings of the inherited environment variables. Others may hold passwords of Primacy.</summary>
+    /// <summary>The inherited environment variables; * ends a prefix. Others may hold passwords of Primacy.</summary>
     static readonly string[] Inherited =
     [
         "PATH",
@@ -19,10 +20,10 @@ internal sealed partial class RepairCommand
         "USER",
         "TZ",
         "TMPDIR",
-        "SSL_CERT_",
+        "SSL_CERT_*",
         "SSH_AUTH_SOCK",
-        "KUBE",
-        "DOTNET_ROOT",
+        "KUBE*",
+        "DOTNET_ROOT*",
     ];
 
     readonly string[] _words;
@@ -100,7 +101,7 @@ internal sealed partial class RepairCommand
             return StepResult.Failed($"{impossible.Reason} {impossible.Remedy}");
         var call = new ProgramCall(_words[0], _words[1..])
         {
-            Inherits = name => Inherited.Any(start => name.StartsWith(start, StringComparison.Ordinal)),
+            Inherits = name => Inherited.Any(one => FileSystemName.MatchesSimpleExpression(one, name, false)),
             // Ansible refuses to run with any other encoding.
             Variables = { ["LC_ALL"] = "C.UTF-8" },
             WorkingDirectory = "/",

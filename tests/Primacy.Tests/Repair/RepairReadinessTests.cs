@@ -89,6 +89,51 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task CheckCommand_WithoutLoginOrFromOtherSiteOrRepairOff_IsNotRun()
+    {
+        const string NotTried = "are not tried without a login";
+        using var files = new TemporaryDirectory();
+        var instances = string.Join(", ", _lab.Instances.Select(one => $"'127.0.0.1:{one.Port}'"));
+        await File.WriteAllTextAsync(files["token"], Hosting.WatchProcess.Token, Cancellation);
+        foreach (var isOff in (bool[])[true, false])
+        {
+            await File.WriteAllTextAsync(
+                files["primacy.yaml"],
+                $$"""
+                {{(isOff ? "repair: off" : "")}}
+                listen: 127.0.0.1:0
+                state: state
+                web: { tokens: [{ name: tester, file: token }] }
+                clusters:
+                  - name: orders
+                    instances: [{{instances}}]
+                    user: primacy
+                    password: '{{_lab.Password}}'
+                    repair: { checkCommand: [sh, -c, 'touch {{files["ran"]}}', '{host}'] }
+                """,
+                Cancellation
+            );
+            await using var host = await Hosting.InProcessService.StartAsync(files["primacy.yaml"]);
+            await Eventually.Holds(
+                () => host.Feed.Newest.GetValueOrDefault("orders") is { IsComplete: true },
+                "it has probed"
+            );
+            using var http = new HttpClient { BaseAddress = host.Address };
+            Task<string> CheckAsync() => http.GetStringAsync("/api/v1/clusters/orders/repair/readiness", Cancellation);
+
+            Assert.Contains(NotTried, await CheckAsync(), StringComparison.Ordinal);
+            http.DefaultRequestHeaders.Authorization = new("Bearer", Hosting.WatchProcess.Token);
+            http.DefaultRequestHeaders.Add("Sec-Fetch-Site", "cross-site");
+            Assert.Contains(NotTried, await CheckAsync(), StringComparison.Ordinal);
+            Assert.False(File.Exists(files["ran"]));
+
+            http.DefaultRequestHeaders.Remove("Sec-Fetch-Site");
+            Assert.Equal(isOff, (await CheckAsync()).Contains(NotTried, StringComparison.Ordinal));
+            Assert.Equal(!isOff, File.Exists(files["ran"]));
+        }
+    }
+
+    [Fact]
     public async Task Rows_AccessIsMissing_NamesEachRemedy()
     {
         await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: propose");

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Primacy.Postgres;
 using Primacy.Repair.Routers;
 using Primacy.Topology;
@@ -20,10 +21,22 @@ internal sealed class RepairReadinessCheck(
 
     readonly RejoinDryRun _dryRun = new(lookup, time);
 
-    public async Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation)
+    /// <summary>The last results of the configured commands.</summary>
+    readonly ConcurrentDictionary<
+        (string Cluster, InstanceId),
+        (RepairRequirement[] DryRun, RepairRequirement[] Host)
+    > _commands = new();
+
+    public Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation) =>
+        RunAsync(view, runsCommands: true, cancellation);
+
+    /// <param name="runsCommands">False to repeat the last results of the configured commands instead.</param>
+    public async Task<RepairReadiness> RunAsync(ClusterView view, bool runsCommands, CancellationToken cancellation)
     {
         var routing = CheckRouterAsync(view.Cluster, cancellation);
-        var members = await Task.WhenAll(view.Members.Select(one => CheckAsync(view, one, routing, cancellation)));
+        var members = await Task.WhenAll(
+            view.Members.Select(one => CheckAsync(view, one, routing, runsCommands, cancellation))
+        );
         var context = new AutomationContext(lookup.ModeOf(view.Cluster), lookup.OptionsOf(view.Cluster))
         {
             Managers = lookup.ManagersOf(view.Cluster),
@@ -38,6 +51,7 @@ internal sealed class RepairReadinessCheck(
         ClusterView view,
         Member member,
         Task<RepairRequirement[]> routing,
+        bool runsCommands,
         CancellationToken cancellation
     )
     {
@@ -52,28 +66,48 @@ internal sealed class RepairReadinessCheck(
         var mode = lookup.ModeOf(view.Cluster);
         var available = actions.QueryReadinessAsync(target, keep, cancellation);
         var settings = CheckSettingsAsync(target, cancellation);
-        var host = CheckHostAsync(target, cancellation);
-        var dryRun = _dryRun.CheckAsync(view, target, keep, cancellation);
+        var commands = runsCommands ? RunCommandsAsync(view, target, keep, cancellation) : Task.CompletedTask;
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
         var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         var exportsRows = mode is RepairMode.Protect;
+        await commands;
+        var (dryRun, host) = GetCommandResults(target);
         return new(
             member.Id,
             [
                 .. ways,
-                .. (await dryRun).Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
+                .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
                 .. await routing,
                 .. CheckManager(view, mode),
                 .. await settings,
-                .. await host,
+                .. host,
                 .. mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
                     ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
                     : (RepairRequirement[])[],
             ]
         );
     }
+
+    async Task RunCommandsAsync(
+        ClusterView view,
+        RepairTarget member,
+        RepairTarget keep,
+        CancellationToken cancellation
+    )
+    {
+        var host = CheckHostAsync(member, cancellation);
+        _commands[(view.Cluster, member.Instance)] = (
+            await _dryRun.CheckAsync(view, member, keep, cancellation),
+            await host
+        );
+    }
+
+    (RepairRequirement[] DryRun, RepairRequirement[] Host) GetCommandResults(RepairTarget member) =>
+        _commands.TryGetValue((member.Cluster, member.Instance), out var results) ? results
+        : lookup.OptionsOf(member.Cluster) is { CheckCommand.Count: 0, RejoinCommand.Count: 0 } ? ([], [])
+        : ([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
 
     RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>
         mode >= RepairMode.Fence && lookup.ManagersOf(view.Cluster).Check(view, mode) is { } objection

@@ -9,6 +9,7 @@ internal sealed class RepairReadinessMonitor(
     SnapshotFeed feed,
     ServerLookup lookup,
     RepairReadinessCheck check,
+    RepairPolicy policy,
     TimeProvider time
 )
 {
@@ -18,30 +19,31 @@ internal sealed class RepairReadinessMonitor(
     static readonly TimeSpan ReuseFor = TimeSpan.FromSeconds(3);
 
     readonly ConcurrentDictionary<string, RepairReadiness> _results = new();
-    readonly Dictionary<string, Task<RepairReadiness>> _checks = [];
+    readonly Dictionary<(string Cluster, bool IsTrusted), Task<RepairReadiness>> _checks = [];
     readonly Lock _gate = new();
 
     /// <summary>Returns the last result without querying a server; null if there is none.</summary>
     public RepairReadiness? GetLatest(string cluster) => _results.GetValueOrDefault(cluster);
 
     /// <summary>Returns a result that is at most seconds old.</summary>
-    public Task<RepairReadiness> CheckAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
+    /// <param name="isTrusted">False if the caller may not start the configured commands.</param>
+    public Task<RepairReadiness> CheckAsync(ClusterSnapshot snapshot, bool isTrusted, CancellationToken cancellation)
     {
+        var (key, runsCommands) = ((snapshot.Cluster, isTrusted), isTrusted && !policy.IsDisabled);
         lock (_gate)
         {
-            if (
-                !_checks.TryGetValue(snapshot.Cluster, out var last)
-                || (last.IsCompleted && IsOlder(snapshot.Cluster, ReuseFor))
-            )
-            {
-                // Callers share the check, so that none of them may cancel it. Its parts have timeouts.
-                _checks[snapshot.Cluster] = last = Task.Run(
+            // Callers share the check, so that none of them may cancel it. Its parts have timeouts.
+            if (IsDue(key, ReuseFor))
+                _checks[key] = Task.Run(
                     async () =>
-                        _results[snapshot.Cluster] = await check.RunAsync(snapshot.View, CancellationToken.None),
+                        _results[key.Cluster] = await check.RunAsync(
+                            snapshot.View,
+                            runsCommands,
+                            CancellationToken.None
+                        ),
                     CancellationToken.None
                 );
-            }
-            return last.WaitAsync(cancellation);
+            return _checks[key].WaitAsync(cancellation);
         }
     }
 
@@ -51,14 +53,22 @@ internal sealed class RepairReadinessMonitor(
         foreach (var cluster in lookup.Clusters.Where(one => one.Repair is not RepairMode.Observe))
         {
             if (
-                IsOlder(cluster.Name, Interval)
+                IsDue((cluster.Name, true), Interval)
                 && feed.Newest.GetValueOrDefault(cluster.Name)
                     is { IsComplete: true, Assessment.Headline.Code: VerdictCode.Healthy } snapshot
             )
-                await CheckAsync(snapshot, cancellation);
+                await CheckAsync(snapshot, isTrusted: true, cancellation);
         }
     }
 
-    bool IsOlder(string cluster, TimeSpan age) =>
-        GetLatest(cluster) is not { } last || (time.GetUtcNow() - last.At).Duration() > age;
+    bool IsDue((string Cluster, bool IsTrusted) key, TimeSpan age)
+    {
+        lock (_gate)
+            return _checks.GetValueOrDefault(key) is not { } last
+                || (
+                    last.IsCompletedSuccessfully
+                        ? (time.GetUtcNow() - last.Result.At).Duration() > age
+                        : last.IsCompleted
+                );
+    }
 }

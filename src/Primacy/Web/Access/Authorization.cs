@@ -65,6 +65,10 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
     public Actor? FindActor(HttpContext context) =>
         FindUser(context) is { Permission: >= Permission.Mute } user ? ActorOf(context, user) : null;
 
+    /// <summary>Returns true if the request has a login, and no other website has caused it.</summary>
+    public bool IsFromUser(HttpContext context) =>
+        FindUser(context) is not null && CrossSiteCheck.FindProblem(context.Request) is null;
+
     /// <summary>Returns the user of the request, or the address of an unknown one.</summary>
     public string DescribeReader(HttpContext context) =>
         FindUser(context) is { } user ? $"{user.Method} {user.Name}" : $"{context.Connection.RemoteIpAddress}";

@@ -9,7 +9,8 @@ namespace Primacy.Web.Api;
 internal sealed class RepairControlRoutes(
     ClusterLookup clusters,
     RepairReadinessMonitor readiness,
-    RepairControls controls
+    RepairControls controls,
+    Authorization authorization
 )
 {
     const string Path = "/api/v1/clusters/{name}/repair";
@@ -43,7 +44,13 @@ internal sealed class RepairControlRoutes(
             );
 
     async Task<RepairReadinessReport> CheckAsync(ApiRequest request) =>
-        RepairReadinessReport.From(await readiness.CheckAsync(clusters.Get(request.Cluster), request.Aborted));
+        RepairReadinessReport.From(
+            await readiness.CheckAsync(
+                clusters.Get(request.Cluster),
+                authorization.IsFromUser(request.Context),
+                request.Aborted
+            )
+        );
 
     async Task<RepairControlReport> ApplyAsync(RepairControlRequest request) =>
         new((await controls.ApplyAsync(request)).OrThrow());
