@@ -33,6 +33,9 @@ public sealed class ServiceResponseTests : IAsyncDisposable
     [InlineData("webhook", 204, Text, "")]
     [InlineData("webhook", 201, Html, "<p>thanks</p>")]
     [InlineData("http", 204, Text, "")]
+    [InlineData("http", 201, "application/xml", "<?xml version='1.0'?>\n<TwilioResponse><Message/></TwilioResponse>")]
+    [InlineData("discord", 200, Json, """{"id":"cut \ud83d","\udc00":1}""")]
+    [InlineData("telegram", 200, Json, """{"ok":true,"result":{"text":"LONG"}}""")]
     public async Task Documented_success_is_one_message_for_each_event(
         string kind,
         int status,
@@ -40,6 +43,8 @@ public sealed class ServiceResponseTests : IAsyncDisposable
         string body
     )
     {
+        // The longest text of Telegram, in Cyrillic.
+        body = body.Replace("LONG", string.Concat(Enumerable.Repeat(@"\u0416", 4096)), StringComparison.Ordinal);
         await using var target = await RunAsync(kind, new ServiceResponse(status, type, body));
         var firing = TestIncidents.Firing("orders");
         _harness.Append(TestIncidents.FiredEvent(firing));
@@ -69,6 +74,8 @@ public sealed class ServiceResponseTests : IAsyncDisposable
     [InlineData("alertmanager", 503, Text, "", null, 0.1)]
     [InlineData("webhook", 502, Html, "<h1>Bad Gateway</h1>", null, 0.1)]
     [InlineData("http", 408, Text, "", null, 0.1)]
+    [InlineData("http", 200, Html, "<?xml version='1.0'?><!-- portal -->\n<!DOCTYPE HTML><p>Log in", null, 0.1)]
+    [InlineData("slack", 200, Text, "<?xml version='1.0'?><Blocked/>", null, 0.1)]
     public async Task Temporary_error_is_retried_after_the_documented_delay(
         string kind,
         int status,

@@ -73,7 +73,7 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
         return await _sender.SendAsync(
             request,
             [.. secrets, peer.UserInfo],
-            body => body.IsPage ? "answered with a web page, which is not Alertmanager's API" : null
+            body => body.IsMarkup ? "answered with a web page, which is not Alertmanager's API" : null
         );
     }
 

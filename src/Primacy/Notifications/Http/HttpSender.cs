@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Primacy.Notifications.Messages;
 
 namespace Primacy.Notifications.Http;
@@ -10,8 +11,8 @@ namespace Primacy.Notifications.Http;
 /// <summary>Sends HTTP requests to receivers and maps responses and errors to delivery outcomes.</summary>
 internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : IDisposable
 {
-    /// <summary>Number of bytes read from a response; receivers answer in a few words.</summary>
-    const int ResponseBytesMax = 16 * 1024;
+    /// <summary>Number of bytes read from a response. Telegram repeats the message, in six bytes a character.</summary>
+    const int ResponseBytesMax = 64 * 1024;
 
     static readonly ProductInfoHeaderValue Agent = new("primacy", ProgramVersion.Number);
 
@@ -123,13 +124,16 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
 }
 
 /// <summary>The beginning of a receiver's response body.</summary>
-internal sealed record ResponseBody(string Text)
+internal sealed partial record ResponseBody(string Text)
 {
     /// <summary>
     /// True for a web page, which proxies and captive portals return in place of the receiver. Only the body counts:
-    /// Slack sends its plain "ok" as text/html.
+    /// Slack sends its plain "ok" as text/html, and Twilio answers in XML.
     /// </summary>
-    public bool IsPage => Text.AsSpan().TrimStart('\uFEFF').TrimStart().StartsWith("<");
+    public bool IsPage => Page().IsMatch(Text);
+
+    /// <summary>True for HTML or XML, which cannot come from a service that answers in JSON or plain text.</summary>
+    public bool IsMarkup => Text.AsSpan().TrimStart('\uFEFF').TrimStart().StartsWith("<");
 
     /// <summary>The delay that Telegram and Discord ask for in the body of status 429; null for none.</summary>
     public TimeSpan? RetryAfter =>
@@ -147,11 +151,22 @@ internal sealed record ResponseBody(string Text)
     /// <summary>Returns true if a property of a JSON object is true.</summary>
     public bool IsTrue(string name) => Find(name) is JsonValue value && value.TryGetValue(out bool flag) && flag;
 
+    /// <summary>A page may begin with a declaration of XML and comments, and may omit its outer elements.</summary>
+    [GeneratedRegex(
+        @"\A(?>[\s\uFEFF]+|<\?.*?\?>|<!--.*?-->)*<(!doctype\s+html|html|head|body|meta|script|title|h1)[\s>]",
+        RegexOptions.IgnoreCase | RegexOptions.Singleline
+    )]
+    private static partial Regex Page();
+
+    /// <summary>Half of an escaped pair, as in a text that was cut. .NET throws when it reads such a string.</summary>
+    [GeneratedRegex(@"\\ud[89ab]..(?!\\ud[c-f])|(?<!\\ud[89ab]..)\\ud[c-f]..", RegexOptions.IgnoreCase)]
+    private static partial Regex LoneSurrogate();
+
     JsonNode? Find(string name)
     {
         try
         {
-            return JsonNode.Parse(Text) is JsonObject json ? json[name] : null;
+            return JsonNode.Parse(LoneSurrogate().Replace(Text, @"\ufffd")) is JsonObject json ? json[name] : null;
         }
         catch (Exception e) when (e is JsonException or ArgumentException)
         {

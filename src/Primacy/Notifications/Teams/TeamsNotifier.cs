@@ -27,7 +27,7 @@ internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext contex
     /// card that Teams had refused with status 200.
     /// </summary>
     static string? FindError(ResponseBody body) =>
-        body.IsPage ? "answered with a web page, which is not a workflow"
+        body.IsMarkup ? "answered with a web page, which is not a workflow"
         : body.Text.Contains("delivery failed", StringComparison.OrdinalIgnoreCase) ? $"answered: {body.Text}"
         : null;
 
