@@ -6,8 +6,8 @@ using Primacy.Postgres;
 namespace Primacy.Hosting;
 
 /// <summary>
-/// Runs one watcher for each configured cluster. If a watcher fails, the whole process stops, because a cluster that is
-/// silently no longer monitored would be worse.
+/// Runs one watcher for each configured cluster. A watcher that fails is restarted; if that does not help, the
+/// liveness check reports its cluster.
 /// </summary>
 internal sealed partial class ClusterSupervisor(
     Func<ClusterOptions, ClusterWatcher> create,
@@ -17,8 +17,8 @@ internal sealed partial class ClusterSupervisor(
     ILogger<ClusterSupervisor> logger
 ) : DeferredService(lifetime)
 {
-    readonly Channel<IReadOnlyList<ClusterOptions>> _changes = Channel.CreateBounded<IReadOnlyList<ClusterOptions>>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest }
+    readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
     readonly Dictionary<string, RunningWatcher> _running = [];
     IReadOnlyList<ClusterOptions> _clusters = [];
@@ -30,35 +30,26 @@ internal sealed partial class ClusterSupervisor(
     public void SetClusters(IReadOnlyList<ClusterOptions> clusters)
     {
         Volatile.Write(ref _clusters, clusters);
-        _changes.Writer.TryWrite(clusters);
+        _changes.Writer.TryWrite(true);
     }
+
+    protected override ILogger Logger => logger;
 
     protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         ClearTextLogins.Found += LogClearTextLogin;
         try
         {
-            var next = _changes.Reader.ReadAsync(stoppingToken).AsTask();
             while (true)
             {
-                var done = await Task.WhenAny([next, .. _running.Values.Select(r => r.Task)]);
-                await done; // throws what a watcher threw
-                if (done != next)
-                    throw new InvalidOperationException("A watcher ended without being stopped.");
-                await ApplyAsync(await next, stoppingToken);
-                next = _changes.Reader.ReadAsync(stoppingToken).AsTask();
+                await ApplyAsync(Clusters, stoppingToken);
+                await _changes.Reader.ReadAsync(stoppingToken);
             }
-        }
-        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested) { }
-        catch (OperationCanceledException cancelled)
-        {
-            // Without this, a cancelled task would look like an orderly shutdown and the process would exit with status
-            // 0.
-            throw new InvalidOperationException("A watcher was cancelled without being stopped.", cancelled);
         }
         finally
         {
             await Task.WhenAll(_running.Values.Select(r => r.StopAsync()));
+            _running.Clear();
             ClearTextLogins.Found -= LogClearTextLogin;
         }
     }
@@ -73,8 +64,6 @@ internal sealed partial class ClusterSupervisor(
         {
             if (optionsByName.GetValueOrDefault(name) == watcher.Options)
                 continue;
-            // Remove it first: StopAsync throws if the watcher has failed, and it must not be stopped again during
-            // shutdown.
             _running.Remove(name);
             await watcher.StopAsync();
             if (optionsByName.ContainsKey(name))
@@ -85,7 +74,7 @@ internal sealed partial class ClusterSupervisor(
         }
         foreach (var cluster in clusters.Where(c => !_running.ContainsKey(c.Name)))
         {
-            _running[cluster.Name] = RunningWatcher.Start(cluster, create(cluster), stoppingToken);
+            _running[cluster.Name] = new RunningWatcher(cluster, create(cluster), logger, stoppingToken);
             LogStarted(cluster.Name, cluster.Instances.Count, cluster.Interval.TotalMilliseconds);
         }
     }
@@ -107,32 +96,25 @@ internal sealed partial class ClusterSupervisor(
 internal sealed class RunningWatcher
 {
     readonly CancellationTokenSource _stop;
+    readonly Task _run;
 
-    RunningWatcher(ClusterOptions options, Task task, CancellationTokenSource stop) =>
-        (Options, Task, _stop) = (options, task, stop);
+    public RunningWatcher(ClusterOptions options, ClusterWatcher watcher, ILogger logger, CancellationToken stop)
+    {
+        (Options, _stop) = (options, CancellationTokenSource.CreateLinkedTokenSource(stop));
+        _run = Supervision.RunAsync(
+            $"{options.Name}: monitoring",
+            () => watcher.RunAsync(_stop.Token),
+            logger,
+            _stop.Token
+        );
+    }
 
     public ClusterOptions Options { get; }
-
-    /// <summary>Completes only if the watcher is stopped or fails.</summary>
-    public Task Task { get; }
-
-    public static RunningWatcher Start(ClusterOptions options, ClusterWatcher watcher, CancellationToken stoppingToken)
-    {
-        var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
-        return new(options, watcher.RunAsync(stop.Token), stop);
-    }
 
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
-        try
-        {
-            await Task;
-        }
-        catch (OperationCanceledException) { }
-        finally
-        {
-            _stop.Dispose();
-        }
+        await _run;
+        _stop.Dispose();
     }
 }

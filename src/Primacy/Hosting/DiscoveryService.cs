@@ -59,6 +59,8 @@ internal sealed partial class DiscoveryService(
             ? discovery.GetManagerReports(key)
             : [];
 
+    protected override ILogger Logger => logger;
+
     protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         while (true)

@@ -5,12 +5,18 @@ namespace Primacy.Hosting;
 /// <summary>
 /// Reloads the configuration on SIGHUP. A signal that arrives during the start takes effect when the service runs.
 /// </summary>
-internal sealed class ReloadSignal : IDisposable
+internal sealed partial class ReloadSignal : IDisposable
 {
+    const int HangUp = 1;
+
     readonly TaskCompletionSource<WatchHost> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
     readonly PosixSignalRegistration _registration;
 
-    public ReloadSignal() =>
+    public ReloadSignal()
+    {
+        // .NET does not handle a signal that the process has inherited as ignored, as it does from nohup.
+        if (!OperatingSystem.IsWindows())
+            _ = SetAction(HangUp, action: 0);
         _registration = PosixSignalRegistration.Create(
             PosixSignal.SIGHUP,
             signal =>
@@ -20,6 +26,7 @@ internal sealed class ReloadSignal : IDisposable
                 _ = ReloadAsync();
             }
         );
+    }
 
     /// <summary>Sets the service to reload.</summary>
     public void Use(WatchHost host) => _running.SetResult(host);
@@ -39,4 +46,8 @@ internal sealed class ReloadSignal : IDisposable
             ServiceLogging.Print(LogLevel.Error, $"primacy: reloading the configuration failed: {exception}");
         }
     }
+
+    [LibraryImport("libc", EntryPoint = "signal")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint SetAction(int signal, nint action);
 }

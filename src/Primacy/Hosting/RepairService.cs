@@ -28,7 +28,9 @@ internal sealed partial class RepairService(
 
     static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(50);
 
-    protected override async Task RunAsync(CancellationToken stoppingToken)
+    protected override ILogger Logger => logger;
+
+    public override Task StartAsync(CancellationToken cancellationToken)
     {
         var meter = meters.Create("Primacy");
         meter.CreateObservableGauge(
@@ -46,6 +48,11 @@ internal sealed partial class RepairService(
             MeasureObjections,
             description: "1 for each reason why automatic repair does not act now."
         );
+        return base.StartAsync(cancellationToken);
+    }
+
+    protected override async Task RunAsync(CancellationToken stoppingToken)
+    {
         var refresh = Task.CompletedTask;
         while (!stoppingToken.IsCancellationRequested)
         {

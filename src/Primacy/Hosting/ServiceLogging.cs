@@ -12,12 +12,14 @@ internal static class ServiceLogging
     {
         logging.AddFilter("Microsoft", LogLevel.Warning);
         logging.AddFilter("System", LogLevel.Warning);
-        // WatchService prints start and crash errors itself.
+        // WatchService prints errors of the start itself.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
         logging.AddConsole(console =>
         {
             console.FormatterName = LogLineFormatter.FormatterName;
             console.LogToStandardErrorThreshold = LogLevel.Trace;
+            // A log that is not read, or whose disk hangs, must not stop those that write to it.
+            console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite;
         });
         logging.Services.AddSingleton<ConsoleFormatter>(
             new LogLineFormatter(TimeProvider.System, IsForSystemd, IsColoured)

@@ -40,6 +40,8 @@ internal sealed partial class SystemdStatus(
         await base.StopAsync(cancellationToken);
     }
 
+    protected override ILogger Logger => logger;
+
     protected override async Task RunAsync(CancellationToken stoppingToken)
     {
         if (!systemd.IsEnabled)

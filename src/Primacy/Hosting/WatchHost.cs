@@ -7,6 +7,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Systemd;
 using Primacy.Configuration;
+using Primacy.Files;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
@@ -23,7 +24,7 @@ using Primacy.Web.Api;
 namespace Primacy.Hosting;
 
 /// <summary>The running service. Builds the application and applies new configurations to it.</summary>
-internal sealed class WatchHost : IAsyncDisposable
+internal sealed partial class WatchHost : IAsyncDisposable
 {
     readonly WebApplication _app;
     readonly SqliteJournal _journal;
@@ -52,15 +53,7 @@ internal sealed class WatchHost : IAsyncDisposable
     /// <summary>Completes when the service has stopped.</summary>
     public Task Stopped => _app.WaitForShutdownAsync();
 
-    /// <summary>The exception that stopped the service; null after an orderly shutdown.</summary>
-    public Exception? Failure =>
-        _app
-            .Services.GetServices<IHostedService>()
-            .OfType<BackgroundService>()
-            .Select(service => service.ExecuteTask?.Exception?.GetBaseException())
-            .FirstOrDefault(exception => exception is not null);
-
-    /// <exception cref="JournalException">The state directory cannot be used.</exception>
+    /// <exception cref="JournalException">Another process uses the state directory.</exception>
     /// <exception cref="IOException">The listen address cannot be bound.</exception>
     public static async Task<WatchHost> StartAsync(
         WatchOptions options,
@@ -78,10 +71,12 @@ internal sealed class WatchHost : IAsyncDisposable
             var app = Build(options, journal, stop => reloadConfiguration!(stop), logging, configureServices);
             host = new WatchHost(app, journal);
             reloadConfiguration = reload(host);
-            app.Services.GetRequiredService<MuteService>().Load();
+            if (journal.File.Warning is { } warning)
+                LogJournalFault(host.Logger<WatchHost>(), warning);
+            host.Restore(app.Services.GetRequiredService<MuteService>().Load);
             host.Apply(options);
             // After the receivers are known, which are notified, and before requests are served.
-            app.Services.GetRequiredService<RepairCoordinator>().CloseInterruptedRuns();
+            host.Restore(app.Services.GetRequiredService<RepairCoordinator>().CloseInterruptedRuns);
             await host.ListenAsync(options.Listen, cancellation);
             host.Address = options.Listen is null ? null : host.GetUrl();
             lock (host._lock)
@@ -182,6 +177,23 @@ internal sealed class WatchHost : IAsyncDisposable
         }
     }
 
+    /// <summary>Takes over a part of the state of the last run. Monitoring does not depend on it.</summary>
+    void Restore(Action restore)
+    {
+        try
+        {
+            if (!_journal.File.IsAbandoned)
+                restore();
+        }
+        catch (Exception fault) when (fault is JournalException or IOException or UnauthorizedAccessException)
+        {
+            LogJournalFault(Logger<WatchHost>(), fault.Message);
+        }
+    }
+
+    [LoggerMessage(Level = LogLevel.Error, Message = "{Fault}")]
+    static partial void LogJournalFault(ILogger logger, string fault);
+
     static ScrapeTarget[] Targets(IReadOnlyList<ClusterOptions> clusters) =>
         [
             .. clusters.SelectMany(cluster =>
@@ -237,14 +249,11 @@ internal sealed class WatchHost : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
+            kestrel.Limits.MaxConcurrentConnections = OpenFiles.ClientsMax;
             if (options.Listen is { } endpoint)
                 KestrelSetup.Listen(kestrel, endpoint, options.Web);
         });
-        builder.Services.Configure<HostOptions>(host =>
-        {
-            host.ShutdownTimeout = TimeSpan.FromSeconds(10);
-            host.BackgroundServiceExceptionBehavior = BackgroundServiceExceptionBehavior.StopHost;
-        });
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(10));
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, SharedMemoryPoolFactory>();
         LeadershipServices.Add(builder.Services, options);
         AddServices(builder.Services, journal, reload);

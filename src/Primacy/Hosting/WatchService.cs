@@ -15,9 +15,6 @@ internal static class WatchService
     /// <summary>The service could not start, for a reason that may end, such as a port in use.</summary>
     public const int ExitCannotStart = 1;
 
-    /// <summary>The service stopped because of an internal error; its supervisor should restart it.</summary>
-    public const int ExitFailed = 70;
-
     /// <summary>
     /// The configuration is invalid, so that a restart fails as well. systemd shows 78 as CONFIG. Elsewhere the code of
     /// the first release stays.
@@ -78,10 +75,7 @@ internal static class WatchService
             ServiceLogging.Print(LogLevel.Information, $"primacy: page, API and metrics at {address}");
         await using var stop = cancellation.Register(() => _ = host.StopAsync());
         await host.Stopped;
-        if (host.Failure is not { } failure)
-            return ExitStopped;
-        ServiceLogging.Print(LogLevel.Critical, $"primacy: stopped by an internal error: {failure}");
-        return ExitFailed;
+        return ExitStopped;
     }
 
     static Reload ReloaderFor(ConfigurationSource source, WatchHost host, WatchOptions started)

@@ -5,8 +5,8 @@ using Primacy.Postgres;
 namespace Primacy.Monitoring;
 
 /// <summary>
-/// Monitors one cluster in a sequential loop: check, write to the journal, publish. Unexpected errors end the loop, and
-/// the process has to stop then.
+/// Monitors one cluster in a sequential loop: check, write to the journal, publish. Unexpected errors end the loop,
+/// which can be run again.
 /// </summary>
 internal sealed partial class ClusterWatcher(
     ClusterOptions cluster,

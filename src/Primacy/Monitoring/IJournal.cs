@@ -30,4 +30,8 @@ internal interface IJournal
 /// <summary>
 /// The journal cannot be written or read, because of a full disk, missing permissions or a damaged file.
 /// </summary>
-internal sealed class JournalException(string message, Exception? inner = null) : Exception(message, inner);
+internal sealed class JournalException(string message, Exception? inner = null) : Exception(message, inner)
+{
+    /// <summary>True if another process has locked the state directory, and so monitors the clusters.</summary>
+    public bool IsInUse { get; init; }
+}

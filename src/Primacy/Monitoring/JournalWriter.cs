@@ -55,9 +55,6 @@ internal sealed partial class JournalWriter(
     /// <summary>
     /// Returns the state from which a watcher continues: that of the journal, or a newer one that could not be written.
     /// </summary>
-    /// <exception cref="JournalException">
-    /// The journal cannot be read, and this is the cluster's first watcher: its open incidents are unknown.
-    /// </exception>
     public ClusterState Load()
     {
         // The first observation of a new watcher is always written: the declared members may have changed.
@@ -72,10 +69,10 @@ internal sealed partial class JournalWriter(
             (_newest, _written) = (state, state.LastKnown);
             return state;
         }
-        catch (JournalException fault) when (_newest is not null)
+        catch (JournalException fault)
         {
             LogUnreadable(cluster, fault.Message);
-            return AsJournaled(_newest);
+            return AsJournaled(_newest ?? ClusterState.Initial);
         }
     }
 

@@ -88,23 +88,21 @@ internal sealed partial class Outbox : IDisposable
     }
 
     /// <summary>
-    /// Delivers until it is stopped or a worker throws. Then waits for the attempts in progress, including those of
-    /// workers that a reload has replaced.
+    /// Delivers until it is stopped. Then waits for the attempts in progress, including those of workers that a reload
+    /// has replaced.
     /// </summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        using var stopAll = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var running = new Dictionary<string, Task>();
         try
         {
-            await foreach (var workers in _added.Reader.ReadAllAsync(stopAll.Token))
-                workers.Start(running, stopAll);
+            await foreach (var workers in _added.Reader.ReadAllAsync(stop))
+                workers.Start(running, _logger, stop);
         }
-        catch (OperationCanceledException) when (stopAll.IsCancellationRequested)
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // The regular end. An exception of a worker is rethrown below.
+            await Task.WhenAll(running.Values);
         }
-        await Task.WhenAll(running.Values);
     }
 
     /// <summary>
@@ -233,13 +231,13 @@ internal sealed class ReceiverWorkerSet(IReadOnlyList<ReceiverWorker> workers) :
     /// The run of the latest worker by receiver, which ends after all previous ones. A removed receiver stays in it, as
     /// it may be added again while its last attempt is in progress.
     /// </param>
-    /// <param name="stopAll">Stops the workers of all configurations; also cancelled when a worker throws.</param>
-    public void Start(Dictionary<string, Task> running, CancellationTokenSource stopAll)
+    /// <param name="stopAll">Stops the workers of all configurations.</param>
+    public void Start(Dictionary<string, Task> running, ILogger logger, CancellationToken stopAll)
     {
         foreach (var worker in workers)
         {
             var previous = running.GetValueOrDefault(worker.Receiver, Task.CompletedTask);
-            running[worker.Receiver] = RunAsync(worker, previous, stopAll);
+            running[worker.Receiver] = RunAsync(worker, previous, logger, stopAll);
         }
     }
 
@@ -250,19 +248,16 @@ internal sealed class ReceiverWorkerSet(IReadOnlyList<ReceiverWorker> workers) :
             worker.Dispose();
     }
 
-    async Task RunAsync(ReceiverWorker worker, Task previous, CancellationTokenSource stopAll)
+    async Task RunAsync(ReceiverWorker worker, Task previous, ILogger logger, CancellationToken stopAll)
     {
         using var owned = worker;
-        try
-        {
-            await previous;
-            using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopAll.Token, _stop.Token);
-            await worker.RunAsync(stop.Token);
-        }
-        catch
-        {
-            await stopAll.CancelAsync();
-            throw;
-        }
+        await previous;
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopAll, _stop.Token);
+        await Supervision.RunAsync(
+            $"Notifying {worker.Receiver}",
+            () => worker.RunAsync(stop.Token),
+            logger,
+            stop.Token
+        );
     }
 }

@@ -41,6 +41,10 @@ internal static class ProbeFailureClassifier
             or OperationCanceledException
             or SocketException { SocketErrorCode: SocketError.TimedOut } => new(ProbeFailure.TimedOut, ""),
             ServerErrorException error => new(ClassifyServerError(error), Message(error)),
+            SocketException { SocketErrorCode: SocketError.TooManyOpenSockets } => new(
+                ProbeFailure.Configuration,
+                "Primacy has too many open files: raise its limit, LimitNOFILE in systemd or ulimit -n"
+            ),
             SocketException socket => new(ClassifySocketError(socket.SocketErrorCode), socket.Message),
             EndOfStreamException => new(ProbeFailure.Disconnected, "it closed the connection without an error message"),
             // With TLS 1.3, a server rejects the client's certificate after the handshake.

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Primacy.Files;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -50,6 +51,8 @@ internal static class ServerSocket
         var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, protocol);
         try
         {
+            if (!OpenFiles.IsForServers(socket.SafeHandle.DangerousGetHandle()))
+                throw new SocketException((int)SocketError.TooManyOpenSockets);
             Configure(socket, keepAliveSeconds: 1, session.NetworkTimeout ?? NetworkTimeoutMin);
             await socket.ConnectAsync(endpoint, cancellation);
             return socket;

@@ -155,6 +155,14 @@ internal static class EventRows
         return connection.LastId();
     }
 
+    public static bool Contains(SqliteConnection connection, IncidentEvent one) =>
+        connection
+            .Query(
+                $"SELECT 1 FROM event WHERE incident = {one.Incident.Key} AND kind = {one.Kind} AND at = {one.At}",
+                _ => true
+            )
+            .Count > 0;
+
     /// <summary>Returns the events of an incident, in order.</summary>
     public static IReadOnlyList<IncidentEvent> ForIncident(SqliteConnection connection, string incident, int limit) =>
         connection.Query(

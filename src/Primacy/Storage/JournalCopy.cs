@@ -1,51 +1,48 @@
 using System.Globalization;
 using Microsoft.Data.Sqlite;
+using Primacy.Monitoring;
 
 namespace Primacy.Storage;
 
 /// <summary>
-/// A copy of the journal in memory, for a start while its disk is full: SQLite cannot create the files beside the
-/// journal then. With the open incidents, monitoring continues where it stopped.
+/// A copy of the journal in memory, for a start while its disk is full or read-only: SQLite cannot create the files
+/// beside the journal then. With the open incidents, monitoring continues where it stopped.
 /// </summary>
 internal static class JournalCopy
 {
     /// <summary>The cluster views take up to 512 MiB, and only pages about the past read them.</summary>
     const string OmittedTable = "look";
 
-    /// <summary>Returns the copy; an empty journal if the file does not exist or cannot be read.</summary>
-    public static SqliteConnection Create(string path)
+    /// <summary>Returns the copy, which is empty if there is no file; null if the file cannot be read.</summary>
+    public static SqliteConnection? TryCreate(string path)
     {
-        if (File.Exists(path))
+        var copy = new SqliteConnection("Data Source=file::memory:;Pooling=False");
+        try
         {
-            var copy = OpenInMemory();
-            try
-            {
+            copy.Open();
+            if (Exists(path))
                 Fill(copy, path);
-                JournalSchema.Migrate(copy, path);
-                return copy;
-            }
-            catch (SqliteException)
-            {
-                copy.Dispose();
-            }
+            JournalSchema.Migrate(copy, path);
+            return copy;
         }
-        var empty = OpenInMemory();
-        JournalSchema.Migrate(empty, path);
-        return empty;
+        catch (Exception fault) when (fault is JournalException || JournalErrors.IsExpected(fault))
+        {
+            copy.Dispose();
+            return null;
+        }
     }
 
-    static SqliteConnection OpenInMemory()
-    {
-        var connection = new SqliteConnection("Data Source=:memory:;Pooling=False");
-        connection.Open();
-        return connection;
-    }
+    /// <summary>Unlike <see cref="File.Exists"/>, throws if the directory may not be read.</summary>
+    static bool Exists(string path) => new FileInfo(path).Attributes is not (FileAttributes)(-1);
 
     static void Fill(SqliteConnection copy, string path)
     {
-        copy.Execute($"ATTACH {path} AS disk");
+        // Both ways need neither locks nor new files. See https://www.sqlite.org/uri.html.
+        var access = File.Exists($"{path}-wal") ? "mode=ro&vfs=unix-none" : "immutable=1";
+        var uri = $"file:{Uri.EscapeDataString(path)}?{access}";
         // In this mode, SQLite keeps the index of the write-ahead log in memory instead of a file.
-        copy.Execute("PRAGMA disk.locking_mode = EXCLUSIVE");
+        copy.Execute("PRAGMA locking_mode = EXCLUSIVE");
+        copy.Execute($"ATTACH {uri} AS disk");
         var objects = copy.Query(
             "SELECT type, name, sql FROM disk.sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite_%'",
             row => (Type: row.GetString(0), Name: row.GetString(1), Sql: row.GetString(2))

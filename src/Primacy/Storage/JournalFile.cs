@@ -19,47 +19,93 @@ internal sealed class JournalFile : IDisposable
 
     const int BusyTimeoutSeconds = 1;
 
-    readonly Lock _gate = new();
-    readonly StateDirectory _directory;
-    SqliteConnection _connection;
+    static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>The whole file is checked and may be upgraded. systemd waits 90 s for a start.</summary>
+    static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(60);
+
+    readonly string _directoryPath;
+    readonly JournalThread _thread;
+    StateDirectory? _directory;
+    SqliteConnection? _connection;
     bool _isCopy;
 
-    JournalFile(StateDirectory directory, string path, SqliteConnection connection, bool isCopy)
+    /// <summary>The reason why this process no longer uses the file; null while it does.</summary>
+    volatile string? _abandoned;
+
+    JournalFile(string directory)
     {
-        _directory = directory;
-        Path = path;
-        _connection = connection;
-        _isCopy = isCopy;
+        _directoryPath = directory;
+        _thread = new JournalThread(directory);
+        Path = System.IO.Path.Combine(directory, StateDirectory.JournalName);
     }
 
     public string Path { get; }
 
+    /// <summary>A problem that was found at the start, as sentences; null if there was none.</summary>
+    public string? Warning { get; private set; }
+
+    /// <summary>True if nothing is read or written until a restart.</summary>
+    public bool IsAbandoned => _abandoned is not null;
+
+    /// <inheritdoc cref="JournalThread.HasHung"/>
+    public bool HasHung => _thread.HasHung;
+
     /// <summary>
-    /// Opens the journal. If its disk is full, reads come from a <see cref="JournalCopy"/>, and each write tries to
-    /// open the file again.
+    /// Opens the journal, and sets a damaged one aside. If it cannot be written, reads come from a
+    /// <see cref="JournalCopy"/>, and each write tries to open the file again. If it cannot even be read, it is
+    /// abandoned: what was decided without its silences, vetoes and incidents must not be written into it later.
     /// </summary>
-    /// <exception cref="Primacy.Monitoring.JournalException">The directory or the file cannot be used.</exception>
+    /// <exception cref="JournalException">Another process uses the directory.</exception>
     public static JournalFile Open(string directory)
     {
-        var owned = StateDirectory.Take(directory);
-        var path = System.IO.Path.Combine(owned.Path, StateDirectory.JournalName);
+        var file = new JournalFile(System.IO.Path.GetFullPath(directory));
         try
         {
-            return new JournalFile(owned, path, Connect(path), isCopy: false);
+            file.OpenOrCopy();
         }
-        catch (SqliteException exception) when (JournalErrors.IsDiskFault(exception))
+        catch (JournalException fault) when (!fault.IsInUse)
         {
-            return new JournalFile(owned, path, JournalCopy.Create(path), isCopy: true);
-        }
-        catch (SqliteException exception)
-        {
-            owned.Dispose();
-            throw JournalErrors.From(exception, path);
+            file.Warning = file.Abandon(fault.Message);
         }
         catch
         {
-            owned.Dispose();
+            file.Dispose();
             throw;
+        }
+        return file;
+    }
+
+    void OpenOrCopy()
+    {
+        try
+        {
+            Run(TakeDirectory, 2 * CallTimeout);
+            Run(() => _connection = ConnectOrReplace(), OpenTimeout);
+        }
+        catch (JournalException fault) when (!fault.IsInUse)
+        {
+            if (Run(() => _connection = JournalCopy.TryCreate(Path), OpenTimeout) is null)
+                throw;
+            _isCopy = true;
+        }
+    }
+
+    StateDirectory TakeDirectory() => _directory ??= StateDirectory.Take(_directoryPath);
+
+    SqliteConnection ConnectOrReplace()
+    {
+        try
+        {
+            return Connect(Path);
+        }
+        catch (SqliteException damage) when (JournalErrors.IsDamage(damage))
+        {
+            var kept = TakeDirectory().SetJournalAside();
+            Warning =
+                $"The journal {Path} was damaged ({damage.Message}) and is kept as {kept}. The new one lacks its "
+                + "history, open incidents, silences and instructions for repairs.";
+            return Connect(Path);
         }
     }
 
@@ -80,7 +126,7 @@ internal sealed class JournalFile : IDisposable
             connection.Execute("PRAGMA journal_mode = WAL");
             connection.Execute("PRAGMA synchronous = FULL");
             connection.Execute("PRAGMA foreign_keys = ON");
-            JournalErrors.ThrowIfDamaged(connection, path);
+            JournalErrors.ThrowIfDamaged(connection);
             JournalSchema.Migrate(connection, path, copy: path + ".before-upgrade");
             return connection;
         }
@@ -91,55 +137,89 @@ internal sealed class JournalFile : IDisposable
         }
     }
 
-    public T Read<T>(Func<SqliteConnection, T> read)
-    {
-        lock (_gate)
-        {
-            try
-            {
-                return read(_connection);
-            }
-            catch (Exception exception) when (JournalErrors.IsExpected(exception))
-            {
-                throw JournalErrors.From(exception, Path);
-            }
-        }
-    }
+    public T Read<T>(Func<SqliteConnection, T> read) => Use(() => read(_connection!));
 
     /// <summary>Runs the writes in one transaction, which is durable when this method returns.</summary>
-    public void Write(Action<SqliteConnection> write)
-    {
-        lock (_gate)
-        {
-            try
+    /// <param name="isRepeatable">
+    /// False if the write must never take place after it was reported as failed. It then waits for a disk that hangs.
+    /// </param>
+    public void Write(Action<SqliteConnection> write, bool isRepeatable = true) =>
+        Use(
+            () =>
             {
                 if (_isCopy)
                     Reopen();
-                using var transaction = _connection.BeginTransaction(deferred: false);
+                using var transaction = _connection!.BeginTransaction(deferred: false);
                 write(_connection);
                 transaction.Commit();
-            }
-            catch (Exception exception) when (JournalErrors.IsExpected(exception))
-            {
-                throw JournalErrors.From(exception, Path);
-            }
-        }
+                return true;
+            },
+            waitsForOutcome: !isRepeatable
+        );
+
+    /// <summary>Throws if the file is abandoned or hangs.</summary>
+    public void ThrowIfUnavailable()
+    {
+        if (_abandoned is { } reason)
+            throw new JournalException(reason);
+        _thread.ThrowIfHanging();
     }
 
     public void Dispose()
     {
-        lock (_gate)
+        try
         {
-            _connection.Dispose();
-            _directory.Dispose();
+            Run(Close, CallTimeout);
+        }
+        catch (Exception fault) when (fault is JournalException or ObjectDisposedException)
+        {
+            // It hangs, or is already closed.
+        }
+        _thread.Dispose();
+
+        bool Close()
+        {
+            _connection?.Dispose();
+            _directory?.Dispose();
+            return true;
         }
     }
+
+    T Use<T>(Func<T> call, bool waitsForOutcome = false)
+    {
+        ThrowIfUnavailable();
+        try
+        {
+            return Run(call, CallTimeout, waitsForOutcome);
+        }
+        // Writes may still succeed in a damaged file, and their notifications would never be read.
+        catch (JournalException fault) when (JournalErrors.IsDamage(fault.InnerException))
+        {
+            throw new JournalException(Abandon(fault.Message), fault);
+        }
+    }
+
+    T Run<T>(Func<T> call, TimeSpan timeout, bool waitsForOutcome = false)
+    {
+        try
+        {
+            return _thread.Run(call, timeout, waitsForOutcome);
+        }
+        catch (Exception exception) when (JournalErrors.IsExpected(exception))
+        {
+            throw JournalErrors.From(exception, Path);
+        }
+    }
+
+    string Abandon(string reason) =>
+        _abandoned = $"{reason} Until it is restarted, Primacy monitors and notifies without a journal or repairs.";
 
     /// <summary>Replaces the copy by the file. Nothing is lost, because the copy is never written.</summary>
     void Reopen()
     {
+        TakeDirectory();
         var connection = Connect(Path);
-        _connection.Dispose();
+        _connection!.Dispose();
         (_connection, _isCopy) = (connection, false);
     }
 }
@@ -151,16 +231,17 @@ internal static class JournalErrors
 {
     /// <summary>True if an error is caused by the file or its content, not by a bug.</summary>
     public static bool IsExpected(Exception exception) =>
-        exception is SqliteException or JsonException or FormatException;
+        exception is SqliteException or JsonException or FormatException or IOException or UnauthorizedAccessException;
 
-    /// <summary>True if the disk is full or fails, which can end while the service runs.</summary>
-    public static bool IsDiskFault(SqliteException exception) => exception.SqliteErrorCode is 10 or 13;
+    public static bool IsDamage(Exception? exception) => exception is SqliteException { SqliteErrorCode: 11 or 26 };
 
     public static JournalException From(Exception exception, string path) =>
         new(
             (exception as SqliteException)?.SqliteErrorCode switch
             {
-                null or 11 or 26 => Damaged(path, exception.Message),
+                null when exception is JsonException or FormatException =>
+                    $"An entry of the journal {path} is damaged ({exception.Message}).",
+                11 or 26 => $"The journal {path} is damaged ({exception.Message}). A restart sets it aside.",
                 13 => $"The disk with the journal {path} is full. Free some space; Primacy then continues.",
                 8 or 3 or 23 =>
                     $"This user has no permission to write the journal {path}. Grant it, or use another directory with --state.",
@@ -175,16 +256,12 @@ internal static class JournalErrors
         );
 
     /// <summary>Checks the whole file, which is small enough to do so whenever it is opened.</summary>
-    public static void ThrowIfDamaged(SqliteConnection connection, string path)
+    public static void ThrowIfDamaged(SqliteConnection connection)
     {
         var findings = connection.Query("PRAGMA quick_check(1)", row => row.GetString(0));
         if (findings is not ["ok"])
-            throw new JournalException(Damaged(path, string.Join("; ", findings)));
+            throw new SqliteException(string.Join("; ", findings), errorCode: 11);
     }
-
-    static string Damaged(string path, string why) =>
-        $"The journal {path} is damaged ({why}). Move it away together with its -wal and -shm files; Primacy then "
-        + "starts a new one, without the history and the open incidents.";
 }
 
 /// <summary>Reads a journal without locking its directory, also while the service is running.</summary>

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Primacy.Incidents;
 using Primacy.Notifications;
@@ -40,8 +41,11 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
 
     public void Announce() => Added?.Invoke();
 
-    public IReadOnlyList<Delivery> NextPerIncident(string receiver, int limit) =>
-        file.Query(
+    /// <summary>A damaged delivery is abandoned, since it would hold up all others.</summary>
+    public IReadOnlyList<Delivery> NextPerIncident(string receiver, int limit)
+    {
+        var damaged = new List<long>();
+        var next = file.Query(
             $"""
             SELECT d.id, d.receiver, d.created_at, d.attempts, d.next_attempt, e.kind, e.at, e.body, d.held_by
             FROM delivery d JOIN event e ON e.id = d.event
@@ -51,8 +55,22 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                     AND earlier.outcome IS NULL AND earlier.id < d.id)
             ORDER BY d.next_attempt, d.id LIMIT {limit}
             """,
-            ReadPending
+            row =>
+            {
+                try
+                {
+                    return ReadPending(row);
+                }
+                catch (Exception fault) when (fault is JsonException or FormatException)
+                {
+                    damaged.Add(row.GetInt64(0));
+                    return null;
+                }
+            }
         );
+        damaged.ForEach(id => Abandon(id, "was not notified, because the entry in the journal is damaged"));
+        return damaged.Count == 0 ? [.. next.OfType<Delivery>()] : NextPerIncident(receiver, limit);
+    }
 
     public DeliveryBacklog Pending(string receiver) =>
         file.Query(

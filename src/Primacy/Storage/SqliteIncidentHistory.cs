@@ -9,7 +9,7 @@ namespace Primacy.Storage;
 /// Reads the history of incidents through separate connections, so that long reads do not delay monitoring: in WAL mode
 /// readers and the writer do not block each other. See https://www.sqlite.org/wal.html.
 /// </summary>
-internal sealed class SqliteIncidentHistory(string path) : IIncidentHistory
+internal sealed class SqliteIncidentHistory(JournalFile file) : IIncidentHistory
 {
     /// <summary>The maximum number of events, deliveries or actions in a timeline; newer ones are left out.</summary>
     const int RowsMax = 2000;
@@ -64,5 +64,9 @@ internal sealed class SqliteIncidentHistory(string path) : IIncidentHistory
             return new ObservationRange(first, omitted);
         });
 
-    T Read<T>(Func<SqliteConnection, T> read) => JournalReader.Read(path, read);
+    T Read<T>(Func<SqliteConnection, T> read)
+    {
+        file.ThrowIfUnavailable();
+        return JournalReader.Read(file.Path, read);
+    }
 }

@@ -21,7 +21,7 @@ internal sealed class SqliteJournal : IJournal, IDisposable
         _time = time;
         Deliveries = new SqliteDeliveries(file, time);
         Mutes = new SqliteMutes(file, time);
-        History = new SqliteIncidentHistory(file.Path);
+        History = new SqliteIncidentHistory(file);
         ExpectedMembership = new SqliteExpectedMembership(file);
         Repairs = new SqliteRepairs(file);
         Divergences = new SqliteDivergences(file);
@@ -47,6 +47,8 @@ internal sealed class SqliteJournal : IJournal, IDisposable
 
     public string Path => _file.Path;
 
+    public JournalFile File => _file;
+
     /// <summary>
     /// Selects the receivers of each event. Must be set before the first append and after each reload.
     /// </summary>
@@ -56,9 +58,7 @@ internal sealed class SqliteJournal : IJournal, IDisposable
         set => Volatile.Write(ref _routing, value);
     }
 
-    /// <exception cref="JournalException">
-    /// The directory or the file cannot be used, or another process uses them.
-    /// </exception>
+    /// <inheritdoc cref="JournalFile.Open"/>
     public static SqliteJournal Open(string directory, TimeProvider time)
     {
         var file = JournalFile.Open(directory);
@@ -88,7 +88,7 @@ internal sealed class SqliteJournal : IJournal, IDisposable
             IncidentRows.Write(connection, cluster, open, events);
             if (view is not null)
                 ClusterViewRows.Insert(connection, view);
-            foreach (var incidentEvent in events)
+            foreach (var incidentEvent in events.Where(one => !_file.HasHung || !EventRows.Contains(connection, one)))
             {
                 var id = EventRows.Insert(connection, incidentEvent);
                 if (incidentEvent.IsNotified)

@@ -16,13 +16,16 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
         """;
 
     public void Save(RepairRun run, AuditEntry entry) =>
-        file.Write(connection =>
-        {
-            Write(connection, run);
-            foreach (var (number, step) in run.Steps.Index())
-                Write(connection, run.Id, number + 1, step);
-            AuditRows.Insert(connection, entry);
-        });
+        file.Write(
+            connection =>
+            {
+                Write(connection, run);
+                foreach (var (number, step) in run.Steps.Index())
+                    Write(connection, run.Id, number + 1, step);
+                AuditRows.Insert(connection, entry);
+            },
+            isRepeatable: false
+        );
 
     public RepairRun? GetLatest(string cluster) =>
         Read($"WHERE cluster = {cluster} ORDER BY started_at DESC, id LIMIT 1").SingleOrDefault();
@@ -36,12 +39,15 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
     }
 
     public void Save(AuditEntry entry, RepairInstructions? instructions) =>
-        file.Write(connection =>
-        {
-            if (instructions is not null)
-                Write(connection, instructions);
-            AuditRows.Insert(connection, entry);
-        });
+        file.Write(
+            connection =>
+            {
+                if (instructions is not null)
+                    Write(connection, instructions);
+                AuditRows.Insert(connection, entry);
+            },
+            isRepeatable: false
+        );
 
     public IReadOnlyList<RepairInstructions> GetInstructions() =>
         file.Query(

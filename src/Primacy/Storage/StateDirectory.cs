@@ -15,6 +15,11 @@ internal sealed class StateDirectory : IDisposable
 
     const UnixFileMode OwnerOnlyFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
+    /// <summary>EWOULDBLOCK, the error of a file that another process has locked.</summary>
+    const int WouldBlockOnLinux = 11;
+
+    const int WouldBlockOnBsd = 35;
+
     readonly FileStream _lock;
 
     StateDirectory(string path, FileStream held)
@@ -45,6 +50,21 @@ internal sealed class StateDirectory : IDisposable
                 fault
             );
         }
+    }
+
+    /// <summary>Renames the journal and the files that belong to it, and returns its new path.</summary>
+    public string SetJournalAside()
+    {
+        var journal = System.IO.Path.Combine(Path, JournalName);
+        var kept = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{journal}.damaged-{TimeProvider.System.GetUtcNow():yyyyMMdd'T'HHmmss.fff'Z'}"
+        );
+        foreach (var suffix in ((string[])["-wal", "-shm", ""]).Where(suffix => File.Exists(journal + suffix)))
+            File.Move(journal + suffix, kept + suffix);
+        if (!OperatingSystem.IsWindows())
+            RestrictAccess(Path);
+        return kept;
     }
 
     public void Dispose() => _lock.Dispose();
@@ -95,13 +115,16 @@ internal sealed class StateDirectory : IDisposable
         {
             return new FileStream(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
-        catch (IOException fault) when (fault.GetType() == typeof(IOException) && File.Exists(PidFile(path)))
+        catch (IOException fault) when (fault.HResult is WouldBlockOnLinux or WouldBlockOnBsd)
         {
             throw new JournalException(
                 $"Another Primacy (pid {Holder(path)}) already uses the state directory {path}. "
                     + "Stop it, or use another directory with --state.",
                 fault
-            );
+            )
+            {
+                IsInUse = true,
+            };
         }
     }
 

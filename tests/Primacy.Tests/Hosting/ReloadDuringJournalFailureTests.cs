@@ -67,7 +67,6 @@ public sealed class ReloadDuringJournalFailureTests : IDisposable
         await Eventually.Holds(
             () =>
             {
-                Assert.Null(host.Failure);
                 found = Newest(host);
                 return found is { Incidents.Count: > 0 } && found.View.Members[0].Instance.Port == port;
             },

@@ -81,9 +81,9 @@ public sealed class StartupFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task SIGHUP_during_the_start_reloads_the_configuration_afterwards()
+    public async Task SIGHUP_during_the_start_under_nohup_reloads_the_configuration_afterwards()
     {
-        using var watcher = WatchProcess.Start(null, "--config", await ConfigureAsync("http://127.0.0.1:1"));
+        using var watcher = WatchProcess.StartBy(["nohup"], "--config", await ConfigureAsync("http://127.0.0.1:1"));
         await watcher.HoldsAsync(() => Task.FromResult(HandlesHangUp(watcher.Id)), "SIGHUP is handled");
 
         watcher.Signal(PosixSignal.SIGHUP);
@@ -102,7 +102,7 @@ public sealed class StartupFaultTests : IDisposable
         return (ulong.Parse(line.AsSpan(7).Trim(), NumberStyles.HexNumber, CultureInfo.InvariantCulture) & 1) == 1;
     }
 
-    static void SkipWithoutMounts(WatchProcess watcher) =>
+    internal static void SkipWithoutMounts(WatchProcess watcher) =>
         Assert.SkipWhen(
             watcher.Errors.Contains("unshare:", StringComparison.Ordinal)
                 || watcher.Errors.Contains("mount:", StringComparison.Ordinal),

@@ -64,12 +64,11 @@ sealed partial class WatchProcess : IDisposable
 
     /// <summary>Starts the process after a shell script has changed its mounts, which end with it.</summary>
     public static WatchProcess StartMounted(string script, params IEnumerable<string> arguments) =>
-        Start(
-            new ProcessStartInfo(
-                "unshare",
-                ["-rm", "sh", "-ec", $"{script}\nexec \"$0\" \"$@\"", Executable, "watch", .. arguments]
-            )
-        );
+        StartBy(["unshare", "-rm", "sh", "-ec", $"{script}\nexec \"$0\" \"$@\""], arguments);
+
+    /// <summary>Starts the process through a program that replaces itself by it, such as nohup.</summary>
+    public static WatchProcess StartBy(string[] program, params IEnumerable<string> arguments) =>
+        Start(new ProcessStartInfo(program[0], [.. program[1..], Executable, "watch", .. arguments]));
 
     static WatchProcess Start(ProcessStartInfo start)
     {

@@ -169,10 +169,10 @@ public sealed class JournalWriterRegistryTests : IDisposable
     }
 
     [Fact]
-    public async Task Load_JournalUnreadable_ThrowsOnlyForFirstWatcher()
+    public async Task Load_JournalUnreadable_ContinuesFromMemory()
     {
         _journal.IsReadable = false;
-        Assert.Throws<JournalException>(_registry.Get("orders").Load);
+        Assert.Equal(ClusterState.Initial, _registry.Get("orders").Load());
 
         _journal.IsReadable = true;
         Assert.Equal(ClusterState.Initial, _registry.Get("orders").Load());
@@ -180,7 +180,7 @@ public sealed class JournalWriterRegistryTests : IDisposable
         _journal.IsReadable = false;
 
         Assert.Equal(Split, _registry.Get("orders").Load());
-        Assert.Throws<JournalException>(_registry.Get("stock").Load);
+        Assert.Equal(ClusterState.Initial, _registry.Get("stock").Load());
     }
 
     [Fact]

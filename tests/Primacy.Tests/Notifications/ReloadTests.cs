@@ -128,7 +128,7 @@ public sealed class ReloadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Exception_in_a_replaced_worker_stops_the_outbox()
+    public async Task Exception_of_a_notifier_is_a_failed_attempt()
     {
         var notifier = _manual[0];
         _harness.Run(Manual(notifier), QuickOne);
@@ -138,10 +138,15 @@ public sealed class ReloadTests : IAsyncLifetime
         Append("stock");
         await Eventually.Holds(() => Quick.Received.Count == 2, "the reload has taken place");
 
-        notifier.FailFirst(new NotSupportedException());
+        notifier.FailFirst(new NotSupportedException("s3cret"));
 
-        await Eventually.Holds(() => _harness.Running.IsCompleted, "the outbox ends by itself");
-        await Assert.ThrowsAsync<NotSupportedException>(_harness.StopAsync);
+        await Eventually.Holds(
+            () => _harness.Records.Any(one => one.LastError == "caused an internal error: NotSupportedException"),
+            "the attempt is recorded"
+        );
+        Append("other");
+        await Eventually.Holds(() => Quick.Received.Count == 3, "other receivers are still notified");
+        Assert.DoesNotContain(_harness.Log.All, line => line.Contains("s3cret", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -139,8 +139,9 @@ public sealed class JournalMigrationTests : IDisposable
         using (var connection = Connect(_released))
             connection.Execute("CREATE TABLE cluster (name TEXT); PRAGMA user_version = 9");
 
-        var refusal = Assert.Throws<JournalException>(() => SqliteJournal.Open(_released.Path, _time));
-        Assert.Contains("before the first release (schema 9", refusal.Message, StringComparison.Ordinal);
+        using var journal = SqliteJournal.Open(_released.Path, _time);
+        Assert.True(journal.File.IsAbandoned);
+        Assert.Contains("before the first release (schema 9", journal.File.Warning, StringComparison.Ordinal);
     }
 
     [Fact]

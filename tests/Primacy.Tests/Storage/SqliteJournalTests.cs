@@ -158,21 +158,38 @@ public sealed class SqliteJournalTests : JournalContract
     public void Journal_of_a_newer_version_is_rejected_unchanged()
     {
         Run("PRAGMA user_version = 99");
-        var refusal = Assert.Throws<JournalException>(Reopened);
+        var refusal = Assert.Throws<JournalException>(() => Reopened().Append("c", LastKnownCluster.Empty, [], []));
 
         Assert.Contains("newer version of Primacy (schema 99", refusal.Message, StringComparison.Ordinal);
         Run($"PRAGMA user_version = {JournalSchema.Newest}");
-        Reopened();
+        Assert.Null(Reopened().File.Warning);
     }
 
     [Fact]
-    public void Damaged_file_is_reported_with_a_remedy()
+    public void Damaged_file_is_kept_and_replaced()
     {
-        File.WriteAllText(_directory["primacy.db"], new string('x', 8192));
-        var refusal = Assert.Throws<JournalException>(Reopened);
+        var damaged = new string('x', 8192);
+        File.WriteAllText(_directory["primacy.db"], damaged);
 
-        Assert.Contains(_directory["primacy.db"], refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("Move it away", refusal.Message, StringComparison.Ordinal);
+        var journal = Reopened();
+        journal.Append("c", LastKnownCluster.Empty, [TestIncidents.Firing("c")], []);
+
+        var kept = Assert.Single(Directory.GetFiles(_directory.Path, "primacy.db.damaged-*Z"));
+        Assert.Equal(damaged, File.ReadAllText(kept));
+        Assert.Contains(kept, journal.File.Warning, StringComparison.Ordinal);
+        Assert.Single(Reopened().Load("c").Incidents);
+    }
+
+    [Fact]
+    public void Damaged_delivery_does_not_hold_up_others()
+    {
+        var journal = Reopened();
+        journal.Routing = TestRouting.All("hook");
+        foreach (var incident in (Incident[])[TestIncidents.Firing("orders"), TestIncidents.Firing("stock")])
+            journal.Append(incident.Cluster, LastKnownCluster.Empty, [incident], [TestIncidents.FiredEvent(incident)]);
+        journal.File.Write(connection => connection.Execute("UPDATE event SET body = '{' WHERE cluster = 'orders'"));
+
+        Assert.Equal("stock", Assert.Single(journal.Deliveries.NextPerIncident("hook", 1)).Event.Incident.Cluster);
     }
 
     [Fact]
@@ -189,7 +206,8 @@ public sealed class SqliteJournalTests : JournalContract
     public void Directory_that_is_a_file_is_reported()
     {
         File.WriteAllText(_directory["file"], "");
-        var refusal = Assert.Throws<JournalException>(() => SqliteJournal.Open(_directory["file"], _time));
+        using var journal = SqliteJournal.Open(_directory["file"], _time);
+        var refusal = Assert.Throws<JournalException>(() => journal.Append("c", LastKnownCluster.Empty, [], []));
 
         Assert.Contains(_directory["file"], refusal.Message, StringComparison.Ordinal);
     }

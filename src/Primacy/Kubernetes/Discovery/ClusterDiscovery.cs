@@ -54,7 +54,7 @@ internal sealed partial class ClusterDiscovery(
         [
             .. SelectPresets(options).Select(preset => new PresetCache(preset, [.. CreateCaches(preset)])),
         ];
-        _expected = [.. store.Load().Where(known => IsWanted(known.Key))];
+        _expected = [.. Load().Where(known => IsWanted(known.Key))];
         // Monitor the known clusters even if the API server is unreachable at startup.
         if (_expected.Count > 0 && options.Secret is null)
             onChanged([.. _expected.Select(known => CreateTarget(known, presets, DiscoveryResult.Empty))]);
@@ -137,6 +137,19 @@ internal sealed partial class ClusterDiscovery(
                 Credentials = ReadCredentials(reference, secrets.Find(cluster.Key.Namespace, reference.Name)),
             }
             : null;
+    }
+
+    EquatableArray<ExpectedCluster> Load()
+    {
+        try
+        {
+            return store.Load();
+        }
+        catch (JournalException)
+        {
+            // The watchers report the state of the journal.
+            return [];
+        }
     }
 
     void Save(EquatableArray<ExpectedCluster> known)

@@ -63,7 +63,7 @@ internal sealed class ReceiverWorker(
                 await _wake.Reader.ReadAsync(CancellationToken.None);
         }
         queue.WriteStatus();
-        _exception?.Throw();
+        Interlocked.Exchange(ref _exception, null)?.Throw();
     }
 
     public void Dispose() => sending.Dispose();
@@ -126,7 +126,7 @@ internal sealed class ReceiverWorker(
         }
         catch (Exception exception)
         {
-            // Failures are outcomes, so this is a bug: RunAsync rethrows it, which stops the process.
+            // Failures are outcomes, so this is a bug: RunAsync rethrows it, and is then run again.
             _exception = ExceptionDispatchInfo.Capture(exception);
         }
         finally

@@ -27,11 +27,7 @@ internal sealed partial class SendStage(
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
-        Delivery[] messages = [.. group.Select(one => one.Message)];
-        var outcome =
-            messages.Length > 1 && notifier is IGroupNotifier groupNotifier
-                ? await groupNotifier.DeliverAsync(new DeliveryGroup(key.Labels, messages))
-                : await notifier.DeliverAsync(messages[0]);
+        var outcome = await AttemptAsync(key, [.. group.Select(one => one.Message)]);
         QueuedDelivery[] deliveries = [.. group.Select(one => one.Queued)];
         switch (outcome)
         {
@@ -49,6 +45,25 @@ internal sealed partial class SendStage(
     }
 
     public void Dispose() => notifier.Dispose();
+
+    async Task<DeliveryOutcome> AttemptAsync(GroupKey key, Delivery[] messages)
+    {
+        try
+        {
+            return messages.Length > 1 && notifier is IGroupNotifier groupNotifier
+                ? await groupNotifier.DeliverAsync(new DeliveryGroup(key.Labels, messages))
+                : await notifier.DeliverAsync(messages[0]);
+        }
+        catch (Exception fault)
+        {
+            // The message of the exception may quote a secret.
+            if (BitOperations.IsPow2(messages[0].Attempts + 1))
+                LogUnexpected(receiver, fault.GetType(), fault.StackTrace);
+            var reason = $"caused an internal error: {fault.GetType().Name}";
+            // A rejected group is sent one by one, since a single incident may be the cause.
+            return messages.Length > 1 ? new DeliveryOutcome.Rejected(reason) : new DeliveryOutcome.Failed(reason);
+        }
+    }
 
     void Complete(IReadOnlyList<QueuedDelivery> deliveries, bool isIncomplete)
     {
@@ -94,7 +109,7 @@ internal sealed partial class SendStage(
         {
             repeats.ScheduleRetry(queued, now + delay);
         }
-        else if (now - DueSince(queued.Delivery, now) < RetryPolicy.GiveUpAfter)
+        else if (!RetryPolicy.IsExhausted(queued.Delivery.Attempts, now - DueSince(queued.Delivery, now)))
         {
             status.ScheduleRetry(queued, now + delay, reason);
         }
@@ -117,6 +132,9 @@ internal sealed partial class SendStage(
         deliveries.Length == 1
             ? deliveries[0].Incident
             : $"{deliveries[0].Incident} and {deliveries.Length - 1} more incidents";
+
+    [LoggerMessage(Level = LogLevel.Error, Message = "Notifying {Receiver} failed with {Exception}: {StackTrace}")]
+    partial void LogUnexpected(string receiver, Type exception, string? stackTrace);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Notified {Receiver}: {Event} {Incident}")]
     partial void LogDelivered(string receiver, IncidentEventKind @event, string incident);
@@ -162,6 +180,13 @@ internal static class RetryPolicy
     public static readonly TimeSpan RejectedDelay = TimeSpan.FromMinutes(1);
 
     /// <summary>
+    /// Returns whether a delivery is abandoned. Its age alone does not decide, since the clock may have jumped: it must
+    /// also have had the attempts that fit into that time at the longest delay.
+    /// </summary>
+    public static bool IsExhausted(int attempts, TimeSpan age) =>
+        age >= GiveUpAfter && attempts >= GiveUpAfter / MaxRequestedDelay;
+
+    /// <summary>
     /// Returns the delay after a failed attempt; a longer one that the receiver asked for wins, up to a limit.
     /// </summary>
     /// <param name="outcome">Outcome of the attempt.</param>
@@ -180,10 +205,10 @@ internal static class RetryPolicy
 
     /// <summary>
     /// Returns the time of the next attempt. A time beyond the longest possible delay was stored by a clock that has
-    /// been set back since; the attempt is then due at once.
+    /// been set back since; the attempt is then due at once, even if it would wait for its group.
     /// </summary>
     public static DateTimeOffset DueAt(DateTimeOffset written, DateTimeOffset now) =>
-        written - now > MaxRequestedDelay ? now : written;
+        written - now > MaxRequestedDelay ? now - GroupingOptions.WaitMost : written;
 
     static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 }
