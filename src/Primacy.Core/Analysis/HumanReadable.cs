@@ -56,6 +56,12 @@ internal static class HumanReadable
             _ => string.Create(CultureInfo.InvariantCulture, $"{time.TotalHours:F0} h"),
         };
 
+    /// <summary>"0 bytes", "1.2 KiB, 3.2 s".</summary>
+    public static string Lag(ulong bytes, double? seconds) =>
+        bytes > 0 && seconds is { } known
+            ? $"{Bytes(bytes)}, {Elapsed(TimeSpan.FromSeconds(Math.Min(known, int.MaxValue)))}"
+            : Bytes(bytes);
+
     /// <summary>"2026-03-01 03:12:00 UTC".</summary>
     public static string Utc(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);

@@ -41,13 +41,13 @@ internal static class StandbyClusters
         {
             null => ReplicationStatus.Unanswered(view, member),
             { Role: ServerRole.Primary } => new(false, "is a primary"),
+            var state when ReplicationStatus.DescribeStop(state, primary: null) is { } stop => new(false, stop),
             { Upstream.IsStreaming: true } state when IsFollowingOutside(view, member) => new(
                 true,
                 $"streams from {state.Upstream.Host ?? "a socket"}, outside of the cluster"
             ),
             { Upstream.IsStreaming: true } => FromMember(view, member, view.Replication.UpstreamOf(member)!),
-            { HasArchive: true } => new(true, "replays from an archive"),
-            { } state => ReplicationStatus.WithoutSource(state),
+            _ => ReplicationStatus.WithoutStream(view, member, lag: null),
         };
 
     /// <summary>A chain that ends at a standby with an upstream among the members is a circle.</summary>

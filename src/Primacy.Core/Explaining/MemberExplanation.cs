@@ -84,7 +84,7 @@ internal static class MemberExplanation
             (_, { } link) =>
                 $"Receives WAL from {link.Host ?? "a socket"}, which is not a declared member: {link.Status}{Silence(link)}.",
             _ when state.IsReplicationHidden => "The monitoring role may not see its upstream.",
-            _ when state.HasArchive => "No WAL receiver is running; it replays from an archive.",
+            _ when state.HasArchive => "No WAL receiver is running; restore_command is set.",
             _ => "No WAL receiver is running, and restore_command is not set.",
         };
 

@@ -50,16 +50,25 @@ internal static class ArchivingObstacles
                 $"{primary.Id} fails to archive {file}: WAL accumulates, and a failover would leave a gap in the archive.",
                 "Correct archive_command; its error is in the server's log."
             ),
+            { OverdueFile: { } file } => new(
+                $"{Prefix}failing",
+                primary.Id,
+                $"{primary.Id} is late in archiving {file}: a failover would leave a gap in the archive.",
+                "Read the server's log: archive_command may be missing, crash, hang or be too slow."
+            ),
             _ => null,
         };
 
     static FailoverObstacle? OfStandby(ClusterView view, Member standby) =>
         ArchiverOf(standby) switch
         {
-            { IsAlways: true } when PrimariesWithSameCommand(view, standby) is [_, ..] primaries => new(
+            // A shared archive works if the command accepts a file that it already has.
+            { IsAlways: true } own
+                when PrimariesWithSameCommand(view, standby) is [var first, ..] primaries
+                    && (IsFailing(own) || IsFailing(ArchiverOf(view[first]!)!)) => new(
                 $"{Prefix}on-standby",
                 standby.Id,
-                $"{standby.Id} is a standby and archives with the same command as {HumanReadable.List(primaries)}.",
+                $"{standby.Id} is a standby and archives with the failing command of {HumanReadable.List(primaries)}.",
                 "Set archive_mode = on instead of always, or give it a repository of its own."
             ),
             null or { CommandHash: null } when view.Primaries.Any(primary => ArchiverOf(primary)?.CommandHash is { }) =>
@@ -81,6 +90,8 @@ internal static class ArchivingObstacles
                     .Select(other => other.Id),
             ]
             : [];
+
+    static bool IsFailing(Archiver archiver) => (archiver.FailingFile ?? archiver.OverdueFile) is { };
 
     static Archiver? ArchiverOf(Member member) => member.State?.Setup?.Archiver;
 }

@@ -38,6 +38,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             && (mayBeIdle || state.Upstream is { IsStreaming: true })
             && (FindFollowed(view, standby) ?? (mayBeIdle ? FindLastSource(standby, last) : null)) == source.Id
             && last.Lsn.BytesSince(state.Lsn) <= lagMax
+            && !view.ReportsOn(standby).Any(one => one.Entry.IsUnbalanced)
             && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == source.Id)
         );
     }

@@ -14,6 +14,9 @@ internal static class FailoverObstacles
     /// <summary>One WAL segment. Less is normal under load, also because servers are not read at one instant.</summary>
     const ulong LossBytesMax = 16 * 1024 * 1024;
 
+    /// <summary>About as much as a standby replays within a second or two.</summary>
+    const ulong PendingBytesMax = 64 * 1024 * 1024;
+
     const int FirstVersionWithSlotSync = 170000;
 
     public static IEnumerable<FailoverObstacle> Find(ClusterView view, Member primary, FailoverCandidate[] candidates)
@@ -23,23 +26,33 @@ internal static class FailoverObstacles
             yield return NoCandidate(view, primary);
             yield break;
         }
-        if (best.LossBytes > LossBytesMax)
+        ManagerReport[] managers = [.. view.Evidence.ManagerReports.Where(report => report.IsFresh(view.At))];
+        var rules = managers.Select(report => report.Rules).FirstOrDefault(found => found is { });
+        if (Array.Find(managers, report => report.IsPaused) is { } paused)
+            yield return new(
+                "manager-paused",
+                primary.Id,
+                $"{paused.Manager} is paused, and would promote no standby.",
+                "When the maintenance is over, run patronictl resume or repmgr service unpause."
+            );
+        if (best.LossBytes > LossBytesMax || best.MissingBytes > rules?.LagBytesMax)
             yield return new(
                 "standby-behind",
                 best.Member.Id,
-                $"{best.Member.Id} has not received {HumanReadable.Bytes(best.LossBytes)} of WAL.",
-                $"Check its network and disk, or name it in synchronous_standby_names on {primary.Id}."
+                $"{best.Member.Id} has not received {HumanReadable.Bytes(best.MissingBytes)} of WAL"
+                    + (best.MissingBytes > rules?.LagBytesMax ? ", more than maximum_lag_on_failover." : "."),
+                "Check its network and disk."
             );
-        if (
-            view.Members.Count == 2
-            && best.Member.State is { SynchronousStandbyNames: not "", Setup.CommitsWaitForStandbys: true }
-        )
+        if (best.IsBlocked || best.PendingBytes > PendingBytesMax)
             yield return new(
-                "commits-would-wait",
+                "replay-behind",
                 best.Member.Id,
-                $"Commits on {best.Member.Id} would wait for a synchronous standby, and none would be left.",
-                $"Add a standby, or clear synchronous_standby_names on {best.Member.Id}."
+                $"{best.Member.Id} has to replay {HumanReadable.Bytes(best.PendingBytes)} of WAL first"
+                    + (best.IsBlocked ? ", and a query holds that up." : "."),
+                best.IsBlocked ? "End the query, or lower max_standby_streaming_delay." : "Check its disk and load."
             );
+        foreach (var obstacle in candidates.SelectMany(one => SuccessorObstacles.Find(view, primary, one, rules)))
+            yield return obstacle;
         foreach (var obstacle in OfSlots(primary, candidates))
             yield return obstacle;
         if (!primary.State!.Setup!.IsRewindable)
@@ -67,7 +80,7 @@ internal static class FailoverObstacles
                     view.Members.Where(m => m.Id != primary.Id)
                         .Select(m => $"{m.Id} {FailoverCandidate.FindExclusion(view, primary, m)}.")
                 ),
-                $"Let a standby stream from {primary.Id} and replay without delay."
+                "Remove that reason for one standby, or add another."
             );
 
     /// <summary>Checks every candidate, because an HA manager may choose any of them.</summary>
@@ -81,6 +94,14 @@ internal static class FailoverObstacles
                     candidate.Member.Id,
                     $"The logical slot {slot.Original.Name} would not survive a failover to {candidate.Member.Id}.",
                     FixOf(slot, candidate.Member)
+                );
+            foreach (var slot in candidate.Slots.Where(slot => slot.LagBytes > LossBytesMax))
+                yield return new(
+                    "slot-behind",
+                    candidate.Member.Id,
+                    $"The copy of the logical slot {slot.Original.Name} on {candidate.Member.Id} is "
+                        + $"{HumanReadable.Bytes(slot.LagBytes!.Value)} behind: its consumer would receive that twice.",
+                    $"Check that it is still synchronized, as by sync_replication_slots = on on {candidate.Member.Id}."
                 );
         }
         if (
@@ -105,6 +126,6 @@ internal static class FailoverObstacles
             { Original.IsFailover: false } =>
                 "Run ALTER SUBSCRIPTION … SET (failover = true) on the disabled subscription, or create the slot with failover.",
             _ => $"On {standby.Id}, set sync_replication_slots = on, hot_standby_feedback = on, primary_slot_name, "
-                + "and a dbname in primary_conninfo.",
+                + "and a dbname in primary_conninfo. If they are set, let the consumer advance the slot.",
         };
 }

@@ -69,6 +69,7 @@ internal sealed record FailoverCandidate(
     Member Member,
     bool IsSynchronous,
     ulong MissingBytes,
+    ReplicationLag Lag,
     IReadOnlyList<SlotCopy> Slots
 )
 {
@@ -76,30 +77,28 @@ internal sealed record FailoverCandidate(
     public ulong LossBytes => IsSynchronous ? 0 : MissingBytes;
 
     /// <summary>An upper bound of the lost period: the age of the last replayed commit. Null if unknown.</summary>
-    public double? LossSeconds => LossBytes == 0 ? 0 : Member.State!.LagSeconds;
+    public double? LossSeconds => LossBytes == 0 ? 0 : Lag.Seconds;
 
-    /// <summary>Returns the candidates, best first: by loss, then by surviving slots.</summary>
+    /// <summary>WAL that it has, and has to replay before it accepts writes.</summary>
+    public ulong PendingBytes => Member.State!.WalEnd.BytesSince(Member.State.Lsn);
+
+    /// <summary>True if a query holds up its replay, and so would hold up its promotion.</summary>
+    public bool IsBlocked => PendingBytes > 0 && Member.State!.ReplayWait is ReplayWait.Conflict;
+
+    /// <summary>Returns the candidates, best first: by loss, the manager's priority and surviving slots.</summary>
     public static FailoverCandidate[] Find(ClusterView view, Member primary)
     {
         var state = primary.State!;
         Member[] eligible = [.. view.Standbys.Where(standby => FindExclusion(view, primary, standby) is null)];
-        var index = new MemberIndex(view.Members);
-        var links = state
-            .Standbys.Where(_ => state.Setup!.CommitsWaitForStandbys)
-            .ToLookup(link => link.SyncState, index.Of);
-        // Any member of a quorum may be the only one with a commit, so only the most advanced of all has every one.
-        var quorum = links["quorum"].All(eligible.Contains) ? links["quorum"].ToArray() : [];
+        var complete = FindComplete(view, primary).ToHashSet();
         return
         [
             .. eligible
                 .Select(standby => new FailoverCandidate(
                     standby,
-                    links["sync"].Contains(standby)
-                        || (
-                            quorum.Contains(standby)
-                            && quorum.All(other => other!.State!.WalEnd <= standby.State!.WalEnd)
-                        ),
+                    complete.Contains(standby.Id),
                     state.Lsn.BytesSince(standby.State!.WalEnd),
+                    ReplicationLag.Between(state, standby.State),
                     [
                         .. state
                             .Setup!.LogicalSlots.Where(slot => !slot.IsInvalid)
@@ -108,8 +107,33 @@ internal sealed record FailoverCandidate(
                 ))
                 .OrderByDescending(candidate => candidate.IsSynchronous)
                 .ThenBy(candidate => candidate.LossBytes)
+                .ThenByDescending(candidate => view.ReportsOn(candidate.Member).Max(one => one.Entry.Priority))
+                .ThenBy(candidate => candidate.IsBlocked)
                 .ThenByDescending(candidate => candidate.Slots.Count(slot => slot.Survives)),
         ];
+    }
+
+    /// <summary>Returns the standbys that have every acknowledged commit.</summary>
+    static IEnumerable<InstanceId> FindComplete(ClusterView view, Member primary)
+    {
+        var state = primary.State!;
+        var index = new MemberIndex(view.Members);
+        var links = state.Standbys.Where(_ => state.CommitsWaitForStandbys).ToLookup(link => link.SyncState, Identify);
+        // Any member of a quorum may be the only one with a commit, so only the most advanced of all has every one.
+        var quorum = links["quorum"];
+        return links["sync"]
+            .Concat(quorum.Where(one => quorum.All(other => other?.State!.WalEnd <= one?.State!.WalEnd)))
+            .OfType<Member>()
+            .Where(standby => standby.State!.WalEnd >= state.Setup!.SynchronousSince)
+            .Select(standby => standby.Id);
+
+        // Any client can use the name of a member, so it has to be the only one, and the member has to confirm it.
+        Member? Identify(StandbyLink link) =>
+            index.Of(link) is { } member
+            && view.Replication.UpstreamOf(member)?.Id == primary.Id
+            && state.Standbys.Count(other => index.Of(other)?.Id == member.Id) == 1
+                ? member
+                : null;
     }
 
     /// <summary>Returns the reason why a member cannot take over, as the end of a sentence; null if it can.</summary>
@@ -117,11 +141,27 @@ internal sealed record FailoverCandidate(
         member.State switch
         {
             null => member.NoAnswerReason,
-            { IsReplayPaused: true } => "has paused its replay, until SELECT pg_wal_replay_resume()",
-            { Setup.IsDelayed: true } => "is delayed by recovery_min_apply_delay",
             _ when view.DivergedMembers.Any(one => one.Instance == member.Id && one.OtherPrimary == primary.Id) =>
                 $"has diverged from {primary.Id}",
-            _ => ReplicationStatus.Of(view, primary, member) is { IsFollowing: false } status ? status.Reason : null,
+            _ when ReplicationStatus.Of(view, primary, member) is { IsFollowing: false } status => status.Reason,
+            { Setup.IsDelayed: true } => "is delayed by recovery_min_apply_delay",
+            _ => view
+                .Evidence.ManagerReports.Where(report => report.IsFresh(view.At))
+                .Select(report => FindVeto(view, report, member))
+                .FirstOrDefault(veto => veto is { }),
+        };
+
+    static string? FindVeto(ClusterView view, ManagerReport report, Member member) =>
+        report.Members.FirstOrDefault(entry => view.FindMember(entry)?.Id == member.Id) switch
+        {
+            // An entry that matches no member may be this one under another name.
+            null when report.HasQuorum && report.Members.All(entry => view.FindMember(entry) is { }) =>
+                $"is not a member of {report.Manager}, which may have stopped there",
+            { Priority: 0 } => $"is never promoted by {report.Manager}: it has priority 0 or the tag nofailover",
+            { Priority: not null, Role: null } entry => $"is not promoted by {report.Manager}: {entry.State}",
+            { IsSynchronous: false } when report.Rules is { PromotesOnlySynchronous: true } =>
+                $"is not synchronous, and {report.Manager} promotes no other standby",
+            _ => null,
         };
 
     public string DescribeLoss() =>

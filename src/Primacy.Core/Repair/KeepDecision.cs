@@ -11,6 +11,7 @@ internal sealed record KeepDecision(InstanceId Keep, string Reason, bool IsOpera
     /// </summary>
     public static (KeepDecision? Decision, Refusal? Refusal) Make(ClusterView view, Verdict split, string? keep)
     {
+        keep = keep is null ? null : view.Resolve(keep).Name;
         if (keep is not null && !split.Primaries.Any(primary => primary.Name == keep))
             return (null, Unknown(split, keep));
         if (split.Recommendation is PrimaryRecommendation.Undecidable undecidable)

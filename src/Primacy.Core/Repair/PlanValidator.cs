@@ -131,8 +131,8 @@ internal static class PlanValidator
         else if (WritesBlocked.FindObstacle(view) is { } obstacle)
             yield return obstacle.Text;
         else if (
-            state is { Setup.CommitsWaitForStandbys: true, IsReplicationHidden: false }
-            && synchronous < WaitingCommits.CountRequired(state.SynchronousStandbyNames)
+            state is { CommitsWaitForStandbys: true, IsReplicationHidden: false }
+            && synchronous < SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required
         )
             yield return $"Commits on {primary.Id} would wait for synchronous standbys.";
         foreach (var router in DissentingMembers.RoutersElsewhere(view, primary.Id))

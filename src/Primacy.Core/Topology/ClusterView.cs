@@ -130,6 +130,10 @@ internal sealed class ClusterView(
         }
     }
 
+    /// <summary>Resolves a name that a user gave: the port may be left out if only one member has that host.</summary>
+    public InstanceId Resolve(string name) =>
+        this[new(name)] is null && Filter(m => m.Instance.Host == name) is [var only] ? only.Id : new(name);
+
     /// <summary>Returns the members that are known to follow this primary, directly or through others.</summary>
     public IEnumerable<Member> FollowersOf(Member primary) =>
         Members.Where(m =>

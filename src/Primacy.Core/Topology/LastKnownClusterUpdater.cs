@@ -7,6 +7,9 @@ namespace Primacy.Topology;
 /// </summary>
 internal static class LastKnownClusterUpdater
 {
+    /// <summary>pg_upgrade writes the definitions of all objects, but no rows.</summary>
+    const ulong UpgradeBytesMax = 1UL << 30;
+
     /// <summary>Corrects times that are in the future because the clock was set back.</summary>
     internal static LastKnownCluster ClampTo(this LastKnownCluster lastKnown, DateTimeOffset now)
     {
@@ -30,17 +33,19 @@ internal static class LastKnownClusterUpdater
         var previous = lastKnown.ByInstance();
         var observed = newest.ByInstance();
         var states = new List<LastKnownState>(declared.Count);
+        Lsn written = default;
+        foreach (var observation in newest)
+        {
+            if (observation.State is { Role: ServerRole.Primary } primary)
+                written = Lsn.Max(written, primary.Lsn);
+        }
         foreach (var instance in declared)
         {
-            if (Update(previous.Find(instance.Id), observed.Find(instance.Id)) is { } updated)
+            if (Update(previous.Find(instance.Id), observed.Find(instance.Id), written) is { } updated)
                 states.Add(updated);
         }
         ServerAliases.Update(states, observed);
-        return lastKnown with
-        {
-            System = DetermineSystem(lastKnown.System, declared.Count, newest),
-            Instances = [.. states],
-        };
+        return lastKnown with { System = DetermineSystem(lastKnown, declared.Count, newest), Instances = [.. states] };
     }
 
     /// <summary>Combines every declared instance with its newest observation and last known state.</summary>
@@ -178,7 +183,7 @@ internal static class LastKnownClusterUpdater
     static SequentialLookup<Observation> ByInstance(this IReadOnlyCollection<Observation> newest) =>
         new(newest as IReadOnlyList<Observation> ?? [.. newest], static o => o.Instance);
 
-    static LastKnownState? Update(LastKnownState? previous, Observation? newest)
+    static LastKnownState? Update(LastKnownState? previous, Observation? newest, Lsn written)
     {
         if (newest is not { State: { } state })
             return newest is null ? previous : previous?.AfterFailedProbe();
@@ -196,6 +201,7 @@ internal static class LastKnownClusterUpdater
                 state.ReceivedLsn > state.Lsn
                     ? (isUnchangedLsn ? previous!.ReplayPendingSince : null) ?? newest.At
                     : null,
+            Awaits = FindAwaited(previous?.Awaits, state, written, newest.At),
             RoleSince = sameRole ? previous!.RoleSince : newest.At,
             RoleChanged = sameRole ? previous!.RoleChanged : previous is { },
             StandbyTimeline =
@@ -219,6 +225,11 @@ internal static class LastKnownClusterUpdater
         }.WithPreviousValues(previous);
     }
 
+    static AwaitedWal? FindAwaited(AwaitedWal? previous, ServerState state, Lsn written, DateTimeOffset at) =>
+        state.ReceivedLsn is null || state.WalEnd >= written ? null
+        : previous?.After == state.WalEnd && previous.Since <= at ? previous
+        : new(state.WalEnd, at);
+
     /// <summary>Records the end of a previous postmaster or role, by Primacy's clock.</summary>
     static LastKnownState WithPreviousValues(this LastKnownState now, LastKnownState? previous)
     {
@@ -233,26 +244,38 @@ internal static class LastKnownClusterUpdater
 
     /// <summary>
     /// Determines the system identifier of the cluster: the one reported first by a majority of the declared members.
-    /// It only changes if all of several members report the same new one, as after pg_upgrade. A single member with
-    /// another identifier is foreign.
+    /// It only changes if all that answer report the same new one and no former primary may still run: they have to be
+    /// a majority of several members, or continue the old WAL as after pg_upgrade. Other members are foreign.
     /// </summary>
     static SystemIdentifier? DetermineSystem(
-        SystemIdentifier? known,
+        LastKnownCluster lastKnown,
         int declared,
         IReadOnlyCollection<Observation> newest
     )
     {
+        var known = lastKnown.System;
         // The most frequent case needs no count.
         if (known is { } && IsReportedByAll(known.Value, newest))
             return known;
-        var counts = newest.Select(o => o.State?.System).OfType<SystemIdentifier>().CountBy(system => system);
-        foreach (var (system, votes) in counts)
-        {
-            if (known is null ? votes * 2 > declared : votes == declared && declared > 1)
-                return system;
-        }
-        return known;
+        ServerState[] states = [.. newest.Select(o => o.State).OfType<ServerState>()];
+        var counts = states.CountBy(state => state.System).ToArray();
+        if (known is null)
+            return counts.Where(one => one.Value * 2 > declared).ToArray() is [var most] ? most.Key : null;
+        LastKnownState[] old = [.. lastKnown.Instances.Where(one => one.System == known)];
+        var mayHavePrimary = old.Any(one =>
+            one.Role is ServerRole.Primary
+            && !newest.Any(o => o.Instance == one.Instance && (o.State is { } || o.Failure is { IsDown: true }))
+        );
+        if (counts is not [var (system, votes)] || mayHavePrimary)
+            return known;
+        return (votes * 2 > declared && declared > 1) || states.Any(state => IsUpgraded(state, old)) ? system : known;
     }
+
+    /// <summary>pg_upgrade continues on timeline 1, shortly after the end of the old WAL.</summary>
+    static bool IsUpgraded(ServerState state, LastKnownState[] old) =>
+        state is { Role: ServerRole.Primary, Timeline.Value: 1, IsNewlyInitialised: false }
+        && old.Length > 0
+        && state.Lsn.BytesSince(old.Max(one => one.Lsn)) is > 0 and < UpgradeBytesMax;
 
     static bool IsReportedByAll(SystemIdentifier system, IReadOnlyCollection<Observation> newest)
     {

@@ -25,6 +25,9 @@ internal sealed record LastKnownState
     /// </summary>
     public DateTimeOffset? ReplayPendingSince { get; init; }
 
+    /// <summary>On a standby that has streamed and lacks WAL of a primary, the end of its WAL.</summary>
+    public AwaitedWal? Awaits { get; init; }
+
     /// <summary>Time since which it has had its role, as far as observed.</summary>
     public required DateTimeOffset RoleSince { get; init; }
 
@@ -116,6 +119,9 @@ internal sealed record LastKnownState
 
     static DateTimeOffset Earlier(DateTimeOffset one, DateTimeOffset other) => one < other ? one : other;
 }
+
+/// <summary>The end of a standby's WAL, and the time since which it has received no more although there is.</summary>
+internal sealed record AwaitedWal(Lsn After, DateTimeOffset Since);
 
 /// <summary>The last known state of all instances of a cluster, kept between polls and across restarts.</summary>
 /// <param name="Instances">The last known state of every instance that has ever answered.</param>

@@ -47,6 +47,9 @@ internal sealed record ManagerReport
     /// <summary>True if a repair has a login with which it can point this router to another primary.</summary>
     public bool CanBeMoved { get; init; }
 
+    /// <summary>Its settings for a failover; null if unknown. They are not stored.</summary>
+    public FailoverRules? Rules { get; init; }
+
     /// <summary>Servers known to the manager.</summary>
     public EquatableArray<ReportedMember> Members { get; init; }
 
@@ -66,7 +69,29 @@ internal sealed record ManagerReport
 /// <param name="Port">The reported port; null if missing.</param>
 /// <param name="Role">The reported role; null if neither primary nor standby.</param>
 /// <param name="State">The manager's own description of role and state.</param>
-internal sealed record ReportedMember(string Name, string? Host, int? Port, ServerRole? Role, string State);
+internal sealed record ReportedMember(string Name, string? Host, int? Port, ServerRole? Role, string State)
+{
+    /// <summary>Its rank among standbys with equal WAL; with 0 it is never promoted. Null if not reported.</summary>
+    public int? Priority { get; init; }
+
+    /// <summary>True if the manager regards it as a synchronous standby.</summary>
+    public bool IsSynchronous { get; init; }
+
+    /// <summary>True if it is to get no reading clients.</summary>
+    public bool IsUnbalanced { get; init; }
+}
+
+/// <summary>The settings of an HA manager that decide how a failover ends.</summary>
+/// <param name="RequiredStandbys">
+/// The standbys that commits wait for after a promotion, if the manager sets synchronous_standby_names; otherwise null.
+/// </param>
+/// <param name="PromotesOnlySynchronous">True if it promotes no other standbys than synchronous ones.</param>
+/// <param name="LagBytesMax">It promotes no standby that lacks more WAL.</param>
+internal sealed record FailoverRules(
+    int? RequiredStandbys,
+    bool PromotesOnlySynchronous = false,
+    ulong LagBytesMax = ulong.MaxValue
+);
 
 /// <summary>Evaluates reports of HA managers.</summary>
 internal static class ManagerReports
@@ -105,6 +130,17 @@ internal static class ManagerReports
         }
         return found;
     }
+
+    /// <summary>Returns the fresh reports that name a member, each with its entry.</summary>
+    public static IEnumerable<(ManagerReport Report, ReportedMember Entry)> ReportsOn(
+        this ClusterView view,
+        Member member
+    ) =>
+        from report in view.Evidence.ManagerReports
+        where report.IsFresh(view.At)
+        from entry in report.Members
+        where view.FindMember(entry)?.Id == member.Id
+        select (report, entry);
 
     /// <summary>Checks whether a report names a member as a primary.</summary>
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>

@@ -54,6 +54,9 @@ internal enum ProbeFailure
     /// The server runs but rejects sessions, for example because files are missing or a disk is full.
     /// </summary>
     ServerError,
+
+    /// <summary>The server is in recovery with hot_standby = off, and so never accepts sessions.</summary>
+    HotStandbyOff,
 }
 
 /// <summary>Properties of probe failures.</summary>
@@ -65,7 +68,12 @@ internal static class ProbeFailures
         /// True if the server is known to accept no new sessions. This distinguishes a refused connection from a
         /// timeout, which proves nothing.
         /// </summary>
-        public bool IsDown => failure is ProbeFailure.Refused or ProbeFailure.StartingUp or ProbeFailure.ShuttingDown;
+        public bool IsDown =>
+            failure
+                is ProbeFailure.Refused
+                    or ProbeFailure.StartingUp
+                    or ProbeFailure.ShuttingDown
+                    or ProbeFailure.HotStandbyOff;
 
         /// <summary>The description, as the end of a sentence that starts with the instance: "db1 …".</summary>
         public string Sentence => Describe(failure).Sentence;
@@ -94,6 +102,7 @@ internal static class ProbeFailures
             ProbeFailure.Protocol => ("protocol", "sent an invalid or unsupported response"),
             ProbeFailure.Configuration => ("configuration", "cannot be probed with these settings"),
             ProbeFailure.ServerError => ("server-error", "runs but rejects sessions"),
+            ProbeFailure.HotStandbyOff => ("hot-standby-off", "accepts no sessions, because hot_standby is off"),
             _ => (null, "does not answer"),
         };
 }

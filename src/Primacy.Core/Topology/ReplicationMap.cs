@@ -65,9 +65,16 @@ internal sealed class ReplicationMap
     internal IEnumerable<StandbyLink> UnknownStandbysOf(Member upstream)
     {
         // Tools that only receive WAL, such as pg_receivewal, report no replay position.
+        HashSet<InstanceId>? named = null;
         foreach (var link in upstream.State?.Standbys ?? [])
         {
-            if (link is { IsLogical: false, ReplayLsn: not null, HasRecentReply: true } && _index.Of(link) is null)
+            if (link is not { IsLogical: false, ReplayLsn: not null, HasRecentReply: true })
+                continue;
+            // A second standby with the name of a member is another server.
+            if (
+                _index.Of(link) is not { } member
+                || (upstream.State!.Standbys.Count > 1 && !(named ??= []).Add(member.Id))
+            )
                 yield return link;
         }
     }

@@ -15,6 +15,12 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
     /// <summary>Time without progress that needs attention, in addition to delays by design.</summary>
     static readonly TimeSpan StallMax = TimeSpan.FromMinutes(5);
 
+    /// <summary>A stream that delivers none of the outstanding WAL for this time is broken.</summary>
+    public static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(5);
+
+    /// <summary>The time that a standby may need for one file while it catches up from an archive.</summary>
+    static readonly TimeSpan RestoreMax = TimeSpan.FromSeconds(30);
+
     /// <summary>
     /// A standby that lags by less is not reported. The time of the last replayed commit alone proves no lag, because a
     /// bulk load runs for hours without one.
@@ -38,13 +44,54 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
                 false,
                 $"belongs to another database system ({state.System})"
             ),
+            var state when DescribeStop(state, primary.State) is { } stop => new(false, stop),
             { Upstream.IsStreaming: true } state => Streaming(view, primary, member, state),
-            { HasArchive: true } state => FromArchive(view, primary, member, state),
-            { } state => WithoutSource(state),
+            var state => WithoutStream(view, member, primary.State.Lsn.BytesSince(state.Lsn)),
         };
 
-    /// <summary>Describes a standby that neither streams nor replays an archive.</summary>
-    public static ReplicationStatus WithoutSource(ServerState state)
+    /// <summary>
+    /// Describes a standby whose replay has stopped or will stop; otherwise null. Resuming is only safe after a pause
+    /// on request: at a recovery target it promotes the server, and with too low a limit it shuts it down.
+    /// </summary>
+    public static string? DescribeStop(ServerState state, ServerState? primary) =>
+        state switch
+        {
+            { RecoveryTarget: { } setting } => $"has {setting} set, and stops following at that target: remove the "
+                + "setting, make sure that standby.signal exists, and restart it. Resuming replay would promote it",
+            { IsReplayPaused: false } => null,
+            _ when state.Setup?.FindLowLimits(primary?.Setup) is [_, ..] low => "has paused its replay, and has lower "
+                + $"limits than the primary: set {string.Join(", ", low)}, and restart it. "
+                + "Resuming replay may shut it down",
+            { IsPausedByLimit: true } => "has paused its replay, because a limit such as max_connections is lower than "
+                + "the primary's was: raise the one that its log names, and restart it. "
+                + "Resuming replay would shut it down",
+            // Without standby.signal, a server never streams and becomes a primary at the end of its archive.
+            { IsPausedByLimit: false, WasStreaming: true } =>
+                "has paused its replay on request: resume it with SELECT pg_wal_replay_resume()",
+            _ => "has paused its replay: read the reason in its log, and make sure that standby.signal exists before "
+                + "you resume",
+        };
+
+    /// <summary>Returns the status of a standby that does not stream.</summary>
+    /// <param name="lag">The bytes that it has not replayed; null if its source is not a member.</param>
+    public static ReplicationStatus WithoutStream(ClusterView view, Member member, ulong? lag) =>
+        member.State! switch
+        {
+            // After a restart, it only connects when it has replayed the WAL that it already has.
+            { ReplayWait: ReplayWait.Delay } => new(true, "waits for recovery_min_apply_delay"),
+            { HasArchive: true, IsReplicationHidden: false } state => FromArchive(view, member, state, lag),
+            var state => WithoutSource(state),
+        };
+
+    /// <summary>Checks for a standby that only follows if it advances, and was not yet seen to.</summary>
+    public static bool AwaitsRestore(Member primary, Member member) =>
+        member.State is { HasArchive: true, Upstream: not { IsStreaming: true }, ReplayWait: ReplayWait.None } state
+        && primary.State!.Lsn.BytesSince(state.Lsn) > ArchiveLagBytesMax
+        && !HasAdvanced(member);
+
+    static bool HasAdvanced(Member member) => member.LastKnown?.LsnAdvancedAt > member.LastKnown?.StartObservedAt;
+
+    static ReplicationStatus WithoutSource(ServerState state)
     {
         if (state.Upstream is { } upstream)
             return new(false, $"does not stream: its WAL receiver is {upstream.Status}");
@@ -58,15 +105,36 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
 
     /// <summary>Returns the status of a member that does not answer.</summary>
     internal static ReplicationStatus Unanswered(ClusterView view, Member member) =>
-        view.Replication.SenderTo(member) is { } sender && !view.IsDown(member)
-            ? new(true, $"{member.NoAnswerReason}, but {sender.Id} reports it as streaming")
-            : new(false, member.NoAnswerReason);
+        (view.Replication.SenderTo(member), member.Newest?.Failure) switch
+        {
+            ({ } sender, var failure) when !view.IsDown(member) || failure is ProbeFailure.HotStandbyOff => new(
+                true,
+                $"{member.NoAnswerReason}, but {sender.Id} reports it as streaming"
+            ),
+            (_, ProbeFailure.HotStandbyOff) => new(
+                false,
+                $"{member.NoAnswerReason}, and no member lists a standby with the application_name {member.Id}"
+            ),
+            _ => new(false, member.NoAnswerReason),
+        };
 
     static ReplicationStatus Streaming(ClusterView view, Member primary, Member member, ServerState state)
     {
         var status = FromUpstream(view, primary, member, state);
-        return status.IsFollowing && DescribeLag(view, primary, member, state) is { } lag ? new(false, lag) : status;
+        var fault = DescribeSilence(view, primary, member) ?? DescribeLag(view, primary, member, state);
+        return status.IsFollowing && fault is { } ? new(false, fault) : status;
     }
+
+    /// <summary>
+    /// A WAL receiver reports that it streams if it is frozen or cut off, and during each attempt to fetch WAL that was
+    /// removed.
+    /// </summary>
+    static string? DescribeSilence(ClusterView view, Member primary, Member member) =>
+        member.LastKnown?.Awaits is { } awaited
+        && member.Newest!.At - awaited.Since >= SilenceMax
+        && (view.Replication.UpstreamOf(member) ?? primary).State?.WalEnd > awaited.After
+            ? $"is connected, but receives none of the WAL after {awaited.After}"
+            : null;
 
     /// <summary>
     /// Describes an unintended lag: replay has stopped although WAL has arrived, or the standby is far behind. Delays
@@ -74,19 +142,16 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
     /// </summary>
     static string? DescribeLag(ClusterView view, Member primary, Member member, ServerState state)
     {
-        if (state.ReplayDelaySeconds < 0 && !state.IsReplayPaused)
+        if (state.ReplayDelaySeconds < 0)
             return null;
         var tolerance = Tolerance(state);
         if (view.At - member.LastKnown?.ReplayPendingSince is { } stalled && stalled > tolerance)
             return $"receives WAL but has replayed none for {stalled.TotalMinutes:F0} minutes: "
-                + (
-                    state.IsReplayPaused
-                        ? "replay is paused; resume it with SELECT pg_wal_replay_resume()"
-                        : "a long query on it may conflict with replay"
-                );
-        var lag = primary.State!.Lsn.BytesSince(state.Lsn);
-        return lag > LagBytesMax && state.LagSeconds > tolerance.TotalSeconds
-            ? $"streams, but is {lag / LagBytesMax} GiB behind; its last replayed commit is {state.LagSeconds / 60:F0} minutes old"
+                + "a long query on it may conflict with replay";
+        var (bytes, seconds) = ReplicationLag.Between(primary.State!, state);
+        return bytes > LagBytesMax && seconds > tolerance.TotalSeconds
+            ? $"streams, but is {bytes / LagBytesMax} GiB behind; "
+                + $"its last replayed commit is {seconds / 60:F0} minutes old"
             : null;
     }
 
@@ -110,12 +175,44 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
         };
     }
 
-    static ReplicationStatus FromArchive(ClusterView view, Member primary, Member member, ServerState state)
+    /// <summary>A restore_command proves nothing: a standby tries it whenever its stream fails.</summary>
+    static ReplicationStatus FromArchive(ClusterView view, Member member, ServerState state, ulong? lag)
     {
-        var lag = primary.State!.Lsn.BytesSince(state.Lsn);
         var stalled = view.At - (member.LastKnown?.LsnAdvancedAt ?? view.At);
-        return lag > ArchiveLagBytesMax && stalled > Tolerance(state)
+        if (state.HasPrimaryConninfo)
+            return lag is not <= ArchiveLagBytesMax && HasAdvanced(member) && stalled <= RestoreMax
+                ? new(true, "catches up from an archive")
+                : new(false, "has primary_conninfo set, but does not stream; its log has the reason");
+        if (lag is not > ArchiveLagBytesMax || (HasAdvanced(member) && stalled <= Tolerance(state)))
+            return new(true, "replays from an archive");
+        return HasAdvanced(member)
             ? new(false, $"replays from an archive and has not advanced for {stalled.TotalMinutes:F0} minutes")
-            : new(true, "replays from an archive");
+            : new(false, "lacks more than two WAL segments, and was not seen to replay any from its archive");
+    }
+}
+
+/// <summary>The WAL of a primary that a standby has not replayed.</summary>
+/// <param name="Seconds">An upper bound of its age: that of the last replayed commit. Null if unknown.</param>
+internal readonly record struct ReplicationLag(ulong Bytes, double? Seconds)
+{
+    /// <summary>Returns the lag behind its own primary, or else the only one; null if there is neither.</summary>
+    public static ReplicationLag? Of(ClusterView view, Member member) =>
+        member.State is { Role: ServerRole.Standby } standby
+        && (view.Replication.RootOf(member) ?? (view.Primaries is [var only] ? only : null))?.State is { } primary
+        && primary.System == standby.System
+            ? Between(primary, standby)
+            : null;
+
+    /// <summary>The time of a commit is from the primary's clock, so its age is taken by that clock too.</summary>
+    public static ReplicationLag Between(ServerState primary, ServerState standby)
+    {
+        var bytes = primary.Lsn.BytesSince(standby.Lsn);
+        var seconds = standby.LagSeconds + (primary.ClockOffset - standby.ClockOffset).TotalSeconds;
+        return new(
+            bytes,
+            bytes == 0 ? 0
+                : seconds is < 0 ? 0
+                : seconds
+        );
     }
 }

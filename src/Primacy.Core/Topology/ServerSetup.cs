@@ -1,16 +1,26 @@
 namespace Primacy.Topology;
 
 /// <summary>
-/// The settings, slots and archiver of a server that decide how a failover ends. They may be some seconds old, affect
+/// The settings, slots and archiver of a server that decide how a failover ends. They may be some seconds old, decide
 /// no verdict and are not stored.
 /// </summary>
 internal sealed record ServerSetup
 {
+    /// <summary>The settings that may not be lower on a standby than on its primary.</summary>
+    public const string LimitNames =
+        "max_connections,max_worker_processes,max_wal_senders,max_prepared_transactions,max_locks_per_transaction";
+
+    /// <summary>The values of <see cref="LimitNames"/>.</summary>
+    public EquatableArray<int> Limits { get; init; }
+
     /// <summary>True with full_page_writes and either checksums or wal_log_hints, which pg_rewind requires.</summary>
     public bool IsRewindable { get; init; }
 
-    /// <summary>True unless synchronous_commit is off or local. Sessions can override it.</summary>
-    public bool CommitsWaitForStandbys { get; init; }
+    /// <summary>
+    /// The position at which the present synchronous standbys were first seen. A standby becomes synchronous at once,
+    /// whatever it lacks, so earlier commits may have been confirmed by another.
+    /// </summary>
+    public Lsn SynchronousSince { get; init; }
 
     /// <summary>True if recovery_min_apply_delay is set.</summary>
     public bool IsDelayed { get; init; }
@@ -23,6 +33,15 @@ internal sealed record ServerSetup
 
     /// <summary>The archiver; null if archive_mode is off, or if archive_command discards the WAL.</summary>
     public Archiver? Archiver { get; init; }
+
+    /// <summary>Returns the limits that are lower than the primary's, each with that value.</summary>
+    public string[] FindLowLimits(ServerSetup? primary) =>
+        [
+            .. Limits
+                .Zip(primary?.Limits ?? [], LimitNames.Split(','))
+                .Where(limit => limit.First < limit.Second)
+                .Select(limit => $"{limit.Third} = {limit.Second}"),
+        ];
 }
 
 /// <summary>A logical replication slot (a row of pg_replication_slots).</summary>
@@ -38,4 +57,8 @@ internal sealed record LogicalSlot(string Name, Lsn? Confirmed, bool IsFailover,
 /// A hash of archive_library or archive_command, which can contain secrets and are not read; null if neither is set.
 /// </param>
 /// <param name="FailingFile">The file of the last attempt if that failed; always null before PostgreSQL 15.</param>
-internal sealed record Archiver(bool IsAlways, int? CommandHash, string? FailingFile);
+internal sealed record Archiver(bool IsAlways, int? CommandHash, string? FailingFile)
+{
+    /// <summary>The oldest file that has waited too long. An archiver that dies records no failure.</summary>
+    public string? OverdueFile { get; init; }
+}

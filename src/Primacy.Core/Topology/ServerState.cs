@@ -46,8 +46,14 @@ internal sealed record ServerState
     /// <summary>The position at which this postmaster was promoted; null if that is not proven.</summary>
     public Lsn? PromotionLsn => WasStreaming ? RecoveryEnd : null;
 
+    /// <summary>True on timeline 1 below the fourth WAL segment, as after initdb.</summary>
+    public bool IsNewlyInitialised => Timeline is { Value: 1 } && Lsn.Value < 3 * 16 * 1024 * 1024;
+
     /// <summary>Start time of the postmaster, by the server's clock.</summary>
     public required DateTimeOffset StartedAt { get; init; }
+
+    /// <summary>The time by which the server's clock is ahead of Primacy's; zero if no difference is proven.</summary>
+    public TimeSpan ClockOffset { get; init; }
 
     /// <summary>The server version as a number: 180004 for 18.4.</summary>
     public required int Version { get; init; }
@@ -79,6 +85,9 @@ internal sealed record ServerState
     /// <summary>The value of synchronous_standby_names.</summary>
     public string SynchronousStandbyNames { get; init; } = "";
 
+    /// <summary>True unless synchronous_commit is off or local. Sessions can override it.</summary>
+    public bool CommitsWaitForStandbys { get; init; }
+
     /// <summary>The fence by settings; null if there is none.</summary>
     public FenceSettings? FenceSettings => FenceSettings.Parse(SynchronousStandbyNames);
 
@@ -103,14 +112,29 @@ internal sealed record ServerState
     /// </summary>
     public double ReplayDelaySeconds { get; init; }
 
-    /// <summary>True if replay was paused with pg_wal_replay_pause().</summary>
+    /// <summary>True if replay is paused: on request, at a recovery target, or because of a setting.</summary>
     public bool IsReplayPaused { get; init; }
 
-    /// <summary>Time since the last replayed commit on a standby, 0 on a primary; null if none was replayed.</summary>
+    /// <summary>True if PostgreSQL has paused because a limit is lower than the primary's; null if unknown.</summary>
+    public bool? IsPausedByLimit { get; init; }
+
+    /// <summary>The name of the recovery_target setting that a standby has; null if it has none.</summary>
+    public string? RecoveryTarget { get; init; }
+
+    /// <summary>The wait of replay at the last count of sessions.</summary>
+    public ReplayWait ReplayWait { get; init; }
+
+    /// <summary>
+    /// Time since the last replayed commit on a standby, 0 on a primary; null if none was replayed. It includes the
+    /// difference between their clocks, which <see cref="ReplicationLag"/> removes.
+    /// </summary>
     public double? LagSeconds { get; init; }
 
     /// <summary>True if restore_command is set, so that a standby can replay from an archive.</summary>
     public bool HasArchive { get; init; }
+
+    /// <summary>True if primary_conninfo is set, so that a standby is meant to stream.</summary>
+    public bool HasPrimaryConninfo { get; init; }
 
     /// <summary>The running WAL receiver; null if there is none.</summary>
     public UpstreamLink? Upstream { get; init; }
@@ -131,6 +155,18 @@ internal sealed record ServerState
     public bool IsReplicationHidden => MissingPrivileges.Count > 0;
 }
 
+/// <summary>A reason why a standby does not replay the WAL that it has.</summary>
+internal enum ReplayWait
+{
+    None,
+
+    /// <summary>It waits for recovery_min_apply_delay.</summary>
+    Delay,
+
+    /// <summary>It waits for a conflicting query.</summary>
+    Conflict,
+}
+
 /// <summary>The HA managers that can be recognised on a server.</summary>
 [Flags]
 internal enum HaManagers
@@ -146,11 +182,15 @@ internal enum HaManagers
 /// <param name="WaitingForStandbys">Sessions whose commit waits for a synchronous standby.</param>
 /// <param name="LongestWaitSeconds">Time for which one of them is known to have waited.</param>
 /// <param name="IsDiskFull">True if their writes are aborted and the server has no space for a file.</param>
+/// <param name="WrappedDatabase">A database whose age makes the server refuse new transaction or multixact IDs.</param>
+/// <param name="ReadOnlyDatabases">The databases of applications, if ALTER DATABASE has made all read-only.</param>
 internal sealed record ConnectionUsage(
     int Free,
     int WaitingForStandbys = 0,
     double LongestWaitSeconds = 0,
-    bool IsDiskFull = false
+    bool IsDiskFull = false,
+    string? WrappedDatabase = null,
+    string? ReadOnlyDatabases = null
 );
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>
@@ -175,7 +215,7 @@ internal enum ServerRole
 /// <param name="State">startup, catchup or streaming.</param>
 /// <param name="SyncState">async, potential, sync or quorum.</param>
 /// <param name="ReplayLsn">The last replayed position reported by the standby.</param>
-/// <param name="SecondsSinceReply">Time since its last reply, by both servers' clocks; null if there was none.</param>
+/// <param name="SecondsSinceReply">Time for which its last reply was seen unchanged; null if there was none.</param>
 internal sealed record StandbyLink(
     string ApplicationName,
     string? ClientAddress,

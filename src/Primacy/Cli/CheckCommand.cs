@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -185,7 +186,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
         foreach (var evidence in report.Evidence.Concat(report.Failover?.ArchivingProblems() ?? []))
             screen.Line(WithoutBars(evidence));
         screen.Table(
-            ["INSTANCE", "STATE", "TIMELINE", "LSN", "UPSTREAM", "CLIENTS", "LAST REPLAY", "VERSION", "TOOK"],
+            ["INSTANCE", "STATE", "TIMELINE", "LSN", "UPSTREAM", "CLIENTS", "LAG", "VERSION", "TOOK"],
             report.Instances.Select(Row)
         );
     }
@@ -198,7 +199,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
             instance.Lsn ?? "-",
             instance.Upstream ?? "-",
             Cell(instance.Clients),
-            instance.LagSeconds is { } lag && instance.Role == "standby" ? Invariant($"{lag:F1} s ago") : "-",
+            instance.LagBytes is { } lag ? HumanReadable.Lag(lag, instance.LagSeconds) : "-",
             instance.Version ?? "-",
             instance.TookMilliseconds is { } took ? Invariant($"{took:F0} ms") : "-",
         ];

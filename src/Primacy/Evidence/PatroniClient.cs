@@ -15,17 +15,27 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
 {
     const int MembersMax = 256;
 
+    static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
+
     readonly PatroniHttpClient _api = new(options);
 
     /// <summary>True if the last known leader led a standby cluster.</summary>
     bool _isStandbyCluster;
 
     ReportedPromotion? _scheduled;
+    FailoverRules? _rules;
+    long? _rulesAskedAt;
 
     /// <summary>The addresses that did not answer the last request that waited for all.</summary>
     Uri[] _silent = [];
 
-    public Task<ManagerReport> GetReportAsync(CancellationToken cancellation) => QueryAsync([], cancellation);
+    public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    {
+        var report = await QueryAsync([], cancellation);
+        if (report.HasQuorum && (_rulesAskedAt is not { } at || time.GetElapsedTime(at) > RulesAgeMax))
+            await ReadRulesAsync(options.Urls.First(url => url.ToString() == report.Source), cancellation);
+        return report with { Rules = _rules };
+    }
 
     /// <summary>Once the leader has answered, addresses that were silent before are not awaited.</summary>
     public Task<ManagerReport> GetUrgentReportAsync(CancellationToken cancellation) =>
@@ -55,7 +65,7 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
             best is null ? CreateErrorReport(responses)
             : leaders.Length > 1 ? MergeReports(leaders)
             : CreateReport(best, hasQuorum: best.HoldsLeaderKey && NamesOneLeader(best));
-        return report with { IsStandbyCluster = _isStandbyCluster, Promotion = _scheduled };
+        return report with { IsStandbyCluster = _isStandbyCluster, Promotion = _scheduled, Rules = _rules };
 
         // The leader's response is the one that counts: the others get a little more time only.
         void ReduceTimeout()
@@ -63,6 +73,22 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
             var left = timeout - time.GetElapsedTime(started);
             if (left > timeout / 4)
                 deadline.Restart(timeout / 4);
+        }
+    }
+
+    /// <summary>A report is valid without the rules, so the wait is short and a failure keeps the last ones.</summary>
+    async Task ReadRulesAsync(Uri leader, CancellationToken cancellation)
+    {
+        _rulesAskedAt = time.GetTimestamp();
+        using var deadline = new Deadline(timeout / 4, time, cancellation);
+        try
+        {
+            var (status, values) = await _api.GetAsync(leader, "config", PatroniJson.Default.Settings, deadline.Token);
+            _rules = status == 200 ? new PatroniSettings(values).Rules : _rules;
+        }
+        catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)
+        {
+            cancellation.ThrowIfCancellationRequested();
         }
     }
 
@@ -208,7 +234,12 @@ internal sealed record PatroniResponse(
             member.Port is > 0 and < 65536 ? member.Port : null,
             RoleOf(member.Role),
             UntrustedText.Sanitize($"{member.Role ?? "no role"}, {member.State ?? "no state"}")
-        );
+        )
+        {
+            Priority = new PatroniSettings(member.Tags).Priority,
+            IsSynchronous = member.Role is "sync_standby" or "quorum_standby",
+            IsUnbalanced = new PatroniSettings(member.Tags).IsOn("noloadbalance"),
+        };
 
     /// <summary>
     /// Maps a role. A standby leader leads the standbys of a standby cluster, and is in recovery as they are.

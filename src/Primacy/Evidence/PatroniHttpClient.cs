@@ -200,10 +200,18 @@ internal sealed record PatroniClusterResponse(
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]
 [JsonSerializable(typeof(PatroniClusterResponse))]
 [JsonSerializable(typeof(PatroniStatus))]
+[JsonSerializable(typeof(Dictionary<string, JsonElement>), TypeInfoPropertyName = "Settings")]
 internal sealed partial class PatroniJson : JsonSerializerContext;
 
 /// <summary>The part of a member in Patroni's response that is used.</summary>
-internal sealed record PatroniMember(string? Name, string? Role, string? State, string? Host, int? Port);
+internal sealed record PatroniMember(
+    string? Name,
+    string? Role,
+    string? State,
+    string? Host,
+    int? Port,
+    Dictionary<string, JsonElement>? Tags = null
+);
 
 /// <summary>The part of a scheduled switchover that is used.</summary>
 internal sealed record PatroniSwitchover(DateTimeOffset At, string? To);

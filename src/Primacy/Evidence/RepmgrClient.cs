@@ -24,7 +24,7 @@ internal sealed class RepmgrClient(
     static readonly string Query = string.Create(
         CultureInfo.InvariantCulture,
         $"""
-        SELECT node_name::text, type::text, active, left(conninfo, 2000),
+        SELECT node_name::text, type::text, active, left(conninfo, 2000), greatest(priority, 0),
             has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE')
         FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}
         """
@@ -48,7 +48,7 @@ internal sealed class RepmgrClient(
         return empty with
         {
             Members = nodes,
-            IsPaused = result.Rows[0] is [_, _, _, _, "t"] && await IsPausedAsync(cancellation),
+            IsPaused = result.Rows[0] is [.., "t"] && await IsPausedAsync(cancellation),
             Promotion = await Events.ReadAsync(nodes, cancellation),
         };
     }
@@ -82,7 +82,10 @@ internal sealed class RepmgrClient(
             host is null ? null : Port(Conninfo.Find(conninfo, "port")),
             isActive ? RoleOf(type) : null,
             UntrustedText.Sanitize($"{type}, {(isActive ? "active" : "inactive")}")
-        );
+        )
+        {
+            Priority = int.TryParse(row[4], CultureInfo.InvariantCulture, out var priority) ? priority : null,
+        };
     }
 
     /// <summary>

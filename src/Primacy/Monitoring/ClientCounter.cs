@@ -9,7 +9,7 @@ namespace Primacy.Monitoring;
 /// </summary>
 internal sealed class ClientCounter(TimeProvider time)
 {
-    /// <summary>The sessions that waited at the last count, and when each was first seen waiting.</summary>
+    /// <summary>The commits that waited at the last count, and when each was first seen waiting.</summary>
     Dictionary<string, long> _waiting = [];
 
     public ClientUsage Read(ResultRow row)
@@ -22,9 +22,20 @@ internal sealed class ClientCounter(TimeProvider time)
             row.GetInt32(0),
             new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds),
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
-            ReadManagers(row)
+            ReadManagers(row),
+            ReadReplayWait(row.Text(7))
         );
     }
+
+    static ReplayWait ReadReplayWait(string? wait) =>
+        wait?.Split(' ') switch
+        {
+            [_, "RecoveryApplyDelay"] => ReplayWait.Delay,
+            ["Lock" or "BufferPin", _]
+            or [_, "BufferCleanup" or "RecoveryConflictSnapshot" or "RecoveryConflictTablespace"] =>
+                ReplayWait.Conflict,
+            _ => ReplayWait.None,
+        };
 
     static HaManagers ReadManagers(ResultRow row)
     {
@@ -45,5 +56,6 @@ internal sealed record ClientUsage(
     int Clients,
     ConnectionUsage Connections,
     ProbeSessions Sessions,
-    HaManagers Managers
+    HaManagers Managers,
+    ReplayWait ReplayWait
 );

@@ -70,6 +70,17 @@ internal sealed class ClusterObserver(ClusterOptions cluster, AdmissionControl a
         return step;
     }
 
+    /// <summary>Reads the members that answered again, completely, for callers that check only once.</summary>
+    public async Task<ClusterStep> ObserveAgainAsync(ClusterStep last, CancellationToken cancellation)
+    {
+        await _probes.ProbeAgainAsync(
+            [.. last.View.Members.Where(m => m.State is { }).Select(m => m.Id)],
+            cancellation
+        );
+        _evidence = CollectEvidence(_evidence.ManagerReports);
+        return Analyze(ClusterStateMachine.Confirm, last.State);
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _evidenceCollector.DisposeAsync();

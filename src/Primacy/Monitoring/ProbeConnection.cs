@@ -36,11 +36,17 @@ internal sealed class ProbeConnection(
     /// </summary>
     static readonly TimeSpan CountAgeForEach = TimeSpan.FromMilliseconds(30);
 
+    /// <summary>Maximum age of the facts that change slowly, and cost a scan of a catalog or directory.</summary>
+    static readonly TimeSpan SlowFactsAgeMax = TimeSpan.FromSeconds(30);
+
     /// <summary>By the identity of their text, which is a constant and may be long.</summary>
     readonly Dictionary<string, PreparedQuery> _prepared = new(ReferenceEqualityComparer.Instance);
     readonly RowReader _rows = new(connection);
     readonly ClientCounter _clients = new(time);
     readonly FullDiskCheck _disk = new(connection, time);
+    readonly SenderTracker _senders = new(time);
+    EquatableArray<string> _forbidden;
+    SlowFacts? _slow;
     ServerPosition? _position;
     ServerState? _state;
     ClientUsage? _usage;
@@ -115,7 +121,9 @@ internal sealed class ProbeConnection(
             await _rows.SkipRestAsync();
         }
         var started = time.GetTimestamp();
+        var sentAt = time.GetUtcNow();
         var first = await ReadAsync(ProbeQuery.Details);
+        var clockOffset = ServerStateReader.ReadClockOffset(first, sentAt, time.GetUtcNow());
         var position = ServerStateReader.ReadPosition(first);
         var state = ServerStateReader.ReadDetails(first, position, connection.RemoteEndPoint);
         var standbys = new List<StandbyLink>();
@@ -123,9 +131,11 @@ internal sealed class ProbeConnection(
         {
             if (standbys.Count == StandbysMax)
                 throw MessageFraming.ProtocolViolation($"it reports more than {StandbysMax} standbys");
-            if (ServerStateReader.ReadStandby(row) is { } standby)
+            if (ServerStateReader.ReadStandby(row, _senders) is { } standby)
                 standbys.Add(standby);
         }
+        var synchronousSince = _senders.Complete(position.Lsn);
+        var isPausedByLimit = state.IsReplayPaused ? await ReadOptionalAsync(ProbeQuery.PausedByLimit) : null;
         var databases = await Databases.ReadAsync();
         _detailsTook = time.GetElapsedTime(started);
         var isUnchanged = _position is { } earlier && position.Matches(earlier);
@@ -137,6 +147,7 @@ internal sealed class ProbeConnection(
             || IsOlder(_clientsReadAt, CountAgeMax(usage))
         )
             usage = await ReadUsageAsync(state.Role);
+        var slow = await ReadSlowFactsAsync(state);
         (_usage, _position, _detailsReadAt) = (usage, position, time.GetTimestamp());
         _areDetailsRequested = false;
         if (_state is null)
@@ -144,7 +155,26 @@ internal sealed class ProbeConnection(
         return _state = state with
         {
             Clients = state.IsReplicationHidden ? null : usage.Clients,
-            Usage = state.IsReplicationHidden ? null : usage.Connections,
+            Usage = state.IsReplicationHidden
+                ? null
+                : usage.Connections with
+                {
+                    WrappedDatabase = slow.WrappedDatabase,
+                    ReadOnlyDatabases = slow.ReadOnlyDatabases,
+                },
+            ReplayWait = usage.ReplayWait,
+            IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
+            ClockOffset = clockOffset,
+            Setup = state.Setup! with
+            {
+                SynchronousSince = synchronousSince,
+                Archiver = state.Setup.Archiver is { } archiver
+                    ? archiver with
+                    {
+                        OverdueFile = slow.OverdueFile,
+                    }
+                    : null,
+            },
             Sessions = usage.Sessions,
             Managers = usage.Managers,
             ClosedDatabases = databases.Closed,
@@ -173,6 +203,38 @@ internal sealed class ProbeConnection(
             : usage;
     }
 
+    /// <summary>Reads them on a primary, and with all details while one of them keeps clients from writing.</summary>
+    async ValueTask<SlowFacts> ReadSlowFactsAsync(ServerState state)
+    {
+        // They do not delay the probe that finds a promotion.
+        if (state is not { Role: ServerRole.Primary, IsReplicationHidden: false })
+            return _slow = new(time.GetTimestamp());
+        if (_slow is { WrappedDatabase: null, ReadOnlyDatabases: null } && !IsOlder(_slow.ReadAt, SlowFactsAgeMax))
+            return _slow;
+        // A statement that times out is not repeated with the next probe.
+        _slow = new(time.GetTimestamp());
+        return _slow = _slow with
+        {
+            WrappedDatabase = await ReadOptionalAsync(ProbeQuery.WrappedDatabase),
+            ReadOnlyDatabases = await ReadOptionalAsync(ProbeQuery.ReadOnlyDatabases),
+            OverdueFile = state.Setup!.Archiver is null ? null : await ReadOptionalAsync(ProbeQuery.OverdueArchiveFile),
+        };
+    }
+
+    /// <summary>Returns the only value of a statement; null if the site has revoked the access that it needs.</summary>
+    async ValueTask<string?> ReadOptionalAsync(string statement)
+    {
+        try
+        {
+            return _forbidden.Contains(statement) ? null : await ReadOneAsync(statement, row => row.Text(0));
+        }
+        catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege)
+        {
+            _forbidden = [.. _forbidden, statement];
+            return null;
+        }
+    }
+
     /// <summary>Executes a statement, which is prepared the first time, and reads the first row.</summary>
     async ValueTask<ResultRow> ReadAsync(string statement)
     {
@@ -194,4 +256,11 @@ internal sealed class ProbeConnection(
     void MarkQueried() => Volatile.Write(ref _queriedAt, time.GetTimestamp());
 
     bool IsOlder(long readAt, TimeSpan age) => time.GetElapsedTime(readAt) > age;
+
+    sealed record SlowFacts(
+        long ReadAt,
+        string? WrappedDatabase = null,
+        string? ReadOnlyDatabases = null,
+        string? OverdueFile = null
+    );
 }

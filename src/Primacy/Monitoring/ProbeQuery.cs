@@ -1,4 +1,5 @@
 using Primacy.Postgres;
+using Primacy.Topology;
 
 namespace Primacy.Monitoring;
 
@@ -44,7 +45,9 @@ internal static class ProbeQuery
     /// archiver's statistics waits for the statistics collector, up to ten seconds. Columns of slots that a version
     /// lacks resolve to those of the outer query, "absent".
     /// </remarks>
-    const string Setup = """
+    const string Setup = $$"""
+               (SELECT string_agg(current_setting(name), ',')
+                  FROM unnest('{{{ServerSetup.LimitNames}}}'::text[]) AS name),
                current_setting('full_page_writes')::bool
                    AND 'on' IN (current_setting('data_checksums'), current_setting('wal_log_hints')),
                current_setting('synchronous_commit') NOT IN ('off', 'local'),
@@ -87,12 +90,21 @@ internal static class ProbeQuery
                                             + current_setting('max_standby_streaming_delay')::interval)
                     END::float8,
                CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
+               CASE WHEN NOT pg_is_in_recovery() THEN NULL
+                    WHEN current_setting('recovery_target') <> '' THEN 'recovery_target'
+                    WHEN current_setting('recovery_target_lsn') <> '' THEN 'recovery_target_lsn'
+                    WHEN current_setting('recovery_target_name') <> '' THEN 'recovery_target_name'
+                    WHEN current_setting('recovery_target_time') <> '' THEN 'recovery_target_time'
+                    WHEN current_setting('recovery_target_xid') <> '' THEN 'recovery_target_xid' END,
+               CASE WHEN pg_is_in_recovery() AND pg_has_role('pg_read_all_settings', 'USAGE')
+                    THEN current_setting('primary_conninfo') <> '' ELSE false END,
+               sender.pid,
                session.application_name,
                host(session.client_addr),
                sender.state,
                sender.sync_state,
                sender.replay_lsn,
-               EXTRACT(EPOCH FROM clock_timestamp() - sender.reply_time)::float8,
+               sender.reply_time,
                session.datid IS NOT NULL,
         {Setup}
           FROM pg_control_system() AS control
@@ -114,23 +126,59 @@ internal static class ProbeQuery
 
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
-    /// session and all of Primacy, and the signs of HA managers. It costs a server 6 µs per session. Managers and the
-    /// caller of pg_promote are not clients.
+    /// session and all of Primacy, the signs of HA managers, and the wait of replay. It costs a server 6 µs per
+    /// session. Managers and the caller of pg_promote are not clients.
     /// </summary>
     public const string Clients = $"""
-        SELECT count(*) FILTER (WHERE application_name <> current_setting('application_name')
+        SELECT count(*) FILTER (WHERE is_client AND application_name <> current_setting('application_name')
                                   AND wait_event IS DISTINCT FROM 'Promote'
                                       AND NOT {DatabaseQueries.IsManagerSession})::int4,
                (current_setting('max_connections')::int4 - current_setting('superuser_reserved_connections')::int4
-                   - COALESCE(current_setting('reserved_connections', true)::int4, 0) - count(*))::int4,
-               string_agg(id, ' ') FILTER (WHERE wait_event = 'SyncRep'),
+                   - COALESCE(current_setting('reserved_connections', true)::int4, 0)
+                   - count(*) FILTER (WHERE is_client))::int4,
+               string_agg(concat(id, '@', EXTRACT(EPOCH FROM xact_start)), ' ') FILTER (WHERE wait_event = 'SyncRep'),
                string_agg(id, ' ') FILTER (WHERE pid = pg_backend_pid()),
                string_agg(id, ' ') FILTER (WHERE application_name = current_setting('application_name')),
                count(*) FILTER (WHERE application_name LIKE 'Patroni%') > 0,
                CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
-                    THEN current_setting('shared_preload_libraries') END
-          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id FROM pg_stat_activity) AS session
-         WHERE backend_type = 'client backend'
+                    THEN current_setting('shared_preload_libraries') END,
+               max(wait_event_type || ' ' || wait_event) FILTER (WHERE NOT is_client)
+          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id, backend_type <> 'startup' AS is_client
+                  FROM pg_stat_activity) AS session
+         WHERE backend_type IN ('client backend', 'startup')
+        """;
+
+    /// <summary>
+    /// Checks whether a paused standby is within a record. PostgreSQL only pauses there for a change of the primary's
+    /// limits that it cannot follow, after it has written the end of that record to the control file.
+    /// </summary>
+    public const string PausedByLimit =
+        "SELECT (min_recovery_end_lsn > pg_last_wal_replay_lsn())::text FROM pg_control_recovery()";
+
+    /// <summary>The database that has used up the transaction or multixact IDs, but for PostgreSQL's reserve.</summary>
+    public const string WrappedDatabase = """
+        SELECT min(quote_ident(datname)) FROM pg_database
+         WHERE datconnlimit <> -2
+           AND GREATEST(age(datfrozenxid), mxid_age(datminmxid)) >= 2147483647
+               - CASE WHEN current_setting('server_version_num')::int4 < 140000 THEN 1000000 ELSE 3000000 END
+        """;
+
+    /// <summary>The open databases of applications if all are read-only by default, and no role is exempt.</summary>
+    public const string ReadOnlyDatabases = $"""
+        WITH setting AS (SELECT setdatabase, setrole, split_part(item, '=', 2)::bool AS is_on
+                           FROM pg_db_role_setting, unnest(setconfig) AS item
+                          WHERE starts_with(item, 'default_transaction_read_only='))
+        SELECT CASE WHEN (SELECT bool_and(is_on) FROM setting) THEN
+               (SELECT left(string_agg(quote_ident(datname), ', ' ORDER BY datname), 1000) FROM pg_database
+                 WHERE NOT datistemplate AND NOT {DatabaseQueries.IsClosed} AND datname <> 'repmgr'
+                   AND (datname <> current_database() OR {DatabaseQueries.HasTables})
+                HAVING bool_and(oid IN (SELECT setdatabase FROM setting WHERE setrole = 0))) END
+        """;
+
+    /// <summary>The oldest file that has waited for the archiver for more than ten seconds.</summary>
+    public const string OverdueArchiveFile = """
+        SELECT min(left(name, -6)) FROM pg_ls_archive_statusdir()
+         WHERE name LIKE '%.ready' AND modification < now() - interval '10 s'
         """;
 
     /// <summary>Indexes of the columns of <see cref="Details"/>.</summary>
@@ -163,13 +211,17 @@ internal static class ProbeQuery
         SynchronousStandbyNames,
         ReplayDelay,
         IsReplayPaused,
+        RecoveryTarget,
+        HasPrimaryConninfo,
+        SenderProcess,
         StandbyName,
         StandbyAddress,
         StandbyState,
         SyncState,
         StandbyReplayed,
-        StandbySilentSeconds,
+        StandbyRepliedAt,
         IsLogical,
+        Limits,
         IsRewindable,
         CommitsWaitForStandbys,
         IsDelayed,

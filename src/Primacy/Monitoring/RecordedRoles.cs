@@ -35,8 +35,9 @@ internal sealed record ClusterRoles(DateTimeOffset At, EquatableArray<InstanceRo
             null => ObservedRole.Unreachable,
             var state when view.System is { } own && state.System != own => ObservedRole.Foreign,
             { Role: ServerRole.Primary } => ObservedRole.Primary,
-            { Upstream.IsStreaming: true } or { HasArchive: true } or { IsReplicationHidden: true } =>
-                ObservedRole.Standby,
+            { Upstream.IsStreaming: true }
+            or { HasArchive: true, HasPrimaryConninfo: false }
+            or { IsReplicationHidden: true } => ObservedRole.Standby,
             _ => ObservedRole.NotStreaming,
         };
 }

@@ -62,6 +62,9 @@ internal static class ServerStateReader
                 SynchronousStandbyNames = Text(row, Column.SynchronousStandbyNames) ?? "",
                 ReplayDelaySeconds = position.Role is ServerRole.Standby ? row.GetDouble((int)Column.ReplayDelay) : 0,
                 IsReplayPaused = row.GetBoolean((int)Column.IsReplayPaused),
+                RecoveryTarget = Text(row, Column.RecoveryTarget),
+                HasPrimaryConninfo = row.GetBoolean((int)Column.HasPrimaryConninfo),
+                CommitsWaitForStandbys = row.GetBoolean((int)Column.CommitsWaitForStandbys),
                 Setup = ReadSetup(row),
                 MissingPrivileges = Text(row, Column.BlindRole) is { } role
                     ?
@@ -75,8 +78,19 @@ internal static class ServerStateReader
             }
         );
 
+    /// <summary>Returns the least difference between the clocks that explains the time in the row.</summary>
+    public static TimeSpan ReadClockOffset(ResultRow row, DateTimeOffset sentAt, DateTimeOffset receivedAt)
+    {
+        var now = Time(row, Column.Now)!.Value;
+        var offset =
+            now < sentAt ? now - sentAt
+            : now > receivedAt ? now - receivedAt
+            : TimeSpan.Zero;
+        return TimeSpan.FromMilliseconds((long)offset.TotalMilliseconds);
+    }
+
     /// <summary>Reads the standby in this row; null if the server has none.</summary>
-    public static StandbyLink? ReadStandby(ResultRow row) =>
+    public static StandbyLink? ReadStandby(ResultRow row, SenderTracker senders) =>
         Text(row, Column.StandbyState) is { } state
             ? new StandbyLink(
                 Text(row, Column.StandbyName) ?? "",
@@ -84,10 +98,11 @@ internal static class ServerStateReader
                 state,
                 Text(row, Column.SyncState) ?? "",
                 Lsn(row, Column.StandbyReplayed),
-                // Rounded, so that a link that has not changed otherwise stays equal.
-                Seconds(row, Column.StandbySilentSeconds) is { } exact
-                    ? Math.Floor(exact / 5) * 5
-                    : null
+                senders.Add(
+                    row.GetInt32((int)Column.SenderProcess),
+                    Text(row, Column.SyncState),
+                    Time(row, Column.StandbyRepliedAt)
+                )
             )
             {
                 IsLogical = !row.IsNull((int)Column.IsLogical) && row.GetBoolean((int)Column.IsLogical),
@@ -97,8 +112,13 @@ internal static class ServerStateReader
     static ServerSetup ReadSetup(ResultRow row) =>
         new()
         {
+            Limits =
+            [
+                .. row.GetString((int)Column.Limits)
+                    .Split(',')
+                    .Select(text => int.Parse(text, CultureInfo.InvariantCulture)),
+            ],
             IsRewindable = row.GetBoolean((int)Column.IsRewindable),
-            CommitsWaitForStandbys = row.GetBoolean((int)Column.CommitsWaitForStandbys),
             IsDelayed = row.GetBoolean((int)Column.IsDelayed),
             SynchronizedStandbySlots = Text(row, Column.SynchronizedStandbySlots) ?? "",
             Archiver = Text(row, Column.ArchiveMode) is { } mode

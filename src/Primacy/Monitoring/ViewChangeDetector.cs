@@ -47,6 +47,8 @@ internal static class ViewChangeDetector
                     Usage = before.Usage,
                     Sessions = before.Sessions,
                     Setup = before.Setup,
+                    ClockOffset = before.ClockOffset,
+                    ReplayWait = before.ReplayWait,
                     LagSeconds = before.LagSeconds,
                     Upstream = IgnoreVolatile(state.Upstream, before.Upstream),
                     Standbys = IgnoreVolatile(state.Standbys, before.Standbys),

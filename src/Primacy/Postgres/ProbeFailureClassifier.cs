@@ -68,6 +68,8 @@ internal static class ProbeFailureClassifier
         {
             SqlStates.CannotConnectNow when error.MessageText.Contains("shutting down", StringComparison.Ordinal) =>
                 ProbeFailure.ShuttingDown,
+            SqlStates.CannotConnectNow when error.Detail is "Hot standby mode is disabled." =>
+                ProbeFailure.HotStandbyOff,
             SqlStates.CannotConnectNow => ProbeFailure.StartingUp,
             SqlStates.AdminShutdown or SqlStates.CrashShutdown => ProbeFailure.ShuttingDown,
             SqlStates.TooManyConnections when IsOwnLimit(error) => ProbeFailure.Permission,

@@ -194,6 +194,18 @@ internal sealed record StoredServerState
 
     public bool? ReplayPaused { get; init; }
 
+    public bool? PausedByLimit { get; init; }
+
+    public string? RecoveryTarget { get; init; }
+
+    public int? ReplayWait { get; init; }
+
+    public bool? HasPrimaryConninfo { get; init; }
+
+    public bool? CommitsWait { get; init; }
+
+    public long? ClockOffsetTicks { get; init; }
+
     public IReadOnlyList<StoredStandby>? Standbys { get; init; }
 
     public IReadOnlyList<StoredMissingPrivilege>? Missing { get; init; }
@@ -218,7 +230,14 @@ internal sealed record StoredServerState
             HasArchive = NullIfFalse(state.HasArchive),
             Upstream = state.Upstream is { } upstream ? StoredUpstream.Of(upstream) : null,
             Usage = state.Usage is { } usage
-                ? new(usage.Free, usage.WaitingForStandbys, usage.LongestWaitSeconds, usage.IsDiskFull)
+                ? new(
+                    usage.Free,
+                    usage.WaitingForStandbys,
+                    usage.LongestWaitSeconds,
+                    usage.IsDiskFull,
+                    usage.WrappedDatabase,
+                    usage.ReadOnlyDatabases
+                )
                 : null,
             NameAddresses = state.NameAddresses.Count == 0 ? null : [.. state.NameAddresses],
             BehindProxy = NullIfFalse(state.IsBehindProxy),
@@ -228,6 +247,12 @@ internal sealed record StoredServerState
             Managers = state.Managers is HaManagers.None ? null : (int)state.Managers,
             ReplayDelaySeconds = state.ReplayDelaySeconds == 0 ? null : state.ReplayDelaySeconds,
             ReplayPaused = NullIfFalse(state.IsReplayPaused),
+            PausedByLimit = state.IsPausedByLimit,
+            RecoveryTarget = state.RecoveryTarget,
+            ReplayWait = state.ReplayWait is Topology.ReplayWait.None ? null : (int)state.ReplayWait,
+            HasPrimaryConninfo = NullIfFalse(state.HasPrimaryConninfo),
+            CommitsWait = NullIfFalse(state.CommitsWaitForStandbys),
+            ClockOffsetTicks = state.ClockOffset == TimeSpan.Zero ? null : state.ClockOffset.Ticks,
             Standbys = state.Standbys.Count == 0 ? null : [.. state.Standbys.Select(StoredStandby.Of)],
             Missing = StoredMissingPrivilege.Of(state.MissingPrivileges),
         };
@@ -251,7 +276,9 @@ internal sealed record StoredServerState
             LagSeconds = LagSeconds,
             HasArchive = HasArchive ?? false,
             Upstream = Upstream?.ToLink(),
-            Usage = Usage is { } usage ? new(usage.Free, usage.Waiting, usage.LongestSeconds, usage.DiskFull) : null,
+            Usage = Usage is { } usage
+                ? new(usage.Free, usage.Waiting, usage.LongestSeconds, usage.DiskFull, usage.Wrapped, usage.ReadOnly)
+                : null,
             NameAddresses = (NameAddresses ?? []).ToEquatableArray(),
             IsBehindProxy = BehindProxy ?? false,
             SynchronousStandbyNames = SynchronousStandbyNames ?? "",
@@ -260,6 +287,12 @@ internal sealed record StoredServerState
             Managers = (HaManagers)(Managers ?? 0),
             ReplayDelaySeconds = ReplayDelaySeconds ?? 0,
             IsReplayPaused = ReplayPaused ?? false,
+            IsPausedByLimit = PausedByLimit,
+            RecoveryTarget = RecoveryTarget,
+            ReplayWait = (ReplayWait)(ReplayWait ?? 0),
+            HasPrimaryConninfo = HasPrimaryConninfo ?? false,
+            CommitsWaitForStandbys = CommitsWait ?? false,
+            ClockOffset = new(ClockOffsetTicks ?? 0),
             Standbys = (Standbys ?? []).Select(standby => standby.ToLink()).ToEquatableArray(),
             MissingPrivileges = StoredMissingPrivilege.Read(Missing),
         };
@@ -268,7 +301,14 @@ internal sealed record StoredServerState
 }
 
 /// <summary>Stored form of the use of a server's connections.</summary>
-internal sealed record StoredConnectionUsage(int Free, int Waiting, double LongestSeconds, bool DiskFull = false);
+internal sealed record StoredConnectionUsage(
+    int Free,
+    int Waiting,
+    double LongestSeconds,
+    bool DiskFull = false,
+    string? Wrapped = null,
+    string? ReadOnly = null
+);
 
 /// <summary>Stored form of a standby in its upstream's pg_stat_replication.</summary>
 internal sealed record StoredStandby(

@@ -15,6 +15,12 @@ internal sealed record StoredLastKnownState
 
     public required DateTimeOffset LsnAdvancedAt { get; init; }
 
+    public DateTimeOffset? ReplayPendingSince { get; init; }
+
+    public string? AwaitsAfter { get; init; }
+
+    public DateTimeOffset? AwaitsSince { get; init; }
+
     public required DateTimeOffset RoleSince { get; init; }
 
     public required bool RoleChanged { get; init; }
@@ -55,6 +61,9 @@ internal sealed record StoredLastKnownState
             Timeline = remembered.Timeline?.Value,
             Lsn = remembered.Lsn.ToString(),
             LsnAdvancedAt = remembered.LsnAdvancedAt,
+            ReplayPendingSince = remembered.ReplayPendingSince,
+            AwaitsAfter = remembered.Awaits?.After.ToString(),
+            AwaitsSince = remembered.Awaits?.Since,
             RoleSince = remembered.RoleSince,
             RoleChanged = remembered.RoleChanged,
             StandbyTimeline = remembered.StandbyTimeline?.Value,
@@ -82,6 +91,8 @@ internal sealed record StoredLastKnownState
             Timeline = Timeline is { } timeline ? new TimelineId(timeline) : null,
             Lsn = Primacy.Topology.Lsn.Parse(Lsn),
             LsnAdvancedAt = LsnAdvancedAt,
+            ReplayPendingSince = ReplayPendingSince,
+            Awaits = (StoredLsn.Read(AwaitsAfter), AwaitsSince) is ({ } after, { } since) ? new(after, since) : null,
             RoleSince = RoleSince,
             RoleChanged = RoleChanged,
             StandbyTimeline = StandbyTimeline is { } followed ? new TimelineId(followed) : null,

@@ -32,7 +32,8 @@ internal sealed class RoutingEndpoints(ClusterLookup clusters, WatcherLiveness l
         if (clusters.Find(name) is not { } snapshot)
             return PlainText.Of(503, clusters.NotFound(name).Message);
         var view = snapshot.View;
-        if (instance.Length > 0 && view[new(instance)] is null)
+        var id = view.Resolve(instance);
+        if (instance.Length > 0 && view[id] is null)
             return PlainText.Of(
                 404,
                 $"There is no instance '{instance}'. Members: {string.Join(", ", view.Members.Select(m => m.Id))}."
@@ -50,7 +51,7 @@ internal sealed class RoutingEndpoints(ClusterLookup clusters, WatcherLiveness l
         string[] lines =
         [
             .. members
-                .Where(m => instance.Length == 0 || m.Id.Name == instance)
+                .Where(m => instance.Length == 0 || m.Id == id)
                 .Select(m => $"{m.Id} {m.Instance.Host} {m.Instance.Port}"),
         ];
         return lines.Length > 0 ? PlainText.Of(200, lines) : PlainText.Of(503, state);

@@ -94,7 +94,10 @@ public sealed class IncidentProperties
 
     /// <summary>All failures that do not prove that the server has no sessions.</summary>
     static Gen<ProbeFailure> FailuresWithoutProof =>
-        Gen.Enum<ProbeFailure>().Where(failure => failure is not (ProbeFailure.Refused or ProbeFailure.StartingUp));
+        Gen.Enum<ProbeFailure>()
+            .Where(failure =>
+                failure is not (ProbeFailure.Refused or ProbeFailure.StartingUp or ProbeFailure.HotStandbyOff)
+            );
 
     static bool IsFiring(ClusterState state) =>
         state.Incidents.Any(i => i is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Firing });

@@ -113,8 +113,23 @@ sealed record MemberLine
     /// <summary>The time by which it may lag by design; "delay=".</summary>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>Whether replay is paused; "paused".</summary>
-    public bool IsPaused { get; init; }
+    /// <summary>The reason for a pause of replay: "paused" on request, "paused=limit" or "paused=unknown".</summary>
+    public string? Pause { get; init; }
+
+    /// <summary>The setting of a recovery target; "target=".</summary>
+    public string? Target { get; init; }
+
+    /// <summary>The wait of replay; "waits=delay" or "waits=conflict".</summary>
+    public ReplayWait ReplayWait { get; init; }
+
+    /// <summary>True if primary_conninfo is set; "conninfo".</summary>
+    public bool HasConninfo { get; init; }
+
+    /// <summary>True if synchronous_commit is local; "local".</summary>
+    public bool CommitsLocally { get; init; }
+
+    /// <summary>The time by which its clock is ahead; "clock=".</summary>
+    public TimeSpan Clock { get; init; }
 
     /// <summary>The end of the WAL that was received; "received=".</summary>
     public Lsn? Received { get; init; }
@@ -186,9 +201,20 @@ sealed record MemberLine
             "proxy" => this with { IsBehindProxy = true },
             "others" => this with { Others = [.. value.Split(',')] },
             "delay" => this with { Delay = ScenarioDuration.Parse(value) },
-            "paused" => this with { IsPaused = true },
             "received" => this with { Received = Primacy.Topology.Lsn.Parse(value) },
             "lag" => this with { Lag = ScenarioDuration.Parse(value) },
+            _ => WithRecovery(key, value),
+        };
+
+    MemberLine WithRecovery(string key, string value) =>
+        key switch
+        {
+            "paused" => this with { Pause = value },
+            "target" => this with { Target = value },
+            "waits" => this with { ReplayWait = Enum.Parse<ReplayWait>(value, ignoreCase: true) },
+            "conninfo" => this with { HasConninfo = true },
+            "local" => this with { CommitsLocally = true },
+            "clock" => this with { Clock = ScenarioDuration.Parse(value) },
             _ => throw new ScenarioException($"{Name}: unknown setting '{key}'."),
         };
 

@@ -99,6 +99,21 @@ public sealed class PatroniClientTests : IClassFixture<PatroniFixture>, IAsyncDi
     public Task Switchover_SendsNoNotification() => PlannedSwitchovers.AssertNoNotificationAsync(_cluster);
 
     [Fact]
+    public async Task Report_HasRulesOfDynamicConfiguration()
+    {
+        await _cluster.ControlAsync(["edit-config", "--force", "-s", "maximum_lag_on_failover=1048577"], Cancellation);
+
+        await Eventually.Holds(
+            async () =>
+            {
+                await using var client = CreateClient([.. _cluster.Urls]);
+                return (await client.GetReportAsync(Cancellation)).Rules == new FailoverRules(null, false, 1048577);
+            },
+            "the limit is reported"
+        );
+    }
+
+    [Fact]
     public async Task Report_ClusterPaused_IsPaused()
     {
         await _cluster.ControlAsync(["pause", "--wait"], Cancellation);

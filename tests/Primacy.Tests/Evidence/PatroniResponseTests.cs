@@ -42,10 +42,25 @@ public sealed class PatroniResponseTests
             report.Members.Select(member => member.Role)
         );
         Assert.Equal(
-            new ReportedMember("d", null, null, ServerRole.Standby, "replica, creating replica"),
+            new ReportedMember("d", null, null, ServerRole.Standby, "replica, creating replica") { Priority = 1 },
             report.Members[3]
         );
         Assert.Null(report.Members[4].Port);
+        Assert.Equal([1, 1, 0, 1, 1], report.Members.Select(member => member.Priority));
+        Assert.Equal([false, true, true, false, false], report.Members.Select(member => member.IsSynchronous));
+    }
+
+    [Theory]
+    [InlineData("""{"failover_priority":3,"noloadbalance":true}""", 3, true)]
+    [InlineData("""{"failover_priority":"-1","noloadbalance":"off"}""", 0, false)]
+    [InlineData("""{"failover_priority":[],"nofailover":null,"rack":{"a":1}}""", 1, false)]
+    public async Task Report_TagsOfAnyType_AreRead(string tags, int priority, bool isUnbalanced)
+    {
+        var cluster = $$"""{"members":[{"name":"a","role":"leader","tags":{{tags}} }]}""";
+
+        var member = Assert.Single((await ReadReportAsync(Answers(Holder, cluster))).Members);
+
+        Assert.Equal((priority, isUnbalanced), (member.Priority, member.IsUnbalanced));
     }
 
     /// <summary>

@@ -42,6 +42,7 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
             Assert.All(report.Members, member => Assert.Equal("127.0.0.1", member.Host));
             Assert.Equal(RepmgrCluster.NameOf(primary), Assert.Single(report.Primaries()).Name);
             Assert.Equal("primary, active", Assert.Single(report.Primaries()).State);
+            Assert.All(report.Members, member => Assert.Equal(100, member.Priority));
         }
     }
 

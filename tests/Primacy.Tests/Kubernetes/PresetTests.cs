@@ -272,6 +272,24 @@ public sealed class PresetTests
     }
 
     [Fact]
+    public void Groups_of_Citus_under_Patroni_are_separate_clusters()
+    {
+        JsonObject[] pods =
+        [
+            Manifest.Pod("citus-0-0", "cluster-name=citus,citus-group=0,role=primary", "10.9.0.1"),
+            Manifest.Pod("citus-0-1", "cluster-name=citus,citus-group=0,role=replica", "10.9.0.2"),
+            Manifest.Pod("citus-1-0", "cluster-name=citus,citus-group=1,role=primary", "10.9.0.3"),
+        ];
+
+        var found = ManifestDiscovery.In(pods).Clusters;
+
+        Assert.Equal(
+            ["citus-0: 2", "citus-1: 1"],
+            found.Select(one => $"{one.Key.Name}: {one.Instances.Count}").Order()
+        );
+    }
+
+    [Fact]
     public void A_selector_reads_cluster_and_port_from_the_configured_labels()
     {
         var preset = new SelectorPreset(

@@ -14,10 +14,9 @@ public sealed class ProbeSetupTests
         var version = servers.Lab.PostgresMajor;
         await servers.RunAsync(1, $"REVOKE pg_monitor FROM {LabCluster.MonitorRole}");
         await servers.RunAsync(1, "REVOKE ALL ON pg_replication_slots, pg_stat_archiver FROM PUBLIC");
-        Assert.Equal(
-            new ServerSetup { IsRewindable = true, CommitsWaitForStandbys = true },
-            (await servers.Probe(1).ObserveStateAsync()).Setup
-        );
+        var initial = (await servers.Probe(1).ObserveStateAsync()).Setup!;
+        Assert.Equal(new ServerSetup { IsRewindable = true }, initial with { Limits = [] });
+        Assert.Equal([100, 8, 10, 0], initial.Limits.Take(4));
 
         string[] settings =
         [
@@ -42,8 +41,9 @@ public sealed class ProbeSetupTests
             "archiving has failed"
         );
 
-        var setup = (await servers.Probe(1).ObserveStateAsync()).Setup!;
-        Assert.Equal((false, false, true), (setup.IsRewindable, setup.CommitsWaitForStandbys, setup.IsDelayed));
+        var state = await servers.Probe(1).ObserveStateAsync();
+        var setup = state.Setup!;
+        Assert.Equal((false, false, true), (setup.IsRewindable, state.CommitsWaitForStandbys, setup.IsDelayed));
         Assert.Equal(new("orders", Lsn.Parse(created), version >= 17, false, false), Assert.Single(setup.LogicalSlots));
         Assert.True(setup.Archiver is { IsAlways: true, CommandHash: not null });
         Assert.Equal(version >= 15, setup.Archiver.FailingFile is not null);

@@ -5,9 +5,6 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A member answers as the primary of another database system.</summary>
 internal static class ForeignPrimary
 {
-    /// <summary>After initdb, the WAL position is below the fourth 16 MiB segment.</summary>
-    const ulong FreshLsnMax = 3 * 16 * 1024 * 1024;
-
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("foreign-primary", Severity.Critical, Detect)
@@ -48,7 +45,7 @@ internal static class ForeignPrimary
         return new Verdict
         {
             Code = VerdictCode.ForeignPrimary,
-            SubKind = foreignPrimaries.Any(IsNewlyInitialised) ? SubKind.Empty : null,
+            SubKind = foreignPrimaries.Any(m => m.State!.IsNewlyInitialised) ? SubKind.Empty : null,
             Summary = view.System is { } own
                 ? $"{HumanReadable.List(names)} {(names.Count == 1 ? "answers as the primary" : "answer as primaries")} of another "
                     + $"database system than this cluster's ({own}): clients that connect there write to the wrong database."
@@ -64,13 +61,10 @@ internal static class ForeignPrimary
         };
     }
 
-    static bool IsNewlyInitialised(Member member) =>
-        member.State is { Timeline: { Value: 1 } } state && state.Lsn.Value < FreshLsnMax;
-
     static EvidenceItem Identity(Member member)
     {
         var state = member.State!;
-        var initialised = IsNewlyInitialised(member)
+        var initialised = state.IsNewlyInitialised
             ? "; it appears to be newly initialised, for example after losing its volume"
             : "";
         return new(

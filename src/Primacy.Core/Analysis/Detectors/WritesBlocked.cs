@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.RegularExpressions;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -32,7 +30,7 @@ internal static class WritesBlocked
         {
             [{ State.IsFenced: true } primary] => DescribeFence(view, primary),
             [_, _, ..] all when all.All(one => one.State!.IsFenced) => DescribeFence(view, all[0]),
-            [{ State: { Usage: { } usage } state } primary] => DescribeFullDisk(primary.Id, usage)
+            [{ State: { Usage: { } usage } state } primary] => DescribeRefusal(primary.Id, usage)
                 ?? WaitingCommits.Describe(primary.Id, state, usage)
                 ?? DescribeFullServer(primary.Id, usage),
             [] => FindPossiblePrimaries(view)
@@ -78,14 +76,20 @@ internal static class WritesBlocked
         );
     }
 
-    static EvidenceItem? DescribeFullDisk(InstanceId primary, ConnectionUsage usage) =>
-        usage.IsDiskFull
-            ? new(
-                primary,
-                $"Writes fail on {primary}: its disk is full. Enlarge the volume, or delete logs and unused "
-                    + "replication slots, but never files in pg_wal."
-            )
-            : null;
+    static EvidenceItem? DescribeRefusal(InstanceId primary, ConnectionUsage usage)
+    {
+        var reason = usage switch
+        {
+            { IsDiskFull: true } => "its disk is full. Enlarge the volume, or delete logs and unused "
+                + "replication slots, but never files in pg_wal",
+            { WrappedDatabase: { } name } => "it refuses new transaction or multixact IDs to avoid wraparound. End old "
+                + $"and prepared transactions, drop unused replication slots, and run VACUUM in the database {name}",
+            { ReadOnlyDatabases: { } names } => $"ALTER DATABASE has set default_transaction_read_only in {names}. "
+                + "Find out why before you reset it",
+            _ => null,
+        };
+        return reason is null ? null : new(primary, $"Writes fail on {primary}: {reason}.");
+    }
 
     static EvidenceItem? DescribeFullServer(InstanceId primary, ConnectionUsage usage) =>
         usage.Free > 0
@@ -110,24 +114,32 @@ internal static class WritesBlocked
 }
 
 /// <summary>Detects commits that wait for synchronous standbys without end.</summary>
-internal static partial class WaitingCommits
+internal static class WaitingCommits
 {
     /// <summary>Commits usually wait for milliseconds.</summary>
-    const double WaitSecondsMax = 10;
+    const double WaitSecondsMax = 5;
 
     public static EvidenceItem? Describe(InstanceId primary, ServerState state, ConnectionUsage usage)
     {
-        if (usage.WaitingForStandbys == 0)
+        if (usage.WaitingForStandbys == 0 && (!state.CommitsWaitForStandbys || state.SynchronousStandbyNames is ""))
             return null;
-        var required = CountRequired(state.SynchronousStandbyNames);
-        var responding = state.Standbys.Count(s => s is { SyncState: "sync" or "quorum", HasRecentReply: true });
+        var required = SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required;
+        // Without commits, a standby may be silent for as long as its wal_receiver_status_interval.
+        var responding = state.Standbys.Count(s =>
+            s.SyncState is "sync" or "quorum" && (s.HasRecentReply || usage.WaitingForStandbys == 0)
+        );
         if (responding >= required && usage.LongestWaitSeconds < WaitSecondsMax)
             return null;
-        var sessions = usage.WaitingForStandbys == 1 ? "1 session waits" : $"{usage.WaitingForStandbys} sessions wait";
+        var sessions = usage.WaitingForStandbys switch
+        {
+            0 => "each would wait",
+            1 => "1 session waits",
+            var count => $"{count} sessions wait",
+        };
         var remedy =
             responding < required
                 ? $"{responding} of {required} {(responding == 1 ? "responds" : "respond")}. Start the missing standby"
-                : "but a standby that responds does not confirm them. Check its disk and its replay";
+                : "but a connected standby does not confirm them. Check its network, disk and replay";
         return new(
             primary,
             $"No commit ends on {primary}: {sessions} for synchronous standbys (synchronous_standby_names = "
@@ -135,19 +147,4 @@ internal static partial class WaitingCommits
                 + "pg_reload_conf()."
         );
     }
-
-    /// <summary>
-    /// Returns the number of standbys that a commit waits for: "FIRST 2 (a, b)", "ANY 1 (a, b)", "a, b".
-    /// </summary>
-    internal static int CountRequired(string names)
-    {
-        if (names.Length == 0)
-            return 0;
-        return int.TryParse(Number().Match(names).Groups[1].Value, CultureInfo.InvariantCulture, out var count)
-            ? count
-            : 1;
-    }
-
-    [GeneratedRegex(@"^\s*(?:FIRST\s+|ANY\s+)?(\d+)\s*\(", RegexOptions.IgnoreCase)]
-    private static partial Regex Number();
 }

@@ -89,7 +89,7 @@ internal static class DivergedMemberTracker
         Lsn reached
     )
     {
-        if (member.KnownTimeline is not { } old || primary.State!.Timeline is not { } current || old > current)
+        if (TimelineOf(view, member) is not { } old || primary.State!.Timeline is not { } current || old > current)
             return null;
         if (old == current)
             return IsRival(primary, member) ? Rival(view, primary, member, reached) : null;
@@ -98,6 +98,17 @@ internal static class DivergedMemberTracker
             ? Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, reached, at)
             : null;
     }
+
+    /// <summary>
+    /// A standby without a WAL receiver reports no timeline, and may change it through an archive. That of its history
+    /// is certain as long as its position has not changed.
+    /// </summary>
+    static TimelineId? TimelineOf(ClusterView view, Member member) =>
+        member.State is { Timeline: null } state
+        && (state.HasArchive || member.KnownTimeline is null)
+        && view.HistoryOf(member) is { Timeline: { } read } history
+            ? (history.At >= member.LastKnown?.LsnAdvancedAt ? read : null)
+            : member.KnownTimeline;
 
     /// <summary>Returns the primary that the member followed when the divergence was found.</summary>
     static InstanceId? KnownPrimary(ClusterView view, Member primary, Member member) =>
@@ -141,7 +152,7 @@ internal static class DivergedMemberTracker
             Instance = member.Id,
             BranchPrimary = branchPrimary,
             OtherPrimary = primary.Id,
-            Timeline = member.KnownTimeline,
+            Timeline = TimelineOf(view, member) ?? member.KnownTimeline,
             OtherTimeline = primary.State?.Timeline,
             Fork = fork,
             ReachedLsn = reached,

@@ -11,6 +11,8 @@ internal static class EvidenceRequests
     /// <summary>Missing privileges may have been granted in the meantime.</summary>
     static readonly TimeSpan RetryAfter = TimeSpan.FromMinutes(5);
 
+    static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(5);
+
     public static EquatableArray<EvidenceRequest> Of(ClusterView view)
     {
         List<EvidenceRequest> requests = [];
@@ -31,7 +33,15 @@ internal static class EvidenceRequests
     /// </summary>
     static bool IsKnown(ClusterView view, Member member) =>
         view.HistoryOf(member) is { } history
-        && (history.MissingPrivileges.Count == 0 || (view.At - history.At).Duration() < RetryAfter);
+        && (history.MissingPrivileges.Count == 0 || (view.At - history.At).Duration() < RetryAfter)
+        && !MayHaveSwitched(view, member, history);
+
+    /// <summary>Checks for a standby that was on an old timeline, and has since advanced through an archive.</summary>
+    static bool MayHaveSwitched(ClusterView view, Member member, TimelineHistory history) =>
+        member.State is { Timeline: null, HasArchive: true }
+        && history.At < member.LastKnown?.LsnAdvancedAt
+        && view.At - history.At > RereadAfter
+        && view.Primaries.Any(primary => primary.State!.Timeline > history.Timeline);
 
     /// <summary>Both sides keep writing, so the comparison is repeated for as long as the split lasts.</summary>
     static void AddComparisons(ClusterView view, List<EvidenceRequest> requests)

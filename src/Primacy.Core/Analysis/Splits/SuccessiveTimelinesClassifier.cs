@@ -9,7 +9,7 @@ namespace Primacy.Analysis.Splits;
 /// </summary>
 internal static class SuccessiveTimelinesClassifier
 {
-    /// <summary>Maximum clock difference between the servers and Primacy.</summary>
+    /// <summary>The change of a clock that may have happened since a server recorded a time.</summary>
     static readonly TimeSpan ClockSkewMax = TimeSpan.FromMinutes(2);
 
     /// <summary>Losing one or two probes does not count as being unreachable.</summary>
@@ -50,9 +50,9 @@ internal static class SuccessiveTimelinesClassifier
         if (promotion is { } promoted)
             return CompareClocks(older, newer, promoted);
         // It was already a primary at the first probe.
-        if (newer.LastKnown?.RoleSince is { } known && older.State!.StartedAt > known)
+        if (newer.LastKnown?.RoleSince is { } known && StartOf(older) > known)
             return CompareClocks(older, newer, known);
-        var isStartedBefore = older.State!.StartedAt < newer.State!.StartedAt;
+        var isStartedBefore = StartOf(older) < StartOf(newer);
         return new(
             HasNoFollowers(view, older) && !isStartedBefore ? SubKind.Returned : SubKind.Partition,
             false,
@@ -61,13 +61,16 @@ internal static class SuccessiveTimelinesClassifier
         );
     }
 
+    /// <summary>Returns the start of a postmaster by Primacy's clock.</summary>
+    static DateTimeOffset StartOf(Member member) => member.State!.StartedAt - member.State.ClockOffset;
+
     /// <summary>
-    /// Compares clocks of different servers, which only proves an order if the times are far apart or Primacy observed
+    /// Compares times that servers have recorded, which only proves an order if they are far apart or Primacy observed
     /// the same order.
     /// </summary>
     static SplitClassification CompareClocks(Member older, Member newer, DateTimeOffset promoted)
     {
-        var started = older.State!.StartedAt;
+        var started = StartOf(older);
         var isFarApart = (started - promoted).Duration() > ClockSkewMax;
         if (started <= promoted)
             return NeverStopped(older, newer, IsPromotionObserved(newer) && isFarApart);
@@ -90,7 +93,9 @@ internal static class SuccessiveTimelinesClassifier
 
     /// <summary>Returns the time of the promotion as observed, or as recorded in the history file.</summary>
     static DateTimeOffset? PromotedAt(ClusterView view, Member newer) =>
-        newer.LastKnown is { RoleChanged: true } seen ? seen.RoleSince : view.HistoryOf(newer)?.HistoryWrittenAt;
+        newer.LastKnown is { RoleChanged: true } seen
+            ? seen.RoleSince
+            : view.HistoryOf(newer)?.HistoryWrittenAt - newer.State!.ClockOffset;
 
     /// <summary>
     /// Checks that the role change was a promotion of the running postmaster: it was observed as a standby, or it

@@ -162,7 +162,11 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
             members.Add(new ReportedMember(leader.Pod, null, null, ServerRole.Primary, leader.Description));
         var (kind, source) = GetSource(item);
         return new UndatedReport(
-            CreateReport(preset.Manager, $"{source} {item.Namespace}/{item.Name}", [.. members]),
+            CreateReport(preset.Manager, $"{source} {item.Namespace}/{item.Name}", [.. members]) with
+            {
+                // The operator writes synchronous_standby_names for the instances that are left.
+                Rules = item is CnpgCluster ? new(RequiredStandbys: 0) : null,
+            },
             kind,
             leader.RenewalToken
         );

@@ -24,7 +24,13 @@ internal sealed class PatroniPreset : IPatroniPreset
 
     public int? PatroniPort => 8008;
 
-    public string? GetClusterName(KubernetesObject item) => item.Meta.Label(Scope);
+    /// <summary>The groups of Citus share the scope, but each has its own primary. Patroni names them alike.</summary>
+    public string? GetClusterName(KubernetesObject item) =>
+        (item.Meta.Label(Scope), item.Meta.Label("citus-group")) switch
+        {
+            ({ } scope, { Length: > 0 } group) => $"{scope}-{group}",
+            var (scope, _) => scope,
+        };
 
     /// <summary>
     /// The label cluster-name is common, so a Patroni member must also have a role or belong to a StatefulSet.

@@ -168,7 +168,7 @@ internal sealed class RepairControls(
             return Reject($"{request.Cluster} was not checked recently.");
         var (order, refusal) = StandingOrder.Create(
             snapshot.View,
-            new InstanceId(request.Instance ?? ""),
+            snapshot.View.Resolve(request.Instance ?? ""),
             request.Actor.Name
         );
         if (order is null)

@@ -51,8 +51,11 @@ internal sealed record InstanceReport
     /// <summary>Client connections, without those of Primacy.</summary>
     public int? Clients { get; init; }
 
-    /// <summary>Seconds since the last replayed commit on a standby, 0 on a primary.</summary>
+    /// <summary>Seconds since the last replayed commit on a standby; 0 if it lacks no WAL, and on a primary.</summary>
     public double? LagSeconds { get; init; }
+
+    /// <summary>The WAL of its primary that a standby has not replayed; null if no primary answers.</summary>
+    public ulong? LagBytes { get; init; }
 
     /// <summary>The instance that it receives WAL from, or the host name if that is not a member.</summary>
     public string? Upstream { get; init; }
@@ -89,7 +92,8 @@ internal sealed record InstanceReport
             Version = member.State?.Version.AsPostgresVersion,
             StartedAt = member.State?.StartedAt,
             Clients = member.State?.Clients,
-            LagSeconds = member.State?.LagSeconds,
+            LagSeconds = ReplicationLag.Of(view, member) is { } lag ? lag.Seconds : member.State?.LagSeconds,
+            LagBytes = ReplicationLag.Of(view, member)?.Bytes,
             Upstream = UpstreamOf(view, member),
             Standbys = [.. (member.State?.Standbys ?? []).Select(StandbyReport.From)],
             Missing =

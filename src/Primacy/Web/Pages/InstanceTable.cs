@@ -66,7 +66,7 @@ internal sealed record InstanceRow
             Timeline = state.Timeline?.ToString(),
             Lsn = state.Lsn.ToString(),
             Clients = state.Clients?.ToString(CultureInfo.InvariantCulture) ?? "hidden",
-            Lag = state.Role is Primacy.Topology.ServerRole.Primary ? "" : LagOf(state.LagSeconds),
+            Lag = state.Role is Primacy.Topology.ServerRole.Primary ? "" : "unknown",
             SeenAtMilliseconds = member.Newest!.At.ToUnixTimeMilliseconds(),
             SeenAge = AgeText.Of(member.Newest.At, now),
         };
@@ -88,9 +88,6 @@ internal sealed record InstanceRow
             SeenAtMilliseconds = member.LastKnown?.SeenAt.ToUnixTimeMilliseconds(),
             SeenAge = member.LastKnown is { } remembered ? AgeText.Of(remembered.SeenAt, now) : "",
         };
-
-    static string LagOf(double? seconds) =>
-        seconds is { } known ? string.Create(CultureInfo.InvariantCulture, $"{known:F1} s") : "unknown";
 }
 
 /// <summary>
@@ -122,7 +119,9 @@ internal static class InstanceRows
         {
             if (!placed.Add(member.Id))
                 return;
-            rows.Add(InstanceRow.Answered(member, upstream, depth, MarkOf(snapshot, member), now));
+            var row = InstanceRow.Answered(member, upstream, depth, MarkOf(snapshot, member), now);
+            var lag = ReplicationLag.Of(snapshot.View, member);
+            rows.Add(lag is var (bytes, seconds) ? row with { Lag = HumanReadable.Lag(bytes, seconds) } : row);
             foreach (var follower in answering)
             {
                 if (

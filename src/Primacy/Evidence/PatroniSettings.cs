@@ -1,0 +1,30 @@
+using System.Globalization;
+using System.Text.Json;
+using Primacy.Topology;
+
+namespace Primacy.Evidence;
+
+/// <summary>
+/// The tags of a member or the dynamic configuration of Patroni. Operators write them, so a value may have any type.
+/// See https://patroni.readthedocs.io/en/latest/dynamic_configuration.html.
+/// </summary>
+internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement>? values)
+{
+    const long LagBytesDefault = 1024 * 1024;
+
+    public int Priority => IsOn("nofailover") ? 0 : (int)Math.Clamp(Number("failover_priority") ?? 1, 0, int.MaxValue);
+
+    /// <summary>In synchronous mode, a new primary only waits for a standby if the mode is strict.</summary>
+    public FailoverRules Rules =>
+        new(
+            IsOn("synchronous_mode") ? (IsOn("synchronous_mode_strict") ? 1 : 0) : null,
+            IsOn("synchronous_mode"),
+            (ulong)Math.Max(0, Number("maximum_lag_on_failover") ?? LagBytesDefault)
+        );
+
+    public bool IsOn(string name) => Text(name)?.ToLowerInvariant() is "true" or "on" or "yes" or "1" or "quorum";
+
+    long? Number(string name) => long.TryParse(Text(name), CultureInfo.InvariantCulture, out var value) ? value : null;
+
+    string? Text(string name) => values?.TryGetValue(name, out var value) is true ? value.ToString() : null;
+}
