@@ -270,7 +270,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         _output.WriteEvent(
             "rejoined",
             "green",
-            $"Primacy has run 'primacy rejoin': {Name(Primary)} is a standby of {Name(Promoted)}, and its old data is kept."
+            $"Primacy has run 'primacy rejoin': {Name(Primary)} is a standby of {Name(Promoted)}, and its changes are kept."
         );
     }
 

@@ -18,6 +18,7 @@ internal static class LabRejoinCommand
             $"HOME={lab.Directory}",
             .. program,
             "rejoin",
+            "--no-copy",
             "-D",
             Path.Combine(lab.Directory, "{instance}"),
             "--primary",

@@ -57,13 +57,14 @@ internal sealed class CampaignLab(LabCluster servers, string[] rejoinCommand) : 
     /// </summary>
     public async Task ResetAsync()
     {
+        var directories = servers.Instances.Select(one => one.DataDirectory).ToArray();
         await UntilAsync(
-            () => Task.FromResult(Directory.GetFiles(servers.Directory, "*.rejoin.lock") is []),
+            () => Task.FromResult(directories.All(one => Directory.GetFiles(one, "*.rejoin.lock") is [])),
             "no rejoin runs"
         );
         foreach (
-            var path in Directory
-                .GetDirectories(servers.Directory, "*.rejoin-*")
+            var path in directories
+                .SelectMany(one => Directory.GetDirectories(one, "base/*.rejoin-*"))
                 .Append(Branches)
                 .Where(Directory.Exists)
         )

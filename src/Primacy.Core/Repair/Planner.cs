@@ -223,9 +223,9 @@ internal static class PlanDescription
             yield return $"Start or resume Patroni on {loser}, which rewinds it and makes it a standby of {keep.Instance}.";
         else if (rejoin is null)
         {
-            yield return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --primary "
+            yield return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
                 + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
-                + $"the old directory, and makes it a standby of {keep.Instance}.";
+                + $"its changes, and makes it a standby of {keep.Instance}.";
         }
         foreach (var other in repairCase.Others)
             yield return $"{other.Instance} is a primary too: request another plan for it.";

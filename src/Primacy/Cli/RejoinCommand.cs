@@ -11,23 +11,32 @@ internal static class RejoinCommand
 {
     const int Interrupted = 130;
 
-    static readonly Option<string> DataDirectory = new("--data-directory", "-D")
+    public static readonly Option<string> DataDirectory = new("--data-directory", "-D")
     {
         Description = "The data directory of the server on this host.",
         HelpName = "DIR",
         Required = true,
     };
 
-    static readonly Option<string> Primary = new("--primary")
+    static readonly Option<string?> Primary = new("--primary")
     {
         Description = "A libpq connection string of the primary to follow. The standby uses it, too.",
         HelpName = "CONNINFO",
-        Required = true,
     };
 
     static readonly Option<bool> DryRun = new("--dry-run")
     {
         Description = "Show what would be done, and change nothing.",
+    };
+
+    static readonly Option<bool> NoCopy = new("--no-copy")
+    {
+        Description = "Keep only the server's changes, and no whole copy of its directory.",
+    };
+
+    static readonly Option<bool> Undo = new("--undo")
+    {
+        Description = "Restore the server as it was before a rejoin whose standby has not started.",
     };
 
     static readonly Option<bool> NewCopy = new("--new-copy")
@@ -37,16 +46,16 @@ internal static class RejoinCommand
 
     static readonly Option<bool> IgnoreRoom = new("--ignore-room")
     {
-        Description = "Start even if the free space is smaller than the data directory.",
+        Description = "Start even if the free space seems too small.",
     };
 
-    static readonly Option<string?> Programs = new("--bin")
+    public static readonly Option<string?> Programs = new("--bin")
     {
         Description = "The directory of PostgreSQL's programs. Default: that of the last start.",
         HelpName = "DIR",
     };
 
-    static readonly Option<string?> ConfigFile = new("--config-file")
+    public static readonly Option<string?> ConfigFile = new("--config-file")
     {
         Description = "The server's configuration file. Default: that of the last start.",
         HelpName = "FILE",
@@ -67,11 +76,11 @@ internal static class RejoinCommand
     static readonly HelpSection Examples = new(
         "Examples",
         """
-        primacy rejoin -D /var/lib/postgresql/17/main --primary 'host=db1 user=postgres'
+        primacy rejoin -D /var/lib/postgresql/17/main --primary 'host=db1 user=postgres' --no-copy
             Stop the server, make it a standby of db1, and wait until it replays the WAL of db1.
-        primacy rejoin -D /var/lib/pgsql/17/data --primary 'host=db1 user=postgres' --dry-run
+        primacy rejoin -D /var/lib/pgsql/17/data --primary 'host=db1 user=postgres' --no-copy --dry-run
             Show whether pg_rewind or a new copy would be used.
-        primacy rejoin -D /var/lib/postgresql/17/main --primary 'host=db1 user=postgres' \
+        primacy rejoin -D /var/lib/postgresql/17/main --primary 'host=db1 user=postgres' --no-copy \
                 --stop-command 'sudo systemctl stop postgresql@17-main' \
                 --start-command 'sudo systemctl start postgresql@17-main'
             Do the same with a server that systemd manages.
@@ -81,9 +90,10 @@ internal static class RejoinCommand
     static readonly HelpSection Safety = new(
         "Safety",
         """
-        The old data is never deleted: it is kept under another name, so the disk needs room for a second copy. The
-        configuration files of the server stay as they are. It cannot start as a primary. After an interruption,
-        run the same command again. Run it as the owner of the data directory.
+        The server's changes are kept in DIR/base/pgsql_tmp.rejoin-TIME. Without --no-copy, a whole copy of
+        the directory is kept beside it, which takes as much room and time. Configuration, keys and logs
+        stay where they are. The server cannot start as a primary. After an interruption, run the same
+        command again, or --undo. Run it as the owner of the data directory.
         """
     );
 
@@ -98,7 +108,9 @@ internal static class RejoinCommand
         {
             DataDirectory,
             Primary,
+            NoCopy,
             DryRun,
+            Undo,
             NewCopy,
             IgnoreRoom,
             Programs,
@@ -106,58 +118,75 @@ internal static class RejoinCommand
             Stop,
             Start,
         };
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(Undo) is null or { Implicit: true } && result.GetResult(Primary) is null)
+                result.AddError("Option '--primary' is required");
+            else if (result.GetValue(Undo) && result.GetValue(DryRun))
+                result.AddError("--undo cannot be combined with --dry-run");
+        });
         command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
         return command;
     }
 
+    /// <summary>Runs a rejoin with its output, and returns the exit code.</summary>
+    /// <param name="primary">The primary to follow; null to undo the rejoin.</param>
+    public static async Task<int> RunAsync(
+        RejoinOptions options,
+        ConnectionSettings? primary,
+        InvocationConfiguration console,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        using var output = new StepOutput(console.Output, time);
+        await using var rejoin = new ServerRejoin(options, output.Write, time);
+        try
+        {
+            await (primary is null ? rejoin.UndoAsync(cancellation) : rejoin.RunAsync(primary, cancellation));
+            return ExitCodes.Success;
+        }
+        catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
+        {
+            if (cancellation.IsCancellationRequested)
+            {
+                console.Error.WriteLine(
+                    $"primacy: interrupted. {rejoin.State} Run the same command again to continue."
+                );
+                return Interrupted;
+            }
+            console.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
+            console.Error.WriteLine(
+                primary is null ? rejoin.State : $"{rejoin.State} Remove the cause, and run the same command again."
+            );
+            return ExitCodes.Failed;
+        }
+    }
+
     static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
-        var (output, error) = (arguments.InvocationConfiguration.Output, arguments.InvocationConfiguration.Error);
-        if (ReadPrimary(arguments, services) is not { } primary)
+        ConnectionSettings? primary = null;
+        if (!arguments.GetValue(Undo) && (primary = ReadPrimary(arguments, services)) is null)
             return ExitCodes.Failed;
         var options = new RejoinOptions
         {
             DataDirectory = arguments.GetRequiredValue(DataDirectory),
-            Primary = primary,
             IsDryRun = arguments.GetValue(DryRun),
             IsNewCopy = arguments.GetValue(NewCopy),
+            IsNoCopy = arguments.GetValue(NoCopy),
             IsRoomIgnored = arguments.GetValue(IgnoreRoom),
             ProgramDirectory = arguments.GetValue(Programs),
             ConfigFile = arguments.GetValue(ConfigFile),
             StopCommand = arguments.GetValue(Stop),
             StartCommand = arguments.GetValue(Start),
         };
-        using var rejoin = new ServerRejoin(options, Report, services.Time);
-        try
-        {
-            await rejoin.RunAsync(cancellation);
-            return ExitCodes.Success;
-        }
-        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
-        {
-            error.WriteLine($"primacy: interrupted. {rejoin.State} Run the same command again to continue.");
-            return Interrupted;
-        }
-        catch (Exception fault)
-            when (fault is RejoinException or IOException or UnauthorizedAccessException
-                || ReplicationErrors.IsExpected(fault)
-            )
-        {
-            error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
-            error.WriteLine($"{rejoin.State} Remove the cause, and run the same command again.");
-            return ExitCodes.Failed;
-        }
-
-        void Report(string line) =>
-            output.WriteLine(
-                $"{services.Time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}  {ConsoleOutput.Sanitize(line)}"
-            );
+        return await RunAsync(options, primary, arguments.InvocationConfiguration, services.Time, cancellation);
     }
 
     /// <summary>Returns the settings of the only server in the connection string; null after printing errors.</summary>
     static ConnectionSettings? ReadPrimary(ParseResult arguments, CliServices services)
     {
-        var settings = new CommandLineSettings { Connections = [arguments.GetRequiredValue(Primary)] };
+        var settings = new CommandLineSettings { Connections = [arguments.GetValue(Primary) ?? ""] };
         var error = arguments.InvocationConfiguration.Error;
         if (services.Load(settings, error) is not { } options)
             return null;
@@ -166,4 +195,34 @@ internal static class RejoinCommand
         error.WriteLine("primacy: --primary must contain exactly one host");
         return null;
     }
+}
+
+/// <summary>Prints the steps of a long command with their times, and repeats one that takes long.</summary>
+internal sealed class StepOutput : IDisposable
+{
+    static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
+
+    readonly TextWriter _output;
+    readonly TimeProvider _time;
+    readonly ITimer _timer;
+    string _step = "Reading the state of the servers.";
+
+    public StepOutput(TextWriter output, TimeProvider time)
+    {
+        (_output, _time) = (TextWriter.Synchronized(output), time);
+        _timer = time.CreateTimer(_ => Print($"Still at: {_step}"), null, SilenceMax, SilenceMax);
+    }
+
+    public void Write(string step)
+    {
+        _timer.Change(SilenceMax, SilenceMax);
+        Print(_step = step);
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    void Print(string line) =>
+        _output.WriteLine(
+            $"{_time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}  {ConsoleOutput.Sanitize(line)}"
+        );
 }

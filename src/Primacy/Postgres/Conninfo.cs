@@ -43,6 +43,7 @@ internal static class Conninfo
                 ("passfile", settings.PassFile),
                 ("sslmode", NameOf(settings.SslMode)),
                 ("channel_binding", settings.ChannelBinding is ChannelBinding.Require ? "require" : null),
+                ("require_auth", NameOf(settings.RequireAuth)),
                 ("sslrootcert", settings.SslRootCert),
                 ("sslcert", settings.SslCert),
                 ("sslkey", settings.SslKey),
@@ -57,6 +58,15 @@ internal static class Conninfo
         value.Length > 0 && value.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':' or ',')
             ? value
             : $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "\\'", StringComparison.Ordinal)}'";
+
+    static string? NameOf(AuthenticationMethods methods) =>
+        methods is AuthenticationMethods.All
+            ? null
+            : methods
+                .ToString()
+                .ToLowerInvariant()
+                .Replace(" ", "", StringComparison.Ordinal)
+                .Replace("scramsha256", "scram-sha-256", StringComparison.Ordinal);
 
     static string NameOf(SslMode mode) =>
         mode switch

@@ -87,17 +87,21 @@ internal static class FrontendMessages
     public static void Query(ArrayBufferWriter<byte> output, string sql) => Text(Begin(output, 'Q', Length(sql)), sql);
 
     /// <summary>
-    /// Sends a status update on a replication connection. The flushed and applied positions stay unset, so that no
-    /// commit waits for this client, whatever synchronous_standby_names contains.
+    /// Sends a status update on a replication connection. Without a flushed and an applied position, no commit waits
+    /// for this client, whatever synchronous_standby_names contains.
     /// </summary>
-    public static void StandbyStatus(ArrayBufferWriter<byte> output, ulong written)
+    public static void StandbyStatus(ArrayBufferWriter<byte> output, ulong written, ulong flushed = 0)
     {
         const int PositionsClockAndReplyBytes = (4 * sizeof(ulong)) + 1;
         var body = Begin(output, 'd', 1 + PositionsClockAndReplyBytes);
         body[0] = (byte)'r';
         Zero(body[1..], PositionsClockAndReplyBytes);
         BinaryPrimitives.WriteUInt64BigEndian(body[1..], written);
+        BinaryPrimitives.WriteUInt64BigEndian(body[(1 + sizeof(ulong))..], flushed);
     }
+
+    /// <summary>Ends a stream of WAL.</summary>
+    public static void CopyDone(ArrayBufferWriter<byte> output) => Begin(output, 'c', 0);
 
     static int Length(string text) => Encoding.UTF8.GetByteCount(text) + 1;
 

@@ -28,6 +28,9 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>The address of the server; null for a Unix socket.</summary>
     public IPEndPoint? RemoteEndPoint => socket.RemoteEndPoint as IPEndPoint;
 
+    /// <summary>The process of the session on the server's host.</summary>
+    public int ProcessId { get; set; }
+
     /// <summary>The certificate of the server; null without TLS.</summary>
     public X509Certificate2? ServerCertificate => (_stream as SslStream)?.RemoteCertificate as X509Certificate2;
 

@@ -42,6 +42,8 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
             // Settings of the server, and the key for cancelling queries.
             if (type is not ('S' or 'K'))
                 throw MessageFraming.UnexpectedMessage(type);
+            if (type is 'K' && BinaryPrimitives.TryReadInt32BigEndian(connection.Message.Span, out var process))
+                connection.ProcessId = process;
         }
     }
 

@@ -59,6 +59,7 @@ internal static class SqlStates
     public const string SyntaxError = "42601";
     public const string UndefinedColumn = "42703";
     public const string UndefinedObject = "42704";
+    public const string DuplicateObject = "42710";
     public const string UndefinedFunction = "42883";
     public const string UndefinedTable = "42P01";
     public const string DiskFull = "53100";

@@ -29,13 +29,13 @@ internal sealed class WalStream(PostgresConnection connection)
     public ReadOnlyMemory<byte> Data => connection.Message[DataHeaderBytes..];
 
     /// <summary>Starts streaming, and waits until the server has accepted.</summary>
-    public async Task StartAsync(WalRange range)
+    public async Task StartAsync(WalRange range, string? slot = null)
     {
         FrontendMessages.Query(
             connection.Output,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"START_REPLICATION PHYSICAL {range.From} TIMELINE {range.Timeline}"
+                $"START_REPLICATION {(slot is null ? "" : $"SLOT {slot} ")}PHYSICAL {range.From} TIMELINE {range.Timeline}"
             )
         );
         await connection.SendAsync();

@@ -27,6 +27,8 @@ internal static partial class DryRunSyntax
                 "rejoin",
                 DryRun,
                 "--new-copy",
+                // A rewind in place does not need the room for a new copy.
+                .. rest.Contains("--no-copy") && !rest.Contains("--ignore-room") ? ["--ignore-room"] : (string[])[],
                 .. rest[1..].Where(word => word != "--new-copy"),
             ],
             ("repmgr", ["node", "rejoin", ..]) => [program, DryRun, .. arguments],

@@ -137,8 +137,8 @@ public sealed class PlannerTests
         Assert.Equal(["No client transaction is lost with a."], plan.Loss);
         Assert.Equal(
             [
-                "On the host of a, as the owner of its data directory DIR: primacy rejoin -D DIR --primary "
-                    + "'host=b port=5432 user=postgres'. It stops a, keeps the old directory, and makes it a standby of b.",
+                "On the host of a, as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
+                    + "'host=b port=5432 user=postgres'. It stops a, keeps its changes, and makes it a standby of b.",
             ],
             plan.RemainingWork
         );

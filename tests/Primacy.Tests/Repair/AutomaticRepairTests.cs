@@ -61,7 +61,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         await service.NotifiedAsync("Primacy started an automatic repair: keep node-1, stop node-2.");
         await service.NotifiedAsync("The repair is complete.");
         await service.PlanShowsAsync("Automation: blocked");
-        Assert.Single(Directory.GetDirectories(Lab.Directory, "node-2.rejoin-*"));
+        Assert.Single(Directory.GetDirectories(Lab.Directory, "node-2/base/pgsql_tmp.rejoin-*"));
         var timeline = await service.GetAsync(
             $"/api/v1/incidents/{Uri.EscapeDataString(service.Run!.Incident)}/report.md"
         );

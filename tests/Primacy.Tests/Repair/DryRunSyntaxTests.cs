@@ -8,6 +8,7 @@ public sealed class DryRunSyntaxTests
 {
     [Theory]
     [InlineData("/opt/primacy¦rejoin¦-D¦/d¦--new-copy", "/opt/primacy¦rejoin¦--dry-run¦--new-copy¦-D¦/d")]
+    [InlineData("primacy¦rejoin¦--no-copy", "primacy¦rejoin¦--dry-run¦--new-copy¦--ignore-room¦--no-copy")]
     [InlineData("dotnet¦/a/primacy.dll¦rejoin¦-D¦/d", "dotnet¦/a/primacy.dll¦rejoin¦--dry-run¦--new-copy¦-D¦/d")]
     [InlineData(
         "ssh¦-o¦BatchMode=yes¦-p22¦pg@db1¦primacy rejoin -D ~/d --primary 'host=db2 user=x'",

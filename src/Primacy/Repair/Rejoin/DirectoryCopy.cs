@@ -30,40 +30,46 @@ internal sealed class DirectoryCopy(CopyProgress progress)
         }
     }
 
+    /// <summary>Copies what a server needs besides its data, and not its logs.</summary>
+    public static void CopyConfiguration(string from, string to) =>
+        new DirectoryCopy(new CopyProgress(_ => { }, TimeProvider.System)).Copy(
+            List(from)
+                .Where(entry => !DataFiles.Contains(entry.Name))
+                .Where(entry => entry.Name is not ("PG_VERSION" or "log" or "pg_log")),
+            to,
+            CancellationToken.None
+        );
+
     /// <summary>Returns the links to tablespaces and to WAL on another volume, with their targets.</summary>
-    public static IEnumerable<(string Path, string Target)> LinkedDirectories(string dataDirectory)
-    {
-        var wal = new DirectoryInfo(Path.Combine(dataDirectory, "pg_wal"));
-        var tablespaces = new DirectoryInfo(Path.Combine(dataDirectory, "pg_tblspc"));
-        // An incomplete copy may have neither.
-        return (tablespaces.Exists ? tablespaces.EnumerateDirectories() : [])
-            .Prepend(wal)
-            .Where(directory => directory.LinkTarget is not null)
-            .Select(directory => (directory.FullName, directory.ResolveLinkTarget(returnFinalTarget: true)!.FullName));
-    }
+    public static IEnumerable<(string Path, string Target)> LinkedDirectories(string dataDirectory) =>
+        from path in DataFiles.ListTablespaces(dataDirectory).Select(link => link.Path).Prepend(DataFiles.Wal)
+        let link = new DirectoryInfo(Path.Combine(dataDirectory, path))
+        where link.LinkTarget is not null
+        select (link.FullName, link.ResolveLinkTarget(returnFinalTarget: true)!.FullName);
 
     /// <summary>Returns the size of the files in a directory, without those behind links.</summary>
     public static long GetSize(string directory) =>
-        new DirectoryInfo(directory).EnumerateFiles("*", Options).Where(IsData).Sum(file => file.Length);
+        List(directory)
+            .Where(entry => entry.LinkTarget is null)
+            .Sum(entry => (entry as FileInfo)?.Length ?? GetSize(entry.FullName));
 
     /// <summary>The lock file comes and goes while a supervisor tries to start the server.</summary>
-    static bool IsData(FileSystemInfo entry) => entry.Name is not "postmaster.pid";
-
-    static EnumerationOptions Options { get; } =
-        new()
-        {
-            RecurseSubdirectories = true,
-            AttributesToSkip = FileAttributes.ReparsePoint,
-            IgnoreInaccessible = false,
-        };
+    static IEnumerable<FileSystemInfo> List(string directory) =>
+        new DirectoryInfo(directory)
+            .EnumerateFileSystemInfos()
+            .Where(entry => entry.Name is not ("postmaster.pid" or "lost+found" or StartGuard.FileName))
+            .Where(entry => !entry.Name.StartsWith(DataFiles.Temporary, StringComparison.Ordinal));
 
     /// <summary>Copies a directory with the permissions of all files; links stay links.</summary>
-    public void Copy(string from, string to, CancellationToken cancellation)
+    void Copy(string from, string to, CancellationToken cancellation)
     {
-        if (OperatingSystem.IsWindows())
-            throw new PlatformNotSupportedException();
-        Directory.CreateDirectory(to, File.GetUnixFileMode(from));
-        foreach (var entry in new DirectoryInfo(from).EnumerateFileSystemInfos().Where(IsData))
+        DataFiles.CreateDirectory(from, to);
+        Copy(List(from), to, cancellation);
+    }
+
+    void Copy(IEnumerable<FileSystemInfo> entries, string to, CancellationToken cancellation)
+    {
+        foreach (var entry in entries)
         {
             cancellation.ThrowIfCancellationRequested();
             var target = Path.Combine(to, entry.Name);

@@ -6,106 +6,170 @@ using Primacy.Wal;
 
 namespace Primacy.Repair.Rejoin;
 
-/// <summary>The primary that the rejoined server follows.</summary>
-internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time)
+/// <summary>
+/// The primary that the rejoined server follows. The connection of a standby suffices; queries are used where the user
+/// may run them.
+/// </summary>
+internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> report, TimeProvider time)
+    : IAsyncDisposable
 {
     // A dry run recognises these errors in the output of 'primacy rejoin', which may be another release on another
     // host. They are an interface, and must not be reworded.
     public const string NotAPrimary = " is not a primary";
     public const string IsLocalServer = "the server in this data directory itself";
 
+    /// <summary>The sizes of the files that pg_rewind lists, with the functions that it needs.</summary>
+    const string SizesSql = """
+        WITH RECURSIVE files AS (
+            SELECT name AS path, name AS area, size, isdir
+              FROM pg_ls_dir('.', true, false) name, pg_stat_file(name, true)
+            UNION ALL
+            SELECT path || '/' || name, CASE path WHEN 'pg_tblspc' THEN path || '/' || name ELSE area END, s.size, s.isdir
+              FROM (SELECT * FROM files WHERE isdir OFFSET 0) f,
+                   pg_ls_dir(path, true, false) name, pg_stat_file(path || '/' || name, true) s
+             WHERE name NOT LIKE 'pgsql\_tmp%')
+        SELECT area, sum(size)::text FROM files
+         WHERE NOT isdir AND (SELECT pg_read_binary_file('PG_VERSION', 0, 1, true)) IS NOT NULL GROUP BY area
+        """;
+
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>
-    /// A promoted server writes its first checkpoint in the background, which takes minutes on a slow disk.
-    /// </summary>
-    static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
+    /// <summary>For a checkpoint, which takes minutes on a slow disk, and for listing all files.</summary>
+    static readonly TimeSpan LongTimeout = TimeSpan.FromMinutes(10);
 
+    PostgresConnection? _slotOwner;
+    Dictionary<string, long>? _sizes;
+
+    /// <summary>The settings of the standby's connection.</summary>
     public ConnectionSettings Settings => settings;
 
-    public WalServerInfo Info { get; private set; } = null!;
+    /// <summary>The settings for queries and programs. The password may be listed for replication only.</summary>
+    public ConnectionSettings Login =>
+        field ??= settings with { Password = settings.Password ?? PassFile.Find(settings) ?? PassFile.Find(AsStandby) };
+
+    /// <summary>The connection string for PostgreSQL's programs, without the password.</summary>
+    public required string Conninfo { get; init; }
+
+    public string System { get; private set; } = "";
+
+    public TimelineId Timeline { get; private set; }
+
+    /// <summary>The end of the WAL at the last identification.</summary>
+    public Lsn FlushedLsn { get; private set; }
 
     public EquatableArray<TimelineSwitch> Switches { get; private set; } = [];
 
-    /// <summary>
-    /// Checks that it is a primary to which this host can connect, and reads its identity and timelines.
-    /// </summary>
+    /// <summary>The settings that must be at least as high on a standby.</summary>
+    public Dictionary<string, int> Limits { get; } = [];
+
+    /// <summary>The reason why the last query was denied.</summary>
+    public string? Denial { get; private set; }
+
+    /// <summary>A WAL receiver looks up its password under this name, and is read-only only in recovery.</summary>
+    ConnectionSettings AsStandby =>
+        settings with
+        {
+            Database = "replication",
+            Options = $"{settings.Options} -c default_transaction_read_only=off",
+        };
+
+    /// <summary>Checks that it is a primary that admits this host as a standby, and reads its identity.</summary>
     /// <param name="local">The server on this host, which must be another one.</param>
     /// <exception cref="RejoinException">It is not a primary, or the server on this host itself.</exception>
     public async Task IdentifyAsync(LocalServer local, CancellationToken cancellation)
     {
-        await using var connection = await OpenAsync(
-            () => PostgresConnection.OpenForReplicationAsync(settings, Timeout, cancellation),
-            cancellation
-        );
-        var row = await connection.QueryRowAsync("SELECT pg_is_in_recovery()::text, pg_backend_pid()::text");
-        if (row[0] != "false")
+        await using var connection = await OpenAsStandbyAsync(cancellation);
+        if ((await connection.QueryRowAsync("SHOW transaction_read_only"))[0] != "off")
             throw new RejoinException($"{settings.Host}:{settings.Port}{NotAPrimary}");
-        if (local.IsOwnProcess(row[1]!))
+        if (local.IsOwnProcess(connection.ProcessId))
             throw new RejoinException($"--primary is {IsLocalServer}");
-        Info = await WalServerInfo.IdentifyAsync(connection);
-        Switches = await WalServerInfo.ReadSwitchesAsync(connection, Info.Timeline!.Value);
-        // Lines of pg_hba.conf for databases do not admit standbys.
-        var standby = await OpenAsync(
-            () => PostgresConnection.OpenAsStandbyAsync(settings, Timeout, cancellation),
-            cancellation
-        );
-        await standby.DisposeAsync();
+        var row = await connection.QueryRowAsync("IDENTIFY_SYSTEM");
+        (System, Timeline, FlushedLsn) = (row[0]!, new((uint)Number(row[1])), Lsn.Parse(row[2]));
+        Switches = await WalServerInfo.ReadSwitchesAsync(connection, Timeline);
+        string[] limits =
+        [
+            "connections",
+            "worker_processes",
+            "wal_senders",
+            "prepared_transactions",
+            "locks_per_transaction",
+        ];
+        foreach (var name in limits.Select(limit => $"max_{limit}"))
+            Limits[name] = (int)Number((await connection.QueryRowAsync($"SHOW {name}"))[0]);
+    }
+
+    /// <summary>Keeps the WAL from a position on, by a slot that ends with this process.</summary>
+    public async Task HoldWalAsync(Lsn from, CancellationToken cancellation)
+    {
+        await DisposeAsync();
+        var connection = _slotOwner = await OpenAsStandbyAsync(cancellation);
+        var slot = $"primacy_rejoin_{connection.ProcessId}";
+        try
+        {
+            await connection.QueryAsync($"CREATE_REPLICATION_SLOT {slot} TEMPORARY PHYSICAL RESERVE_WAL");
+        }
+        catch (ServerErrorException refusal)
+        {
+            report($"The primary's WAL is not held for the standby: {refusal.MessageText}.");
+            return;
+        }
+        // A new slot begins at the last checkpoint, and moves to the position that its client confirms. Commits before
+        // that position have ended long ago, so the confirmation releases none.
+        await new WalStream(connection).StartAsync(new(Timeline, FlushedLsn, FlushedLsn), slot);
+        FrontendMessages.StandbyStatus(connection.Output, from.Value, from.Value);
+        FrontendMessages.CopyDone(connection.Output);
+        await connection.SendAsync();
+        while (await connection.ReadAnswerAsync(null) is not 'Z') { }
+    }
+
+    /// <summary>Releases the WAL.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (_slotOwner is { } connection)
+            await connection.DisposeAsync();
+        _slotOwner = null;
     }
 
     /// <summary>
     /// Has the primary write the first checkpoint since its promotion. Before it, pg_rewind takes the former timeline
     /// for the current one and finds nothing to do.
     /// </summary>
-    public async Task WriteCheckpointAsync(Action<string> report, CancellationToken cancellation)
+    public async Task WriteCheckpointAsync(CancellationToken cancellation)
     {
-        if (await HasCheckpointAsync(cancellation))
+        if (await HasCheckpointAsync())
             return;
         report("Waiting for the primary's first checkpoint since its promotion.");
-        try
-        {
-            await using var connection = await OpenAsync(
-                () => PostgresConnection.OpenAsync(settings, CheckpointTimeout, cancellation),
-                cancellation
-            );
-            await connection.QueryAsync("CHECKPOINT");
-        }
-        catch (ServerErrorException denied) when (denied.SqlState == SqlStates.InsufficientPrivilege)
-        {
+        if (await TryQueryAsync("CHECKPOINT", cancellation, LongTimeout) is null)
             report("It may take minutes. To have it at once, run CHECKPOINT on the primary as a superuser.");
-        }
         var started = time.GetTimestamp();
-        while (!await HasCheckpointAsync(cancellation))
+        while (!await HasCheckpointAsync())
         {
-            if (time.GetElapsedTime(started) > CheckpointTimeout)
+            if (time.GetElapsedTime(started) > LongTimeout)
                 throw new RejoinException(
                     "the primary has not written a checkpoint since its promotion: run CHECKPOINT on it"
                 );
             await Task.Delay(TimeSpan.FromSeconds(1), time, cancellation);
         }
+
+        async Task<bool> HasCheckpointAsync() =>
+            await TryQueryAsync("SELECT timeline_id::text FROM pg_control_checkpoint()", cancellation) is not [var row]
+            || row[0] == Timeline.ToString();
     }
 
-    async Task<bool> HasCheckpointAsync(CancellationToken cancellation)
-    {
-        await using var connection = await OpenAsync(cancellation);
-        var row = await connection.QueryRowAsync("SELECT timeline_id::text FROM pg_control_checkpoint()");
-        return row[0] == Info.Timeline.ToString();
-    }
+    /// <summary>Returns the timeline under which the primary stores the WAL at a position.</summary>
+    public TimelineId TimelineAt(Lsn position, ulong segmentBytes) =>
+        WalRange.First(Timeline, Switches, segmentBytes, position, position).Timeline;
 
-    /// <summary>Reads WAL; null if the primary does not have it any more.</summary>
-    public async Task<byte[]?> ReadWalAsync(Lsn from, int count, CancellationToken cancellation)
+    /// <summary>Reads WAL within one segment; null if the primary does not have it any more.</summary>
+    public async Task<byte[]?> ReadWalAsync(Lsn from, int count, ulong segmentBytes, CancellationToken cancellation)
     {
         using var deadline = new Deadline(Timeout, time, cancellation);
-        await using var connection = await OpenAsync(
-            () => PostgresConnection.OpenForReplicationAsync(settings, Timeout, deadline.Token),
-            deadline.Token
-        );
-        var end = new Lsn(from.Value + (ulong)count);
+        await using var connection = await OpenAsStandbyAsync(deadline.Token);
         var data = new byte[count];
         try
         {
             var stream = new WalStream(connection);
-            await stream.StartAsync(WalRange.First(Info.Timeline!.Value, Switches, Info.SegmentBytes, from, end));
+            await stream.StartAsync(new(TimelineAt(from, segmentBytes), from, new(from.Value + (ulong)count)));
             for (var read = 0; read < count; )
             {
                 switch (await stream.ReadNextAsync())
@@ -127,97 +191,125 @@ internal sealed class KeptPrimary(ConnectionSettings settings, TimeProvider time
         }
     }
 
-    /// <summary>Returns whether a replication slot exists.</summary>
+    /// <summary>
+    /// Returns whether a replication slot exists. Before version 15, a standby has no command for that.
+    /// </summary>
     public async Task<bool> HasSlotAsync(string name, CancellationToken cancellation)
     {
-        await using var connection = await OpenAsync(cancellation);
-        var slots = await connection.QueryAsync("SELECT slot_name::text FROM pg_replication_slots");
-        return slots.Rows.Any(row => row[0] == name);
+        await using var connection = await OpenAsStandbyAsync(cancellation);
+        try
+        {
+            await connection.QueryAsync($"CREATE_REPLICATION_SLOT {SqlText.QuoteIdentifier(name)} TEMPORARY PHYSICAL");
+            return false;
+        }
+        catch (ServerErrorException refusal)
+        {
+            return refusal.SqlState is SqlStates.DuplicateObject;
+        }
     }
 
-    /// <summary>Returns all tablespaces.</summary>
-    public async Task<IReadOnlyList<PrimaryTablespace>> ReadTablespacesAsync(CancellationToken cancellation)
-    {
-        await using var connection = await OpenAsync(cancellation);
-        var tablespaces = await connection.QueryAsync(
-            """
-            SELECT oid::text, pg_tablespace_location(oid),
-                   CASE WHEN has_tablespace_privilege(oid, 'CREATE') OR pg_has_role('pg_read_all_stats', 'USAGE')
-                        THEN pg_tablespace_size(oid)::text END
-              FROM pg_tablespace
-            """
-        );
-        return
-        [
-            .. tablespaces.Rows.Select(row => new PrimaryTablespace(
-                row[0]!,
-                row[1] ?? "",
-                row[2] is { } bytes ? long.Parse(bytes, CultureInfo.InvariantCulture) : null
-            )),
-        ];
-    }
+    /// <summary>Returns the links of the tablespaces with their targets; null if the user may not query them.</summary>
+    public async Task<(string Path, string Target)[]?> ReadTablespacesAsync(CancellationToken cancellation) =>
+        (
+            await TryQueryAsync(
+                "SELECT 'pg_tblspc/' || oid, pg_tablespace_location(oid) FROM pg_tablespace",
+                cancellation
+            )
+        )
+            ?.Where(row => row[1] is ['/', ..])
+            .Select(row => (row[0]!, row[1]!))
+            .ToArray();
 
     /// <summary>
-    /// Returns whether a standby that connected after a time has replayed everything that the primary had written when
-    /// it was asked first.
+    /// Returns the size of each tablespace and of each entry at the top of the data directory; null if the user may not
+    /// read the files, as pg_rewind does.
     /// </summary>
-    public async Task<bool> IsFollowedByAsync(
-        string applicationName,
-        DateTimeOffset since,
-        Lsn position,
-        CancellationToken cancellation
+    public async Task<Dictionary<string, long>?> ReadSizesAsync(CancellationToken cancellation) =>
+        _sizes ??= (await TryQueryAsync(SizesSql, cancellation, LongTimeout))?.ToDictionary(
+            row => row[0]!,
+            row => Number(row[1])
+        );
+
+    /// <summary>Returns the names of the WAL files of other timelines than the current one.</summary>
+    public async Task<string[]> ListFormerWalAsync(CancellationToken cancellation) =>
+        await TryQueryAsync(
+            $"SELECT string_agg(f, ' ') FROM pg_ls_dir('pg_wal', true, false) f WHERE f NOT LIKE '{Timeline.Value:X8}%'",
+            cancellation
+        )
+            is [[{ } names]]
+            ? names.Split(' ')
+            : [];
+
+    /// <summary>
+    /// Returns whether the standby has replayed the WAL up to <see cref="FlushedLsn"/>; null if the user may not see
+    /// it.
+    /// </summary>
+    /// <param name="age">The standby's connection is not older than this.</param>
+    public async Task<bool?> IsFollowedAsync(TimeSpan age, CancellationToken cancellation)
+    {
+        var standbys = await TryQueryAsync(
+            $"""
+            SELECT application_name, state, replay_lsn::text FROM pg_stat_replication
+             WHERE backend_start IS NULL OR backend_start >= clock_timestamp() - {(long)age.TotalSeconds
+                + 1} * interval '1 s'
+            """,
+            cancellation
+        );
+        var own = standbys?.Where(row => row[0] == settings.ApplicationName).ToArray();
+        return own is null || own.Any(row => row[1] is null)
+            ? null
+            : own.Any(row => row[1] == "streaming" && Lsn.TryParse(row[2], out var replayed) && replayed >= FlushedLsn);
+    }
+
+    static long Number(string? text) => long.Parse(text ?? "", CultureInfo.InvariantCulture);
+
+    /// <summary>Returns the rows of a statement; null if the user may not connect to the database or run it.</summary>
+    async Task<IReadOnlyList<string?[]>?> TryQueryAsync(
+        string sql,
+        CancellationToken cancellation,
+        TimeSpan? timeout = null
     )
-    {
-        await using var connection = await OpenAsync(cancellation);
-        var standbys = await connection.QueryAsync(
-            """
-            SELECT application_name, state, replay_lsn::text, (EXTRACT(EPOCH FROM backend_start) * 1000)::int8::text
-              FROM pg_stat_replication
-            """
-        );
-        return standbys.Rows.Any(row =>
-            row[0] == applicationName
-            && row[1] == "streaming"
-            && Lsn.TryParse(row[2], out var replayed)
-            && replayed >= position
-            && long.Parse(row[3]!, CultureInfo.InvariantCulture) >= since.ToUnixTimeMilliseconds()
-        );
-    }
-
-    /// <summary>Returns the clock and the WAL position of the primary.</summary>
-    public async Task<(DateTimeOffset At, Lsn Position)> ReadPositionAsync(CancellationToken cancellation)
-    {
-        await using var connection = await OpenAsync(cancellation);
-        var row = await connection.QueryRowAsync(
-            "SELECT (EXTRACT(EPOCH FROM clock_timestamp()) * 1000)::int8::text, pg_current_wal_flush_lsn()::text"
-        );
-        return (
-            DateTimeOffset.FromUnixTimeMilliseconds(long.Parse(row[0]!, CultureInfo.InvariantCulture)),
-            Lsn.Parse(row[1])
-        );
-    }
-
-    Task<PostgresConnection> OpenAsync(CancellationToken cancellation) =>
-        OpenAsync(() => PostgresConnection.OpenAsync(settings, Timeout, cancellation), cancellation);
-
-    async Task<PostgresConnection> OpenAsync(Func<Task<PostgresConnection>> open, CancellationToken cancellation)
     {
         try
         {
-            return await open();
+            await using var connection = await PostgresConnection.OpenAsync(Login, timeout ?? Timeout, cancellation);
+            return (await connection.QueryAsync(sql)).Rows;
+        }
+        catch (Exception fault)
+            when (fault
+                    is ConnectionFailureException { Failure: ProbeFailure.Authentication }
+                        or ServerErrorException
+                        {
+                            SqlState: ['2', '8', ..] or SqlStates.InvalidCatalogName or SqlStates.InsufficientPrivilege,
+                        }
+            )
+        {
+            Denial = ConnectionErrors.Describe(fault);
+            return null;
+        }
+    }
+
+    async Task<PostgresConnection> OpenAsStandbyAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return await PostgresConnection.OpenAsStandbyAsync(AsStandby, Timeout, cancellation);
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
+            var lacksLine =
+                fault is ConnectionFailureException { Failure: ProbeFailure.Authentication }
+                && (settings.Password ?? PassFile.Find(AsStandby)) is null;
             throw new RejoinException(
-                $"cannot connect to the primary {settings.Host}:{settings.Port}: {ConnectionErrors.Describe(fault)}",
+                $"cannot connect to the primary {settings.Host}:{settings.Port}: {ConnectionErrors.Describe(fault)}"
+                    + (
+                        lacksLine
+                            ? $". A standby needs the line {settings.ServerName}:{settings.Port}:replication:{settings.User}:PASSWORD "
+                                + $"in {PassFile.PathOf(settings)}"
+                            : ""
+                    ),
                 fault
             );
         }
     }
 }
-
-/// <summary>A tablespace of the primary.</summary>
-/// <param name="Oid">Its OID, the name of its link in pg_tblspc.</param>
-/// <param name="Path">Its directory; empty if that is within the data directory.</param>
-/// <param name="Bytes">Its size; null if the user may not read it.</param>
-internal sealed record PrimaryTablespace(string Oid, string Path, long? Bytes);

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Repair.Branches;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -10,12 +9,12 @@ namespace Primacy.Repair.Rejoin;
 internal sealed partial class LocalServer
 {
     LocalServer(string dataDirectory, string programs, EquatableArray<string> options) =>
-        (DataDirectory, ProgramDirectory, Options) = (dataDirectory, programs, options);
+        (DataDirectory, Programs, Options) = (dataDirectory, new(programs, dataDirectory), options);
 
     public string DataDirectory { get; }
 
-    /// <summary>The directory of PostgreSQL's programs of the server's version.</summary>
-    public string ProgramDirectory { get; }
+    /// <summary>PostgreSQL's programs of the server's version.</summary>
+    public PostgresPrograms Programs { get; }
 
     /// <summary>
     /// Command-line options of the server besides its data directory, such as the path of a configuration file outside
@@ -23,7 +22,19 @@ internal sealed partial class LocalServer
     /// </summary>
     public EquatableArray<string> Options { get; }
 
+    /// <summary>The options that set a parameter by its name. Single-user mode does not accept all others.</summary>
+    public IEnumerable<string> Settings =>
+        Options.Where((word, at) => word is ['-', 'c' or '-', ..] || (at > 0 && Options[at - 1] is "-c"));
+
     public string WalDirectory => Path.Combine(DataDirectory, "pg_wal");
+
+    public int Major => int.Parse(ReadVersion(DataDirectory), CultureInfo.InvariantCulture);
+
+    /// <summary>
+    /// The lines of the lock file: process, directory, time, port, socket, address, memory and state.
+    /// </summary>
+    public string[] LockFile =>
+        ReadText(Path.Combine(DataDirectory, "postmaster.pid")).Split('\n', StringSplitOptions.TrimEntries);
 
     public bool IsRunning => FindProcess() is not null;
 
@@ -42,20 +53,19 @@ internal sealed partial class LocalServer
             .Any(process => IsPostgres(process) && new FileInfo($"{process}/cwd").LinkTarget == directory);
 
     /// <summary>Whether a process of this host belongs to the server.</summary>
-    public bool IsOwnProcess(string id) => FindProcess() is { } server && ParentOf($"/proc/{id}") == server;
+    public bool IsOwnProcess(int id) => FindProcess() is { } server && ParentOf($"/proc/{id}") == server;
 
-    /// <summary>Returns the process that receives WAL from a primary; null if there is none or it is idle.</summary>
-    public string? FindWalReceiver() =>
+    /// <summary>Returns the processes of the server with their titles, such as "startup recovering FILE".</summary>
+    public (string Process, string Title)[] ListProcesses() =>
         FindProcess() is { } server
-            ? Directory
-                .EnumerateDirectories("/proc")
-                .FirstOrDefault(process =>
-                    ParentOf(process) == server
-                    && ReadText($"{process}/cmdline") is var title
-                    && title.Contains("walreceiver", StringComparison.Ordinal)
-                    && !title.Contains("walreceiver idle", StringComparison.Ordinal)
-                )
-            : null;
+            ?
+            [
+                .. Directory
+                    .EnumerateDirectories("/proc")
+                    .Where(process => ParentOf(process) == server)
+                    .Select(process => (process, ReadText($"{process}/cmdline").Split(": ")[^1].Trim('\0', ' '))),
+            ]
+            : [];
 
     /// <summary>Returns the systemd unit that runs the server; null if there is none.</summary>
     public string? FindUnit() => FindProcess() is { } server ? FindUnit(ReadText($"/proc/{server}/cgroup")) : null;
@@ -68,7 +78,7 @@ internal sealed partial class LocalServer
     /// </summary>
     string? FindProcess()
     {
-        var id = ReadText(Path.Combine(DataDirectory, "postmaster.pid")).Split('\n')[0].Trim();
+        var id = LockFile[0];
         if (!IsPostgres($"/proc/{id}"))
             return null;
         // A server works in its data directory. If that cannot be read, the process may be the server.
@@ -104,10 +114,7 @@ internal sealed partial class LocalServer
     /// <exception cref="RejoinException">It is not a data directory, or the programs are missing.</exception>
     public static LocalServer Open(string dataDirectory, string? programs, string? configFile)
     {
-        var versionFile = Path.Combine(dataDirectory, "PG_VERSION");
-        if (!File.Exists(versionFile))
-            throw new RejoinException($"{dataDirectory} is not the data directory of a PostgreSQL server");
-        var version = File.ReadAllText(versionFile).Trim();
+        var version = ReadVersion(dataDirectory);
         var optionsFile = Path.Combine(dataDirectory, "postmaster.opts");
         string[] words = File.Exists(optionsFile)
             ? [.. Word().Matches(File.ReadAllText(optionsFile)).Select(match => match.Value.Trim('"'))]
@@ -121,29 +128,76 @@ internal sealed partial class LocalServer
             .. (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':'),
         ];
         var found =
-            candidates.FirstOrDefault(one => one is not null && File.Exists(Path.Combine(one, "pg_rewind")))
+            candidates.FirstOrDefault(one => one is not null && File.Exists(Path.Combine(one, "pg_controldata")))
             ?? throw new RejoinException(
-                $"pg_rewind of PostgreSQL {version} was not found: give the directory of the programs with --bin"
+                $"pg_controldata of PostgreSQL {version} was not found: give the directory of the programs with --bin"
             );
         return new LocalServer(
             dataDirectory,
-            found,
-            configFile is null ? [.. WithoutDirectory(words.Skip(1))] : ["-c", $"config_file={configFile}"]
+            Path.GetFullPath(found),
+            configFile is null
+                ? [.. WithoutDirectory(words.Skip(1))]
+                : ["-c", $"config_file={Path.GetFullPath(configFile)}"]
         );
     }
 
+    /// <exception cref="RejoinException">It is not a data directory.</exception>
+    public static string ReadVersion(string dataDirectory) =>
+        ReadText(Path.Combine(dataDirectory, "PG_VERSION")).Trim() is [_, ..] version && version.All(char.IsAsciiDigit)
+            ? version
+            : throw new RejoinException($"{dataDirectory} is not the data directory of a PostgreSQL server");
+
     /// <summary>Returns the values that pg_controldata prints.</summary>
-    public async Task<ControlData> ReadControlDataAsync(PostgresPrograms programs, CancellationToken cancellation)
+    /// <param name="directory">The directory with the control file; null for the data directory.</param>
+    public async Task<ControlData> ReadControlDataAsync(CancellationToken cancellation, string? directory = null)
     {
-        var result = await programs.RunAsync("pg_controldata", ["-D", DataDirectory], cancellation);
+        var result = await Programs.RunAsync("pg_controldata", ["-D", directory ?? DataDirectory], cancellation);
         return ControlData.Parse(result.Check().Output);
     }
 
     /// <summary>Returns the value of a setting as the server would read it from its files.</summary>
-    public async Task<string> ReadSettingAsync(PostgresPrograms programs, string name, CancellationToken cancellation)
+    public async Task<string> ReadSettingAsync(string name, CancellationToken cancellation)
     {
-        var result = await programs.RunAsync("postgres", ["-D", DataDirectory, .. Options, "-C", name], cancellation);
+        // With -C first, root may run it.
+        var result = await Programs.RunAsync("postgres", ["-C", name, "-D", DataDirectory, .. Options], cancellation);
         return result.Check().Output.Trim();
+    }
+
+    /// <summary>Returns the server's restore_command as pg_rewind accepts it; empty if there is none.</summary>
+    public async Task<string> ReadRestoreCommandAsync(CancellationToken cancellation) =>
+        Placeholder()
+            .Replace(
+                await ReadSettingAsync("restore_command", cancellation),
+                match => match.Value is "%r" ? new string('0', 24) : match.Value
+            );
+
+    /// <summary>Reads a part of a file in the archive; null if it is not there.</summary>
+    public async Task<byte[]?> ReadArchiveAsync(string name, long offset, int count, CancellationToken cancellation)
+    {
+        if (await ReadRestoreCommandAsync(cancellation) is not [_, ..] command)
+            return null;
+        // Where the server puts such a file itself, and under a name that a running one does not use.
+        var path = $"{DataFiles.Wal}/{DataFiles.Temporary}.{Environment.ProcessId}";
+        try
+        {
+            command = Placeholder()
+                .Replace(
+                    command,
+                    match =>
+                        match.Value switch
+                        {
+                            "%f" => name,
+                            "%p" => path,
+                            _ => "%",
+                        }
+                );
+            var result = await PostgresPrograms.RunShellAsync(command, cancellation, DataDirectory);
+            return result.IsSuccess ? ReadPart(Path.Combine(DataDirectory, path), offset, count) : null;
+        }
+        finally
+        {
+            File.Delete(Path.Combine(DataDirectory, path));
+        }
     }
 
     /// <summary>Returns the names of the server's own replication slots.</summary>
@@ -155,12 +209,6 @@ internal sealed partial class LocalServer
                 .Order(StringComparer.Ordinal),
         ];
 
-    /// <summary>Returns the last fatal error in a log; null if there is none.</summary>
-    public static string? FindFatalError(string log) =>
-        FatalError().Matches(ReadText(log)) is [.., var last] ? last.Value.Trim() : null;
-
-    public bool HasTablespace(string oid) => Directory.Exists(Path.Combine(DataDirectory, "pg_tblspc", oid));
-
     /// <summary>Returns the ancestors of a timeline, oldest first.</summary>
     public EquatableArray<TimelineSwitch> ReadSwitches(TimelineId timeline)
     {
@@ -168,17 +216,14 @@ internal sealed partial class LocalServer
         return timeline.Value > 1 && File.Exists(file) ? HistoryFile.Read(File.ReadAllText(file)) ?? [] : [];
     }
 
-    /// <summary>Reads WAL within one segment; null if the segment does not exist any more.</summary>
-    public byte[]? ReadWal(TimelineId timeline, Lsn from, int count, ulong segmentBytes)
+    /// <summary>Reads a part of a file; null if the file or the part does not exist.</summary>
+    public static byte[]? ReadPart(string file, long offset, int count)
     {
-        var file = Path.Combine(WalDirectory, WalSegmentWriter.GetFileName(timeline, from, segmentBytes));
         if (!File.Exists(file))
             return null;
-        using var stream = File.OpenRead(file);
-        stream.Position = (long)(from.Value % segmentBytes);
+        using var handle = File.OpenHandle(file);
         var data = new byte[count];
-        stream.ReadExactly(data);
-        return data;
+        return RandomAccess.Read(handle, data, offset) == count ? data : null;
     }
 
     /// <summary>Removes the data directory from the options, which changes while the server is rebuilt.</summary>
@@ -196,8 +241,8 @@ internal sealed partial class LocalServer
     [GeneratedRegex(@"(postgresql|patroni|repmgr)[^/\n]*\.service")]
     private static partial Regex Unit();
 
-    [GeneratedRegex("(?<=FATAL:|PANIC:).*")]
-    private static partial Regex FatalError();
+    [GeneratedRegex("%[fpr%]")]
+    private static partial Regex Placeholder();
 
     /// <summary>A word of postmaster.opts: the program, and the arguments in double quotes.</summary>
     [GeneratedRegex("\"[^\"]*\"|\\S+")]
@@ -229,6 +274,8 @@ internal sealed record ControlData(
     /// </summary>
     public Lsn ReplayEnd { get; init; }
 
+    public int BlockBytes { get; init; }
+
     public static ControlData Parse(string output)
     {
         var values = output
@@ -248,6 +295,7 @@ internal sealed record ControlData(
         )
         {
             ReplayEnd = Lsn.Parse(values["Minimum recovery ending location"]),
+            BlockBytes = (int)Number("Database block size"),
         };
 
         uint Number(string name) => uint.Parse(values[name], CultureInfo.InvariantCulture);

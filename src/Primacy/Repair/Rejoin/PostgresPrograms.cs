@@ -1,43 +1,54 @@
-using Primacy.Postgres;
+using System.Text.RegularExpressions;
 using Primacy.Programs;
 
 namespace Primacy.Repair.Rejoin;
 
 /// <summary>Runs PostgreSQL's own programs on the database host.</summary>
 /// <param name="directory">The directory of the programs, of the server's major version.</param>
-/// <param name="primary">The primary to which the programs connect.</param>
-internal sealed class PostgresPrograms(string directory, ConnectionSettings primary)
+/// <param name="dataDirectory">The working directory, as for the server's own commands.</param>
+internal sealed class PostgresPrograms(string directory, string dataDirectory)
 {
     /// <summary>A server that a program has started goes on, and may hold the output open.</summary>
     static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>
-    /// Runs a program of PostgreSQL. Its password is in the environment, which other users cannot read.
-    /// </summary>
+    /// <summary>Runs a program of PostgreSQL.</summary>
     /// <param name="name">The program, such as pg_rewind.</param>
     /// <param name="cancellation">Ends the program.</param>
+    /// <param name="password">The password of a program that connects. A server must not inherit one.</param>
     /// <param name="report">Receives each line of the standard error.</param>
     public Task<ProgramResult> RunAsync(
         string name,
         IReadOnlyList<string> arguments,
         CancellationToken cancellation,
+        string? password = null,
         Action<string>? report = null
     )
     {
         var call = new ProgramCall(Path.Combine(directory, name), arguments)
         {
+            Inherits = variable => variable is not ("PGPASSWORD" or "PG_COLOR"),
             Variables = { ["LC_ALL"] = "C" },
-            OutputTimeout = OutputTimeout,
+            WorkingDirectory = dataDirectory,
+            Input = [],
+            OutputTimeout = name is "pg_ctl" ? OutputTimeout : TimeSpan.FromMinutes(1),
             OnErrorLine = report,
         };
-        if (primary.Password is { } password)
+        // Other users can read a command line, but not the environment.
+        if (password is not null)
             call.Variables["PGPASSWORD"] = password;
         return RunAsync(call, cancellation);
     }
 
     /// <summary>Runs a command of the user.</summary>
-    public static Task<ProgramResult> RunShellAsync(string command, CancellationToken cancellation) =>
-        RunAsync(new ProgramCall("/bin/sh", ["-c", command]) { OutputTimeout = OutputTimeout }, cancellation);
+    public static Task<ProgramResult> RunShellAsync(
+        string command,
+        CancellationToken cancellation,
+        string directory = ""
+    ) =>
+        RunAsync(
+            new ProgramCall("/bin/sh", ["-c", command]) { OutputTimeout = OutputTimeout, WorkingDirectory = directory },
+            cancellation
+        );
 
     static async Task<ProgramResult> RunAsync(ProgramCall call, CancellationToken cancellation)
     {
@@ -53,20 +64,24 @@ internal sealed class PostgresPrograms(string directory, ConnectionSettings prim
 }
 
 /// <summary>Interprets the results of PostgreSQL's programs.</summary>
-internal static class PostgresProgramResults
+internal static partial class PostgresProgramResults
 {
-    /// <summary>Returns the last error, without the program's name.</summary>
-    public static string LastError(this ProgramResult result) =>
-        result
-            .Errors.Split('\n')
-            .Append(result.Output)
-            .Select(line => line.Trim().Replace($"{result.Program}: ", "", StringComparison.Ordinal))
-            .LastOrDefault(line => line.Length > 0 && !line.StartsWith("hint:", StringComparison.Ordinal))
-        ?? $"exit code {result.ExitCode}";
+    /// <summary>Returns the first error, without the program's name. Later lines are about cleaning up.</summary>
+    public static string FindCause(this ProgramResult result) =>
+        Error().Match(result.Errors) is { Success: true } error
+            ? error.Value.Trim()
+            : $"{result.Errors}\n{result.Output}"
+                .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                .LastOrDefault()
+                ?.Replace($"{result.Program}: ", "", StringComparison.Ordinal)
+                ?? $"exit code {result.ExitCode}";
 
     /// <exception cref="RejoinException">The program has failed.</exception>
     public static ProgramResult Check(this ProgramResult result) =>
-        result.IsSuccess ? result : throw new RejoinException($"{result.Program} failed: {result.LastError()}");
+        result.IsSuccess ? result : throw new RejoinException($"{result.Program} failed: {result.FindCause()}");
+
+    [GeneratedRegex("(?<=error:|fatal:|FATAL:|PANIC:).*")]
+    private static partial Regex Error();
 }
 
 /// <summary>A server cannot be made a standby, for a reason that is given to the user.</summary>

@@ -7,8 +7,7 @@ using Primacy.Repair.Branches;
 namespace Primacy.Repair.Rejoin;
 
 /// <summary>
-/// The directories of a rejoin. The new data directory is built beside the old one and then takes its name, so that an
-/// interruption at any point leaves a complete one. Only incomplete copies are ever deleted.
+/// The data directory of a rejoin, its lock, and the directories beside it. Only incomplete copies are ever deleted.
 /// </summary>
 internal sealed partial class RejoinDirectories : IDisposable
 {
@@ -17,14 +16,14 @@ internal sealed partial class RejoinDirectories : IDisposable
     static readonly TimeSpan ProcessTimeout = TimeSpan.FromSeconds(10);
 
     readonly Action<string> _report;
+    readonly TimeProvider _time;
     FileStream? _lock;
 
     public RejoinDirectories(string dataDirectory, Action<string> report, TimeProvider time)
     {
-        // A link stays as it is, and the directory behind it is replaced on its own volume.
         Data = ResolveLinks(Path.GetFullPath(dataDirectory));
         Suffix = time.GetUtcNow().ToString("'.rejoin-'yyyyMMdd-HHmmss", CultureInfo.InvariantCulture);
-        _report = report;
+        (_report, _time) = (report, time);
     }
 
     /// <summary>The data directory.</summary>
@@ -33,52 +32,17 @@ internal sealed partial class RejoinDirectories : IDisposable
     /// <summary>The ending of all new names of this run.</summary>
     public string Suffix { get; }
 
-    /// <summary>The name that the old data directory gets.</summary>
-    public string Old => Data + Suffix;
-
-    /// <summary>The new data directory while it is incomplete.</summary>
-    public string Partial => Data + Suffix + PartialEnding;
-
-    /// <summary>A complete new data directory that has not taken the name of the old one yet.</summary>
+    /// <summary>A complete new data directory of an earlier release, which built it beside the old one.</summary>
     public string Ready => $"{Data}.rejoin-ready";
 
     string Parent => Path.GetDirectoryName(Data)!;
 
-    /// <summary>Returns the name of a new directory beside one that is outside of the data directory.</summary>
-    public string NameBeside(string directory) => FormerSuffix().Replace(directory, "") + Suffix;
+    /// <summary>Returns the name of a new directory beside another one.</summary>
+    public static string NameBeside(string directory, string suffix) => FormerSuffix().Replace(directory, "") + suffix;
 
-    /// <summary>Prevents a second run, and proves that this one can create directories.</summary>
+    /// <summary>Prevents a second run, and completes or deletes what an interrupted one has left.</summary>
     /// <exception cref="RejoinException">Another run is in progress, or the directory is not writable.</exception>
     public void Lock()
-    {
-        var path = $"{Data}.rejoin.lock";
-        try
-        {
-            _lock = new FileStream(
-                path,
-                FileMode.OpenOrCreate,
-                FileAccess.ReadWrite,
-                FileShare.None,
-                bufferSize: 1,
-                FileOptions.DeleteOnClose
-            );
-        }
-        catch (UnauthorizedAccessException fault)
-        {
-            throw new RejoinException(
-                $"{Parent} is not writable for {Environment.UserName}, and the new data directory is built there: make it "
-                    + "writable, or run this command as the owner of the data directory",
-                fault
-            );
-        }
-        catch (IOException fault) when (File.Exists(path))
-        {
-            throw new RejoinException($"{Data} is being rejoined by another run of this command", fault);
-        }
-    }
-
-    /// <summary>Completes or deletes what an interrupted run has left.</summary>
-    public void Recover(CancellationToken cancellation)
     {
         if (!Directory.Exists(Data) && Directory.Exists(Ready))
         {
@@ -86,79 +50,122 @@ internal sealed partial class RejoinDirectories : IDisposable
             Directory.Move(Ready, Data);
             DurableFile.SyncDirectory(Parent);
         }
-        if (!Directory.Exists(Data))
-            return;
-        foreach (var path in Directory.GetDirectories(Parent, $"{Path.GetFileName(Data)}.rejoin-*{PartialEnding}"))
+        LocalServer.ReadVersion(Data);
+        var path = Path.Combine(Data, $"{DataFiles.Temporary}.rejoin.lock");
+        try
         {
-            if (!FormerSuffix().IsMatch(path[..^PartialEnding.Length]))
+            _lock = CreateTemporary(path);
+        }
+        catch (IOException fault) when (File.Exists(path))
+        {
+            throw new RejoinException($"{Data} is being rejoined by another run of this command", fault);
+        }
+        var options = new EnumerationOptions { AttributesToSkip = FileAttributes.None };
+        var pattern = $"{Path.GetFileName(Data)}.rejoin-*{PartialEnding}";
+        foreach (var partial in Directory.GetDirectories(Parent, pattern, options))
+        {
+            if (!FormerSuffix().IsMatch(partial[..^PartialEnding.Length]))
                 continue;
-            _report($"Deleting {path}, the incomplete copy of an interrupted run.");
-            EndProcesses(path);
-            DeletePartial(path, cancellation);
+            _report($"Deleting {partial}, the incomplete copy of an interrupted run.");
+            EndProcesses(partial);
+            DeletePartial(partial);
         }
     }
 
+    /// <summary>Copies the stopped server to a directory beside it, unless an interrupted run has done that.</summary>
+    public async Task CopyAsync(string suffix, PostgresPrograms programs, CancellationToken cancellation)
+    {
+        var partial = Data + suffix + PartialEnding;
+        if (Directory.Exists(Data + suffix))
+            return;
+        _report($"Copying the old directory to {Data + suffix}. --no-copy leaves that out.");
+        try
+        {
+            new DirectoryCopy(new CopyProgress(_report, _time)).CopyServer(
+                Data,
+                partial,
+                directory => NameBeside(directory, suffix),
+                cancellation
+            );
+            (await programs.RunAsync("initdb", ["--sync-only", "-D", partial], cancellation)).Check();
+        }
+        catch
+        {
+            // Its blocks may be the last ones of the volume.
+            DeletePartial(partial);
+            throw;
+        }
+        Directory.Move(partial, Data + suffix);
+        DurableFile.SyncDirectory(Parent);
+    }
+
     /// <summary>Deletes an incomplete copy with its directories outside of the data directory.</summary>
-    public void DeletePartial(string partial, CancellationToken cancellation)
+    void DeletePartial(string partial)
     {
         var suffix = partial[Data.Length..^PartialEnding.Length];
         var inUse = DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).ToHashSet();
         var outside = inUse
-            .Select(path => FormerSuffix().Replace(path, "") + suffix)
-            .Concat(
-                Directory.Exists(partial) ? DirectoryCopy.LinkedDirectories(partial).Select(link => link.Target) : []
-            )
+            .Select(path => NameBeside(path, suffix))
+            .Concat(DirectoryCopy.LinkedDirectories(partial).Select(link => link.Target))
             .Where(path => path.EndsWith(suffix, StringComparison.Ordinal) && !inUse.Contains(path))
             .Distinct()
             .ToList();
         // The links to the others are in the partial directory, so it goes last.
         foreach (var path in outside.Append(partial).Where(Directory.Exists))
-        {
-            cancellation.ThrowIfCancellationRequested();
             Directory.Delete(path, recursive: true);
+    }
+
+    /// <summary>Checks that a whole copy can be made beside the data directory and the linked ones.</summary>
+    public void CheckCopy()
+    {
+        foreach (var directory in DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).Prepend(Data))
+        {
+            try
+            {
+                CreateTemporary($"{directory}{Suffix}.test").Dispose();
+            }
+            catch (Exception fault) when (fault is UnauthorizedAccessException or IOException)
+            {
+                throw new RejoinException(
+                    $"{Path.GetDirectoryName(directory)} is not writable for {Environment.UserName}, and a whole copy of "
+                        + $"{directory} is kept there: add --no-copy to keep only the changes",
+                    fault
+                );
+            }
         }
     }
 
-    /// <summary>Checks whether the data directory can be replaced by another one.</summary>
-    public void CheckReplaceable()
+    /// <summary>Checks that new files fit on their volumes.</summary>
+    /// <param name="needed">The bytes needed in each directory.</param>
+    /// <param name="advice">What else the user can do, as sentences.</param>
+    public static void CheckRoom(IEnumerable<(string Directory, long Bytes)> needed, string advice)
     {
-        if (MountPointOf(Data) == Data)
-            throw new RejoinException(
-                $"{Data} is a mount point and cannot be replaced: move the data to a subdirectory first"
-            );
-    }
-
-    /// <summary>Checks that the new directories fit on their volumes.</summary>
-    /// <param name="needed">The bytes needed beside each directory.</param>
-    public static void CheckRoom(IEnumerable<(string Directory, long Bytes)> needed)
-    {
-        foreach (var volume in needed.GroupBy(one => MountPointOf(Path.GetDirectoryName(one.Directory)!)))
+        foreach (var volume in needed.GroupBy(one => MountPointOf(ResolveLinks(one.Directory))))
         {
             var bytes = volume.Sum(one => one.Bytes);
             var free = new DriveInfo(volume.Key).AvailableFreeSpace;
             if (free < bytes)
                 throw new RejoinException(
-                    $"the old data is kept, and the new copy needs {HumanReadable.Bytes((ulong)bytes)} on {volume.Key}, but only "
-                        + $"{HumanReadable.Bytes((ulong)free)} are free. Free some space there. If the file system shares blocks "
-                        + "between copies (XFS, Btrfs), use --ignore-room"
+                    $"about {HumanReadable.Bytes((ulong)bytes)} are needed on {volume.Key}, but only "
+                        + $"{HumanReadable.Bytes((ulong)free)} are free. {advice}"
                 );
         }
     }
 
-    /// <summary>Marks the new data directory as complete.</summary>
-    public void Complete() => Directory.Move(Partial, Ready);
-
-    /// <summary>Gives the name of the data directory to the new one.</summary>
+    /// <summary>Gives the name of the data directory to <see cref="Ready"/>.</summary>
     public void Replace()
     {
-        Directory.Move(Data, Old);
+        Directory.Move(Data, Data + Suffix);
         Directory.Move(Ready, Data);
         DurableFile.SyncDirectory(Parent);
     }
 
     public void Dispose() => _lock?.Dispose();
 
-    static string MountPointOf(string path) =>
+    static FileStream CreateTemporary(string path) =>
+        new(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None, 1, FileOptions.DeleteOnClose);
+
+    public static string MountPointOf(string path) =>
         File.ReadLines("/proc/self/mounts")
             .Select(line => line.Split(' ')[1].Replace(@"\040", " ", StringComparison.Ordinal))
             .Where(mount => path == mount || path.StartsWith($"{mount}/", StringComparison.Ordinal))
@@ -166,7 +173,7 @@ internal sealed partial class RejoinDirectories : IDisposable
         ?? "/";
 
     /// <summary>Returns a path as /proc shows it, without links in any part. It need not exist.</summary>
-    static string ResolveLinks(string path)
+    public static string ResolveLinks(string path)
     {
         path = Path.TrimEndingDirectorySeparator(path);
         if (Path.GetDirectoryName(path) is not { } parent)
@@ -178,7 +185,7 @@ internal sealed partial class RejoinDirectories : IDisposable
     }
 
     /// <summary>Ends programs that an interrupted run has left, which still write to its directory.</summary>
-    static void EndProcesses(string partial)
+    public static void EndProcesses(string directory)
     {
         foreach (var process in Process.GetProcesses())
         {
@@ -186,9 +193,15 @@ internal sealed partial class RejoinDirectories : IDisposable
             {
                 try
                 {
-                    if (!File.ReadAllText($"/proc/{process.Id}/cmdline").Split('\0').Contains(partial))
+                    var current = new FileInfo($"/proc/{process.Id}/cwd").LinkTarget ?? "";
+                    var words = File.ReadAllText($"/proc/{process.Id}/cmdline").Split('\0');
+                    if (
+                        !words
+                            .Zip(words.Skip(1))
+                            .Any(two => two.First is "-D" && Path.Combine(current, two.Second) == directory)
+                    )
                         continue;
-                    process.Kill();
+                    process.Kill(entireProcessTree: true);
                     process.WaitForExit(ProcessTimeout);
                 }
                 catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidOperationException)

@@ -1,5 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Postgres;
+using Primacy.Repair.Branches;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -26,52 +26,88 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
     /// <summary>Less than the size of a checkpoint's record, which is the last one after a shutdown.</summary>
     const int CheckpointBytes = 64;
 
+    /// <summary>The end of the WAL that both servers have; 0/0 if that is unknown.</summary>
+    public Lsn Fork { get; init; }
+
+    /// <summary>Whether the server has written WAL under names that the primary uses, too.</summary>
+    public bool IsTwin { get; init; }
+
     /// <summary>
     /// Chooses the way by comparing WAL. The numbers of timelines do not suffice: two servers that were promoted
     /// independently have equal ones, and pg_rewind reports "no rewind required" although both have written. For a
-    /// running server, whose control data is out of date, the result is only a forecast.
+    /// server that runs or has crashed, whose control data is out of date, the result is only a forecast.
     /// </summary>
     public static async Task<RejoinMethod> ChooseAsync(
         LocalServer local,
         ControlData control,
-        bool isRunning,
         KeptPrimary primary,
-        PostgresPrograms programs,
         CancellationToken cancellation
     )
     {
-        if (!control.IsShutDown && !isRunning)
-            return Copy("The server was not shut down cleanly.");
         var switches = local.ReadSwitches(control.Timeline);
         var (shared, end) = FindCommonEnd(control, switches, primary);
+        if (!control.IsShutDown && !local.IsRunning && (control.IsInRecovery || local.IsNewCopy))
+            return Copy("The server has crashed in recovery.");
         if (end == default)
             return Copy("The servers have no timeline in common.");
-        // A running primary writes at least the checkpoint of its shutdown.
-        var isWriting = isRunning && control.State == "in production";
+        // A primary writes at least the checkpoint of its shutdown, or of its recovery.
+        var isWriting = !control.IsShutDown && !control.IsInRecovery;
         if (isWriting && end.Value == ulong.MaxValue)
-            return Copy($"Both servers write on timeline {shared}.");
+            return Twin($"Both servers write on timeline {shared}.");
         var ownEnd = FindOwnEnd(control);
         var hasOwnWal = isWriting || end < ownEnd;
         // The comparison includes the last record of the server, unless that is past the fork.
         var to = hasOwnWal ? end : ownEnd;
-        if (to > primary.Info.FlushedLsn)
-            return Copy($"It has written more on timeline {shared} than the primary.");
-        var segment = (to.Value - 1) / control.SegmentBytes * control.SegmentBytes;
-        var from = new Lsn(Math.Max(segment, to.Value - Math.Min(to.Value, ComparedBytes)));
-        var count = (int)to.BytesSince(from);
-        var range = WalRange.First(control.Timeline, switches, control.SegmentBytes, from, to);
-        if (
-            local.ReadWal(range.Timeline, from, count, control.SegmentBytes) is not { } own
-            || await primary.ReadWalAsync(from, count, cancellation) is not { } theirs
-        )
-            return Copy($"WAL before {to}, which shows where the servers diverged, does not exist any more.");
-        if (!own.AsSpan().SequenceEqual(theirs))
-            return Copy($"Both servers have written on a timeline {shared} of their own.");
-        if (!hasOwnWal)
-            return new(RejoinKind.Follow, "It has no WAL that the primary does not have.");
-        if (control.Timeline == primary.Info.Timeline)
-            return Copy($"Both servers have left timeline {shared} for a timeline {control.Timeline} of their own.");
-        return await CheckRewindAsync(local, control, primary, programs, end, cancellation);
+        if (to > primary.FlushedLsn)
+            return Twin($"It has written more on timeline {shared} than the primary.");
+        var isSame = await CompareAsync(local, control, primary, to, hasOwnWal, cancellation);
+        if (isSame is false)
+            return Twin($"Both servers have written on a timeline {shared} of their own.");
+        if (hasOwnWal && control.Timeline == primary.Timeline)
+            return Twin(
+                $"Both servers have left timeline {shared} for a timeline {control.Timeline} of their own."
+            ) with
+            {
+                Fork = end,
+            };
+        var method =
+            isSame is null ? Copy($"WAL before {to}, which shows where the servers diverged, does not exist any more.")
+            : hasOwnWal ? await CheckRewindAsync(local, control, primary, end, cancellation)
+            : new(RejoinKind.Follow, "It has no WAL that the primary does not have.");
+        return method with { Fork = to };
+    }
+
+    /// <summary>Returns whether the WAL before a position is the same; null if a server lacks it.</summary>
+    /// <param name="usesArchive">False if the archive may have the server's own WAL under the primary's name.</param>
+    static async Task<bool?> CompareAsync(
+        LocalServer local,
+        ControlData control,
+        KeptPrimary primary,
+        Lsn to,
+        bool usesArchive,
+        CancellationToken cancellation
+    )
+    {
+        var size = control.SegmentBytes;
+        var from = new Lsn(Math.Max((to.Value - 1) / size * size, to.Value - Math.Min(to.Value, ComparedBytes)));
+        var (offset, count) = ((long)(from.Value % size), (int)to.BytesSince(from));
+        var timeline = WalRange.First(control.Timeline, local.ReadSwitches(control.Timeline), size, from, to).Timeline;
+        var file = Path.Combine(local.WalDirectory, WalSegmentWriter.GetFileName(timeline, from, size));
+        var own = LocalServer.ReadPart(file, offset, count) ?? await ReadArchiveAsync(timeline);
+        var theirs =
+            await primary.ReadWalAsync(from, count, size, cancellation)
+            ?? await ReadArchiveAsync(primary.TimelineAt(from, size));
+        return own is null || theirs is null ? null : own.AsSpan().SequenceEqual(theirs);
+
+        async Task<byte[]?> ReadArchiveAsync(TimelineId of) =>
+            usesArchive
+                ? await local.ReadArchiveAsync(
+                    WalSegmentWriter.GetFileName(of, from, size),
+                    offset,
+                    count,
+                    cancellation
+                )
+                : null;
     }
 
     /// <summary>Chooses pg_rewind if it can be used for a server that diverged at a position.</summary>
@@ -79,39 +115,29 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
         LocalServer local,
         ControlData control,
         KeptPrimary primary,
-        PostgresPrograms programs,
         Lsn fork,
         CancellationToken cancellation
     )
     {
         if (!control.HasHints)
             return Copy("pg_rewind is not possible: the server has neither checksums nor wal_log_hints.");
+        if (await primary.ReadSizesAsync(cancellation) is null)
+            return Copy($"pg_rewind is not possible: {primary.Denial}.");
         // pg_rewind would write to the primary's path, which may hold other data on this host.
-        var tablespaces = await primary.ReadTablespacesAsync(cancellation);
-        if (tablespaces.FirstOrDefault(one => one.Path.Length > 0 && !local.HasTablespace(one.Oid)) is { } missing)
+        var tablespaces = await primary.ReadTablespacesAsync(cancellation) ?? [];
+        if (
+            tablespaces.Where(one => !Path.Exists(Path.Combine(local.DataDirectory, one.Path))).ToArray()
+            is [var missing, ..]
+        )
             return Copy(
-                $"pg_rewind is not possible: the server does not have the primary's tablespace in {missing.Path}."
+                $"pg_rewind is not possible: the server does not have the primary's tablespace in {missing.Target}."
             );
         var amount =
             control.Checkpoint > fork
                 ? $" and written {HumanReadable.Bytes(control.Checkpoint.BytesSince(fork))} of WAL since"
                 : "";
-        var rewind = new RejoinMethod(RejoinKind.Rewind, $"It has diverged from the primary at {fork}{amount}.");
-        // It refuses a running server.
-        if (!control.IsShutDown)
-            return rewind;
-        var check = await programs.RunAsync(
-            "pg_rewind",
-            [.. RewindArguments(local.DataDirectory, primary), "--dry-run"],
-            cancellation
-        );
-        return check.IsSuccess && !check.LastError().Contains("no rewind required", StringComparison.Ordinal)
-            ? rewind
-            : Copy($"pg_rewind is not possible: {check.LastError()}.");
+        return new(RejoinKind.Rewind, $"It has diverged from the primary at {fork}{amount}.");
     }
-
-    public static string[] RewindArguments(string directory, KeptPrimary primary) =>
-        ["-D", directory, $"--source-server={Conninfo.Write(primary.Settings)}", "--no-ensure-shutdown"];
 
     /// <summary>Returns the last timeline that both histories contain, and where the primary left it.</summary>
     static (TimelineId Timeline, Lsn End) FindCommonEnd(
@@ -124,7 +150,7 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
         for (var i = 0; ; i++)
         {
             var ownTimeline = i < own.Count ? own[i].Parent : control.Timeline;
-            var theirTimeline = i < theirs.Count ? theirs[i].Parent : primary.Info.Timeline!.Value;
+            var theirTimeline = i < theirs.Count ? theirs[i].Parent : primary.Timeline;
             if (ownTimeline != theirTimeline)
                 return i == 0 ? (ownTimeline, default) : (own[i - 1].Parent, Lsn.Min(own[i - 1].At, theirs[i - 1].At));
             if (i == own.Count)
@@ -144,4 +170,6 @@ internal sealed record RejoinMethod(RejoinKind Kind, string Reason)
     }
 
     static RejoinMethod Copy(string reason) => new(RejoinKind.Copy, reason);
+
+    static RejoinMethod Twin(string reason) => Copy(reason) with { IsTwin = true };
 }

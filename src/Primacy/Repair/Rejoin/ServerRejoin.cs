@@ -1,439 +1,369 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Postgres;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Rejoin;
 
-/// <summary>Makes a former primary a standby of the kept one, on its own host.</summary>
-internal sealed class ServerRejoin(RejoinOptions options, Action<string> report, TimeProvider time) : IDisposable
+/// <summary>Makes a former primary a standby of the kept one, in place and on its own host.</summary>
+internal sealed class ServerRejoin(RejoinOptions options, Action<string> report, TimeProvider time) : IAsyncDisposable
 {
     const string DefaultApplicationName = "primacy";
 
-    /// <summary>A standby replays its WAL before it connects, which takes minutes after a long downtime.</summary>
-    static readonly TimeSpan FollowTimeout = TimeSpan.FromMinutes(10);
-
-    /// <summary>For a server that is a standby already.</summary>
-    static readonly TimeSpan CheckTimeout = TimeSpan.FromMinutes(1);
-
-    /// <summary>For processes to end after a stop, and for a supervisor to restart a server that has ended.</summary>
-    static readonly TimeSpan ProcessTimeout = TimeSpan.FromSeconds(15);
-
     readonly RejoinDirectories _directories = new(options.DataDirectory, report, time);
-    PostgresPrograms _programs = null!;
     LocalServer _local = null!;
+    RejoinWorkspace _work = null!;
+    ServerStop _stop = null!;
     KeptPrimary _primary = null!;
-
-    /// <summary>A time before the start of the server, by the clock of the primary.</summary>
-    DateTimeOffset _startedAt = DateTimeOffset.UnixEpoch;
+    StandbyStart _start = null!;
+    bool _hasChanged;
 
     /// <summary>The state in which a failure or an interruption leaves the server, as sentences.</summary>
-    public string State { get; private set; } = "Nothing was changed.";
+    public string State =>
+        !_hasChanged ? "Nothing was changed."
+        : _work.IsExchanging ? "The server's files are partly replaced, and it does not start. --undo restores them."
+        : StandbyConfiguration.IsStandby(Data)
+            ? $"The server starts as a standby.{(_work.IsReversible ? " Until then, --undo restores it." : "")}"
+        : !StartGuard.IsSet(Data) ? "The server may run in its former role."
+        : $"The server {(_local.IsRunning ? "is read-only" : "is stopped")}, and does not start while "
+            + $"{Path.Combine(Data, StartGuard.FileName)} exists. --undo restores it.";
+
+    string Data => _directories.Data;
+
+    /// <summary>The whole copy of the old directory.</summary>
+    string Copy => Data + _work.Suffix;
+
+    string Source => $"{_primary.Settings.Host}:{_primary.Settings.Port} on timeline {_primary.Timeline}";
 
     /// <exception cref="RejoinException">It is not possible, or not finished yet.</exception>
-    public async Task RunAsync(CancellationToken cancellation)
+    public async Task RunAsync(ConnectionSettings primary, CancellationToken cancellation)
+    {
+        Open();
+        if (_work.IsExchanging)
+        {
+            report(
+                $"An interrupted run has replaced a part of the files. {(options.IsDryRun ? "It would be continued" : "Continuing it")}."
+            );
+            if (options.IsDryRun)
+                return;
+            _hasChanged = true;
+            _work.Continue();
+        }
+        if (!options.IsDryRun)
+            Tidy();
+        await IdentifyAsync(primary, cancellation);
+        if (await ResumeAsync(cancellation))
+            return;
+        _stop.Check();
+        var method = await ChooseMethodAsync(null, cancellation);
+        var settings = await _start.ChooseSettingsAsync(method.IsTwin, cancellation);
+        if (options.IsDryRun)
+            return;
+        if (method.Kind is not RejoinKind.Copy)
+            await _primary.HoldWalAsync(method.Fork, cancellation);
+        _work.Open();
+        // Before the stop, because a supervisor or a restart of the host may start the server at any time.
+        StartGuard.Set(Data);
+        _hasChanged = true;
+        var rows = Path.Combine(_work.Root, $"rows{_directories.Suffix[^7..]}");
+        await _stop.StopAsync(method.Kind is RejoinKind.Follow ? null : _primary.Login, rows, cancellation);
+        // A long time may have passed, in which the primary may have become a standby.
+        await _primary.IdentifyAsync(_local, cancellation);
+        await ReplaceAsync(await ChooseMethodAsync(method, cancellation), cancellation);
+        await StartAsync(settings, cancellation);
+    }
+
+    /// <summary>Restores the server as it was before a rejoin, and leaves it stopped.</summary>
+    /// <exception cref="RejoinException">The standby has started.</exception>
+    public async Task UndoAsync(CancellationToken cancellation)
+    {
+        Open();
+        if (_work.IsReversible)
+            await ReverseAsync(cancellation);
+        else if (_work.IsInstalled || !StartGuard.IsSet(Data))
+            throw new RejoinException(
+                StandbyConfiguration.HasSignal(Data)
+                    ? "the standby has started and overwritten blocks that were not saved, so the rejoin cannot be undone"
+                    : $"no rejoin of {Data} is in progress"
+            );
+        _hasChanged = true;
+        _work.Clean();
+        StandbyConfiguration.EndStop(_local);
+        if (_local.IsRunning)
+            await _local.Programs.RunAsync("pg_ctl", ["reload", "-D", Data], cancellation);
+        StartGuard.Remove(Data);
+        _work.Close();
+        report("The server has its own data again. It can run in its former role, possibly as a second primary.");
+        if (Directory.Exists(_work.Root))
+            report($"Exported rows and unlogged tables stay in {_work.Root}.");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_primary is not null)
+            await _primary.DisposeAsync();
+        _directories.Dispose();
+    }
+
+    void Open()
     {
         if (Environment.IsPrivilegedProcess)
             throw new RejoinException("run it as the owner of the data directory, such as postgres, and not as root");
         if (!options.IsDryRun)
-        {
             _directories.Lock();
-            _directories.Recover(cancellation);
-        }
-        await IdentifyAsync(cancellation);
-        if (!options.IsNewCopy && await ResumeAsync(cancellation))
+        _local = LocalServer.Open(Data, options.ProgramDirectory, options.ConfigFile);
+        _stop = new(_local, options.StopCommand, report, time);
+        _work = RejoinWorkspace.FindOpen(Data) ?? new(Data, _directories.Suffix);
+        if (options.IsDryRun || !Directory.Exists(_work.Root))
             return;
-        CheckStop();
-        if (options.IsDryRun)
-        {
-            await ChooseMethodAsync(cancellation);
-            return;
-        }
-        await StopAsync(cancellation);
-        await _primary.WriteCheckpointAsync(report, cancellation);
-        // A long time may have passed, in which the primary may have become a standby.
-        await _primary.IdentifyAsync(_local, cancellation);
-        var method = await ChooseMethodAsync(cancellation);
-        var slot = await FindSlotAsync(cancellation);
-        (_startedAt, _) = await _primary.ReadPositionAsync(cancellation);
-        if (method.Kind is RejoinKind.Follow)
-        {
-            await CheckStillStoppedAsync(cancellation);
-            StandbyConfiguration.Write(_directories.Data, _primary.Settings, slot);
-            State = "The server is configured as a standby of the primary.";
-        }
-        else
-            await ReplaceAsync(method.Kind, slot, cancellation);
-        await StartAsync(cancellation);
-        await WaitUntilFollowingAsync(cancellation);
-        ReportSlots();
+        RejoinDirectories.EndProcesses(_work.New);
+        RejoinDirectories.EndProcesses(_work.Recovery);
     }
 
-    public void Dispose() => _directories.Dispose();
+    /// <summary>Ends an earlier rejoin if the server could run since then.</summary>
+    void Tidy()
+    {
+        if (!Directory.Exists(_work.Root))
+            return;
+        _work.Clean();
+        if (_work.IsReversible || (!_work.IsInstalled && StartGuard.IsSet(Data)))
+            return;
+        new KeptData(_local, _work, report).Finish(options.IsNoCopy);
+        _work = new(Data, _directories.Suffix);
+    }
 
     /// <summary>Checks that both servers have the same origin, and that the other one is a primary.</summary>
-    async Task IdentifyAsync(CancellationToken cancellation)
+    async Task IdentifyAsync(ConnectionSettings primary, CancellationToken cancellation)
     {
-        _local = LocalServer.Open(_directories.Data, options.ProgramDirectory, options.ConfigFile);
-        _programs = new PostgresPrograms(_local.ProgramDirectory, options.Primary);
-        var control = await _local.ReadControlDataAsync(_programs, cancellation);
-        var name = await FindApplicationNameAsync(cancellation);
-        _primary = new KeptPrimary(options.Primary with { ApplicationName = name }, time);
-        await _primary.IdentifyAsync(_local, cancellation);
-        if (_primary.Info.System != control.System)
-            throw new RejoinException(
-                $"the servers are not of the same cluster: {_directories.Data} has the system identifier {control.System}, the "
-                    + $"primary {_primary.Info.System}"
+        var control = await _local.ReadControlDataAsync(cancellation);
+        primary = primary with { ApplicationName = await FindApplicationNameAsync(primary, cancellation) };
+        var forLibpq = _local.Major >= 16 ? primary : primary with { RequireAuth = AuthenticationMethods.All };
+        if (forLibpq != primary)
+            report(
+                $"PostgreSQL {_local.Major} has no require_auth: its programs and the standby accept every login method."
             );
-        report(
-            $"The server in {_directories.Data} is of the same cluster as the primary {options.Primary.Host}:{options.Primary.Port}, "
-                + $"which is on timeline {_primary.Info.Timeline}."
-        );
+        _primary = new(primary, report, time) { Conninfo = Conninfo.Write(forLibpq) };
+        _start = new(_local, _primary, report, time);
+        await _primary.IdentifyAsync(_local, cancellation);
+        if (_primary.System != control.System)
+            throw new RejoinException(
+                $"the servers are not of the same cluster: {Data} has the system identifier {control.System}, the "
+                    + $"primary {_primary.System}"
+            );
+        report($"The server in {Data} is of the same cluster as the primary {Source}.");
     }
 
     /// <summary>
     /// The name under which the standby appears on the primary; synchronous_standby_names may contain it.
     /// </summary>
-    async Task<string> FindApplicationNameAsync(CancellationToken cancellation)
+    async Task<string> FindApplicationNameAsync(ConnectionSettings primary, CancellationToken cancellation)
     {
-        if (options.Primary.ApplicationName != DefaultApplicationName)
-            return options.Primary.ApplicationName;
-        var former = await _local.ReadSettingAsync(_programs, "primary_conninfo", cancellation);
+        if (primary.ApplicationName != DefaultApplicationName)
+            return primary.ApplicationName;
+        var former = await _local.ReadSettingAsync("primary_conninfo", cancellation);
         if (Conninfo.Find(former, "application_name") is { } name)
             return name;
-        var cluster = await _local.ReadSettingAsync(_programs, "cluster_name", cancellation);
+        var cluster = await _local.ReadSettingAsync("cluster_name", cancellation);
         return cluster.Length > 0 ? cluster : Environment.MachineName;
     }
 
-    /// <summary>
-    /// Returns whether the server is a standby of the primary already. One that an interrupted run has configured is
-    /// started.
-    /// </summary>
+    /// <summary>Continues with a server that needs no new files, and returns whether it follows the primary.</summary>
     async Task<bool> ResumeAsync(CancellationToken cancellation)
     {
-        var conninfo = await _local.ReadSettingAsync(_programs, "primary_conninfo", cancellation);
-        if (
-            !StandbyConfiguration.IsStandby(_directories.Data)
-            || Conninfo.Find(conninfo, "host") != _primary.Settings.ServerName
-            || (Conninfo.Find(conninfo, "port") ?? "5432")
-                != _primary.Settings.Port.ToString(CultureInfo.InvariantCulture)
-        )
+        if (!options.IsDryRun && Directory.Exists(_directories.Ready) && StartGuard.IsSet(Data))
+            await TakeReadyAsync(cancellation);
+        var control = await _local.ReadControlDataAsync(cancellation);
+        var isNamed =
+            !options.IsNewCopy
+            && StandbyConfiguration.IsStandby(Data)
+            && StandbyConfiguration.Names(
+                await _local.ReadSettingAsync("primary_conninfo", cancellation),
+                _primary.Settings
+            );
+        if (isNamed && _local.IsRunning)
+        {
+            var failure = await _start.WaitAsync(cancellation);
+            report(
+                failure is null
+                    ? "The server is a standby of the primary and replays its WAL."
+                    : $"Starting again, because {failure}."
+            );
+            return failure is null;
+        }
+        // A former primary that was only given a standby.signal would overwrite its own WAL.
+        var isReady = _work.IsReversible
+            ? await IsCurrentAsync(control, cancellation)
+            : isNamed && (_local.IsNewCopy || control.IsInRecovery);
+        if (options.IsDryRun && (isReady || _work.IsReversible))
+        {
+            report(
+                isReady
+                    ? "The server has the files of a standby, and would be started."
+                    : "The last run would be undone and repeated."
+            );
+            return true;
+        }
+        if (isReady)
+            await StartAsync(await _start.ChooseSettingsAsync(_work.Journal.IsTwin, cancellation), cancellation);
+        else if (_work.IsReversible)
+            await ReverseAsync(cancellation);
+        return isReady;
+    }
+
+    /// <summary>Returns whether the files of an interrupted run can still follow the primary.</summary>
+    async Task<bool> IsCurrentAsync(ControlData control, CancellationToken cancellation)
+    {
+        if (options.IsNewCopy || _work.Journal.Source != Source)
             return false;
-        if (!_local.IsRunning)
-        {
-            // A former primary that was only given a standby.signal would overwrite its own WAL.
-            if (!_local.IsNewCopy && !(await _local.ReadControlDataAsync(_programs, cancellation)).IsInRecovery)
-                return false;
-            if (options.IsDryRun)
-            {
-                report("The server is configured as a standby of the primary, and would be started.");
-                return true;
-            }
-            (_startedAt, _) = await _primary.ReadPositionAsync(cancellation);
-            await StartAsync(cancellation);
-        }
-        if (!await IsFollowingAsync(CheckTimeout, cancellation))
-        {
-            report("The server is a standby of the primary, but does not receive its WAL.");
-            return false;
-        }
-        report("The server is a standby of the primary and replays its WAL.");
-        return true;
+        var position = new Lsn(_work.Journal.Position - 1);
+        if (!options.IsDryRun)
+            await _primary.HoldWalAsync(position, cancellation);
+        return await _primary.ReadWalAsync(position, 1, control.SegmentBytes, cancellation) is not null;
     }
 
-    /// <summary>Refuses a stop that would not last, or for which there is no continuation.</summary>
-    void CheckStop()
+    /// <summary>Uses the complete directory that an interrupted run of an earlier release has built.</summary>
+    async Task TakeReadyAsync(CancellationToken cancellation)
     {
-        if (!_local.IsRunning)
-            return;
-        if (_local.IsContainerProcess)
-            throw new RejoinException(
-                "the server is the main process of this container, which would end with it: stop the container, "
-                    + "and run this command in another one with the same volume"
-            );
-        if (options.StopCommand is null && _local.FindUnit() is { } unit)
-            throw new RejoinException(
-                unit.StartsWith("postgresql", StringComparison.Ordinal)
-                    ? $"systemd runs the server as {unit}: add --stop-command 'sudo systemctl stop {unit}' and --start-command "
-                        + $"'sudo systemctl start {unit}'"
-                    : $"{unit} manages the server and would start it again: use its own command, such as 'patronictl reinit' or "
-                        + "'repmgr node rejoin'"
-            );
-        if (!StandbyConfiguration.HasSignal(_directories.Data))
-            _directories.CheckReplaceable();
-    }
-
-    async Task StopAsync(CancellationToken cancellation)
-    {
-        // Before the stop, because a supervisor or a restart of the host may start the server at any time.
-        StartGuard.Set(_directories.Data);
-        var guard = $"It does not start while {Path.Combine(_directories.Data, StartGuard.FileName)} exists.";
-        State = $"The server may be stopped. {guard}";
-        if (_local.IsRunning)
-        {
-            report("Stopping the server.");
-            var result = options.StopCommand is { } command
-                ? await PostgresPrograms.RunShellAsync(command, cancellation)
-                // Fast and not smart: sessions that stay open could commit for minutes.
-                : await _programs.RunAsync(
-                    "pg_ctl",
-                    ["stop", "-D", _directories.Data, "-m", "fast", "-w", "-t", "600"],
-                    cancellation
-                );
-            // The stop also fails if the server has just ended in another way.
-            if (!await IsUnusedAsync(_directories.Data, cancellation))
-                result.Check();
-        }
-        await CheckStillStoppedAsync(cancellation);
-        State = $"The server is stopped and its data unchanged. {guard}";
-    }
-
-    async Task CheckStillStoppedAsync(CancellationToken cancellation)
-    {
-        if (!StartGuard.IsSet(_directories.Data))
-        {
-            State = "The server may run in its former role.";
-            throw new RejoinException($"{StartGuard.FileName}, which prevents a start, was deleted in the meantime");
-        }
-        if (!await IsUnusedAsync(_directories.Data, cancellation))
-            throw new RejoinException(
-                $"processes of the server still run after it was stopped: 'fuser -v {_directories.Data}' lists them. "
-                    + "End them, and run this command again"
-            );
-    }
-
-    /// <summary>Waits until no server works in a directory. A start that is refused takes a moment, too.</summary>
-    async Task<bool> IsUnusedAsync(string directory, CancellationToken cancellation)
-    {
-        var started = time.GetTimestamp();
-        while (LocalServer.HasProcessesIn(directory) || (directory == _directories.Data && _local.IsRunning))
-        {
-            if (time.GetElapsedTime(started) > ProcessTimeout)
-                return false;
-            await Task.Delay(TimeSpan.FromMilliseconds(50), time, cancellation);
-        }
-        return true;
-    }
-
-    async Task<RejoinMethod> ChooseMethodAsync(CancellationToken cancellation)
-    {
-        var control = await _local.ReadControlDataAsync(_programs, cancellation);
-        var isRunning = options.IsDryRun && _local.IsRunning;
-        var method = options.IsNewCopy
-            ? new RejoinMethod(RejoinKind.Copy, "A new copy was requested.")
-            : await RejoinMethod.ChooseAsync(_local, control, isRunning, _primary, _programs, cancellation);
-        var needed = method.Kind is RejoinKind.Follow ? [] : await EstimateRoomAsync(method.Kind, cancellation);
-        var size = HumanReadable.Bytes((ulong)needed.Sum(one => one.Bytes));
-        report(
-            method.Kind switch
-            {
-                RejoinKind.Follow => $"{method.Reason} Only its configuration has to change.",
-                RejoinKind.Rewind => $"{method.Reason} pg_rewind undoes that in a copy of {size}.",
-                _ => $"{method.Reason} A new copy of the primary is necessary, {size}.",
-            }
-        );
-        if (method.Kind is not RejoinKind.Follow)
-        {
-            _directories.CheckReplaceable();
-            if (!options.IsRoomIgnored && !Directory.Exists(_directories.Ready))
-                RejoinDirectories.CheckRoom(needed);
-        }
-        return method;
-    }
-
-    /// <summary>Returns the sizes of the new directories.</summary>
-    async Task<IReadOnlyList<(string Directory, long Bytes)>> EstimateRoomAsync(
-        RejoinKind kind,
-        CancellationToken cancellation
-    )
-    {
-        (string Directory, long Bytes)[] own =
-        [
-            (_directories.Data, DirectoryCopy.GetSize(_directories.Data)),
-            .. DirectoryCopy
-                .LinkedDirectories(_directories.Data)
-                .Select(link => (link.Target, DirectoryCopy.GetSize(link.Target))),
-        ];
-        if (kind is RejoinKind.Rewind)
-            return own;
-        var tablespaces = await _primary.ReadTablespacesAsync(cancellation);
-        return tablespaces.Any(one => one.Bytes is null)
-            ? own
-            :
-            [
-                .. tablespaces
-                    .GroupBy(one => one.Path.Length > 0 ? one.Path : _directories.Data)
-                    .Select(group => (group.Key, group.Sum(one => one.Bytes!.Value))),
-            ];
-    }
-
-    async Task ReplaceAsync(RejoinKind kind, string? slot, CancellationToken cancellation)
-    {
-        if (!Directory.Exists(_directories.Ready))
-            await BuildAsync(kind, slot, cancellation);
-        else if (!StandbyConfiguration.Follows(_directories.Ready, _primary.Settings))
+        if (!StandbyConfiguration.Follows(_directories.Ready, _primary.Settings))
             throw new RejoinException(
                 $"{_directories.Ready} is a copy that an interrupted run has made for another primary: delete it"
             );
-        await CheckStillStoppedAsync(cancellation);
+        await _stop.CheckStoppedAsync(cancellation);
         _directories.Replace();
-        State =
-            $"The server has a new data directory, with which it starts as a standby. The old one is {_directories.Old}.";
-        report($"The old directory is kept as {_directories.Old}. Delete it when its data is no longer needed.");
-        // A start that began before the renaming continues in the old directory.
-        if (await IsUnusedAsync(_directories.Old, cancellation))
-            StartGuard.Remove(_directories.Old);
+        StartGuard.Remove(Copy);
+        report($"The old directory is kept as {Copy}. Delete it when its data is no longer needed.");
     }
 
-    /// <summary>Builds a complete new data directory. The incomplete one of a failure is deleted.</summary>
-    async Task BuildAsync(RejoinKind kind, string? slot, CancellationToken cancellation)
+    async Task ReverseAsync(CancellationToken cancellation)
     {
-        var partial = _directories.Partial;
-        report($"Building the new directory {partial}.");
-        try
+        var wasGuarded = StartGuard.IsSet(Data);
+        StartGuard.Set(Data);
+        _hasChanged = true;
+        // A supervisor may have started the standby just now.
+        if ((!wasGuarded && _local.IsRunning) || !_work.IsReversible)
         {
-            if (kind is RejoinKind.Rewind)
-                await RewindCopyAsync(partial, cancellation);
-            else
-                await CopyPrimaryAsync(partial, cancellation);
-            StandbyConfiguration.Restore(_directories.Data, partial, cancellation);
-            StandbyConfiguration.Write(partial, _primary.Settings, slot);
-            _directories.Complete();
+            StartGuard.Remove(Data);
+            throw new RejoinException("the standby has started, so the rejoin cannot be undone");
         }
-        catch
+        await _stop.CheckStoppedAsync(cancellation);
+        report("Restoring the server's own files.");
+        _work.Undo();
+    }
+
+    /// <summary>Chooses the method, and unless it is the expected one, reports it and checks the room for it.</summary>
+    async Task<RejoinMethod> ChooseMethodAsync(RejoinMethod? expected, CancellationToken cancellation)
+    {
+        var control = await _local.ReadControlDataAsync(cancellation);
+        var method = await RejoinMethod.ChooseAsync(_local, control, _primary, cancellation);
+        if (options.IsNewCopy)
+            method = method with { Kind = RejoinKind.Copy, Reason = "A new copy was requested." };
+        if (method.Kind != expected?.Kind)
+            await AnnounceAsync(method, control, cancellation);
+        if (expected is null)
+            new KeptData(_local, _work, report).ReportUnarchived(method, control.SegmentBytes);
+        return method;
+    }
+
+    async Task AnnounceAsync(RejoinMethod method, ControlData control, CancellationToken cancellation)
+    {
+        if (method.Kind is RejoinKind.Follow)
         {
-            // Its blocks may be the last ones of the volume.
-            _directories.DeletePartial(partial, CancellationToken.None);
-            throw;
-        }
-    }
-
-    async Task RewindCopyAsync(string partial, CancellationToken cancellation)
-    {
-        new DirectoryCopy(new CopyProgress(report, time)).CopyServer(
-            _directories.Data,
-            partial,
-            _directories.NameBeside,
-            cancellation
-        );
-        report("Running pg_rewind.");
-        var progress = new BackupProgress(new CopyProgress(report, time));
-        var result = await _programs.RunAsync(
-            "pg_rewind",
-            [.. RejoinMethod.RewindArguments(partial, _primary), "--progress"],
-            cancellation,
-            progress.Read
-        );
-        if (!result.IsSuccess)
-            throw new RejoinException(
-                $"pg_rewind failed: {result.LastError()}. Add --new-copy to copy the primary instead"
-            );
-    }
-
-    async Task CopyPrimaryAsync(string partial, CancellationToken cancellation)
-    {
-        var tablespaces = await _primary.ReadTablespacesAsync(cancellation);
-        var wal = new DirectoryInfo(_local.WalDirectory).ResolveLinkTarget(returnFinalTarget: true);
-        var progress = new BackupProgress(new CopyProgress(report, time));
-        var result = await _programs.RunAsync(
-            "pg_basebackup",
-            [
-                "-D",
-                partial,
-                "-d",
-                Conninfo.Write(_primary.Settings),
-                "--wal-method=stream",
-                // The cluster has lost a standby, and a spread checkpoint would take minutes.
-                "--checkpoint=fast",
-                "--progress",
-                .. tablespaces
-                    .Where(one => one.Path.Length > 0)
-                    .Select(one => $"--tablespace-mapping={one.Path}={_directories.NameBeside(one.Path)}"),
-                .. wal is null ? (string[])[] : [$"--waldir={_directories.NameBeside(wal.FullName)}"],
-            ],
-            cancellation,
-            progress.Read
-        );
-        result.Check();
-    }
-
-    /// <summary>Returns the configured slot if the primary has it; without it, the standby could not connect.</summary>
-    async Task<string?> FindSlotAsync(CancellationToken cancellation)
-    {
-        var name = await _local.ReadSettingAsync(_programs, "primary_slot_name", cancellation);
-        if (name.Length == 0 || await _primary.HasSlotAsync(name, cancellation))
-            return name;
-        report($"The primary has no replication slot '{name}', so the standby uses none.");
-        return null;
-    }
-
-    async Task StartAsync(CancellationToken cancellation)
-    {
-        report("Starting the server as a standby.");
-        // A start also fails if a supervisor was faster.
-        if (options.StartCommand is { } command)
-        {
-            var started = await PostgresPrograms.RunShellAsync(command, cancellation);
-            if (!_local.IsRunning)
-                started.Check();
+            report($"{method.Reason} Only its configuration has to change.");
             return;
         }
-        var log = $"{_directories.Data}.log";
-        var quoted = _local.Options.Select(word => $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'");
-        var result = await _programs.RunAsync(
-            "pg_ctl",
-            ["start", "-D", _directories.Data, "-w", "-t", "600", "-l", log, "-o", string.Join(' ', quoted)],
+        var needed = await new NewFiles(_local, _primary, _work, report, time).EstimateAsync(
+            method,
+            control,
             cancellation
         );
-        if (!result.IsSuccess && !_local.IsRunning)
-            throw new RejoinException(
-                $"the server does not start: {LocalServer.FindFatalError(log) ?? result.LastError()}. See {log}, or the "
-                    + "server's own log. If its data is damaged, add --new-copy"
-            );
-    }
-
-    async Task WaitUntilFollowingAsync(CancellationToken cancellation)
-    {
-        if (!await IsFollowingAsync(FollowTimeout, cancellation))
-            throw new RejoinException(
-                $"the server was started as a standby, but does not receive the primary's WAL after "
-                    + $"{FollowTimeout.TotalMinutes:F0} min: see its log"
-            );
-        report("The server is a standby of the primary and replays its WAL.");
-    }
-
-    /// <summary>
-    /// Waits until the server has replayed the current WAL of the primary. Other standbys may have the same name there,
-    /// as on Debian, so that the server's own processes are checked, too.
-    /// </summary>
-    async Task<bool> IsFollowingAsync(TimeSpan timeout, CancellationToken cancellation)
-    {
-        var started = time.GetTimestamp();
-        var runningAt = started;
-        var (_, position) = await _primary.ReadPositionAsync(cancellation);
-        // One that cannot stream ends at once, and another process takes its place.
-        for (string? former = null, receiver = null; ; (former, receiver) = (receiver, _local.FindWalReceiver()))
+        var size = HumanReadable.Bytes((ulong)needed.Sum(one => one.Bytes));
+        var isRewind = method.Kind is RejoinKind.Rewind;
+        report(
+            isRewind
+                ? $"{method.Reason} pg_rewind undoes that in place, with about {size}."
+                : $"{method.Reason} A new copy of the primary is necessary, {size}."
+        );
+        var advice = "The old data is kept, so free some space there, or try with --ignore-room";
+        if (!options.IsNoCopy)
+            _directories.CheckCopy();
+        if (!options.IsNoCopy && isRewind && !Directory.Exists(Copy))
         {
-            var (isSteady, name) = (receiver is not null && receiver == former, _primary.Settings.ApplicationName);
-            if (isSteady && await _primary.IsFollowedByAsync(name, _startedAt, position, cancellation))
-                return true;
-            if (_local.IsRunning)
-                runningAt = time.GetTimestamp();
-            else if (time.GetElapsedTime(runningAt) > ProcessTimeout)
-                throw new RejoinException("the server has ended before it replayed the primary's WAL: see its log");
-            if (time.GetElapsedTime(started) > timeout)
-                return false;
-            await Task.Delay(TimeSpan.FromMilliseconds(500), time, cancellation);
+            foreach (var directory in DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).Prepend(Data))
+                needed.Add((Path.GetDirectoryName(directory)!, DirectoryCopy.GetSize(directory)));
+            advice =
+                $"That includes a whole copy of the old directory: with --no-copy, only its changes are kept and {size} suffice. "
+                + "If the file system shares blocks between copies (XFS, Btrfs), use --ignore-room";
+        }
+        if (!options.IsRoomIgnored)
+            RejoinDirectories.CheckRoom(needed, advice);
+    }
+
+    /// <summary>Gives a stopped server the files of a standby.</summary>
+    async Task ReplaceAsync(RejoinMethod method, CancellationToken cancellation)
+    {
+        try
+        {
+            var journal = method.Kind is RejoinKind.Follow ? new() : await FetchAsync(method, cancellation);
+            await _primary.IdentifyAsync(_local, cancellation);
+            await _stop.CheckStoppedAsync(cancellation);
+            if (method.Kind is not RejoinKind.Follow)
+                report("Replacing the server's files.");
+            var position = method.Kind is RejoinKind.Follow ? method.Fork : _primary.FlushedLsn;
+            _work.Install(journal with { Source = Source, Position = position.Value, IsTwin = method.IsTwin });
+        }
+        finally
+        {
+            // The new files may take the last blocks of the volume.
+            if (!_work.IsExchanging)
+                _work.Clean();
         }
     }
 
-    /// <summary>Reports slots from the time as a primary: without a consumer, they fill the volume with WAL.</summary>
-    void ReportSlots()
+    async Task<RejoinJournal> FetchAsync(RejoinMethod method, CancellationToken cancellation)
     {
+        var files = new NewFiles(_local, _primary, _work, report, time);
+        if (method.Kind is RejoinKind.Rewind)
+        {
+            // A new copy replaces every file, so that the old ones are a whole copy by themselves.
+            if (!options.IsNoCopy)
+                await _directories.CopyAsync(_work.Suffix, _local.Programs, cancellation);
+            if (!(await _local.ReadControlDataAsync(cancellation)).IsShutDown)
+                await _stop.RecoverAsync(_work, cancellation);
+            await _primary.WriteCheckpointAsync(cancellation);
+            var control = await _local.ReadControlDataAsync(cancellation);
+            if (await files.RewindAsync(control, method.Fork, cancellation) is { } journal)
+                return journal with { BlockBytes = control.BlockBytes };
+            _work.Clean();
+            await AnnounceAsync(new(RejoinKind.Copy, "The server cannot be rewound."), control, cancellation);
+        }
+        // pg_basebackup streams the WAL itself, which would fill the primary's disk if it were held for hours.
+        await _primary.DisposeAsync();
+        await files.CopyAsync(cancellation);
+        await _primary.HoldWalAsync(NewFiles.ReadStart(_work.New), cancellation);
+        return new();
+    }
+
+    async Task StartAsync(Dictionary<string, string> settings, CancellationToken cancellation)
+    {
+        _hasChanged = true;
+        StandbyConfiguration.Write(Data, settings);
+        var kept = new KeptData(_local, _work, report);
+        if (options.IsStartSkipped)
+        {
+            report("The server starts as a standby of the primary.");
+            kept.Report();
+            return;
+        }
+        await _start.StartAsync(options.StartCommand, cancellation);
+        if (await _start.WaitAsync(cancellation) is { } failure)
+            throw new RejoinException(failure);
+        report("The server is a standby of the primary and replays its WAL.");
+        // Without a consumer, slots from the time as a primary fill the volume with WAL.
         if (_local.ReadSlots() is { Length: > 0 } slots)
             report(
                 $"The server still has the replication slots {string.Join(", ", slots)}, which keep WAL. Drop those that no standby "
                     + "uses: SELECT pg_drop_replication_slot('NAME')"
             );
+        kept.Finish(options.IsNoCopy);
     }
 }
 
@@ -442,15 +372,19 @@ internal sealed record RejoinOptions
 {
     public required string DataDirectory { get; init; }
 
-    public required ConnectionSettings Primary { get; init; }
-
     /// <summary>Only reports what would be done.</summary>
     public bool IsDryRun { get; init; }
 
     /// <summary>Copies the primary even if pg_rewind is possible.</summary>
     public bool IsNewCopy { get; init; }
 
-    /// <summary>Does not compare the free space with the size of the data directory.</summary>
+    /// <summary>Keeps only the changes of the server, and no whole copy.</summary>
+    public bool IsNoCopy { get; init; }
+
+    /// <summary>Leaves the start of the standby to the caller.</summary>
+    public bool IsStartSkipped { get; init; }
+
+    /// <summary>Does not compare the free space with what is needed.</summary>
     public bool IsRoomIgnored { get; init; }
 
     /// <summary>The directory of PostgreSQL's programs; null to find it.</summary>

@@ -1,4 +1,3 @@
-using CliWrap.Buffered;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Repair.Rejoin;
@@ -110,7 +109,7 @@ public sealed class RejoinTests
         foreach (var number in (int[])[1, 2, 3])
             await lab.ExecuteAsync(number, "INSERT INTO sold SELECT generate_series(1, 1000)", Cancellation);
 
-        // The old primary is rewound in a copy.
+        // The old primary is rewound, after a whole copy was made.
         Assert.Contains("pg_rewind undoes that", await server.RunAsync(1, 2, 0, "--dry-run"), StringComparison.Ordinal);
         Assert.True(await lab.QueryScalarAsync<bool>(1, "SELECT NOT pg_is_in_recovery()", Cancellation));
         // Killed during the stop, it leaves a server that cannot become a primary. The next run also deletes what an
@@ -127,7 +126,13 @@ public sealed class RejoinTests
         Assert.Contains("replays its WAL", await server.RunAsync(1, 2, 0), StringComparison.Ordinal);
         await server.AssertFollowsAsync(1, 2);
         Assert.False(File.Exists(Path.Combine(Assert.Single(server.ListCopies(1)), StartGuard.FileName)));
-        Assert.NotEmpty(Directory.GetFiles(tablespace, "*", SearchOption.AllDirectories));
+        Assert.NotEmpty(
+            Directory.GetFiles(
+                tablespace + Path.GetExtension(server.ListCopies(1)[0]),
+                "*",
+                SearchOption.AllDirectories
+            )
+        );
 
         // Servers that were promoted independently have equal timelines, and pg_rewind would find nothing to do. This
         // one has its configuration outside of the data directory, as on Debian.
@@ -182,128 +187,4 @@ public sealed class ServerUnitTests
     [InlineData("0::/system.slice/ssh.service\n", null)]
     public void FindUnit_ReturnsOnlyUnitsOfDatabaseServers(string groups, string? unit) =>
         Assert.Equal(unit, LocalServer.FindUnit(groups));
-}
-
-/// <summary>Runs <c>primacy rejoin</c> on servers of a lab, under the account that owns them.</summary>
-sealed class RejoinedServer(LabCluster lab)
-{
-    readonly ServerAccount _account = ServerAccount.Choose();
-
-    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    string Programs =>
-        Path.GetDirectoryName(File.ReadAllText(Path.Combine(DirectoryOf(1), "postmaster.opts")).Split(' ')[0])!;
-
-    public bool HasPrograms => File.Exists(Path.Combine(Programs, "pg_rewind"));
-
-    public Task<string> RunAsync(int number, int primary, int expected, params string[] options) =>
-        RunAsync(number, lab, primary, expected, options);
-
-    /// <summary>Returns the output of the command after checking its exit code.</summary>
-    public async Task<string> RunAsync(int number, LabCluster of, int primary, int expected, params string[] options)
-    {
-        var target = of.Instances[primary - 1];
-        var conninfo =
-            $"host={target.Host} port={target.RealPort} user={LabCluster.SuperuserRole} password={of.Password} sslmode=disable";
-        var result = await _account
-            .Command(
-                Path.Combine(AppContext.BaseDirectory, "primacy"),
-                ["rejoin", "-D", DirectoryOf(number), "--primary", conninfo, .. options],
-                Path.GetDirectoryName(DirectoryOf(number))!
-            )
-            .ExecuteBufferedAsync(Cancellation);
-        var output = result.StandardOutput + result.StandardError;
-        Assert.True(result.ExitCode == expected, output);
-        return output;
-    }
-
-    public Task WaitForTableAsync(int number, string table) =>
-        LabPolling.UntilAsync(() =>
-            lab.QueryScalarAsync<bool>(number, $"SELECT to_regclass('{table}') IS NOT NULL", Cancellation)
-        );
-
-    /// <summary>Checks that a row of the primary arrives, and that the server has kept its configuration.</summary>
-    public async Task AssertFollowsAsync(int number, int primary)
-    {
-        await lab.ExecuteAsync(primary, "CREATE TABLE IF NOT EXISTS marks (x int)", Cancellation);
-        await lab.ExecuteAsync(primary, $"INSERT INTO marks VALUES ({number})", Cancellation);
-        await WaitForTableAsync(number, "marks");
-        await LabPolling.UntilAsync(() =>
-            lab.QueryScalarAsync<bool>(
-                number,
-                $"SELECT pg_is_in_recovery() AND to_regclass('lost') IS NULL AND count(*) > 0 FROM marks WHERE x = {number}",
-                Cancellation
-            )
-        );
-        Assert.Equal(
-            lab.Instances[number - 1].Name,
-            await lab.QueryScalarAsync<string>(number, "SHOW cluster_name", Cancellation)
-        );
-    }
-
-    /// <summary>Returns the data directories that were kept.</summary>
-    public string[] ListCopies(int number) =>
-        Directory.GetDirectories(
-            Path.GetDirectoryName(DirectoryOf(number))!,
-            $"{Path.GetFileName(DirectoryOf(number))}.rejoin-*"
-        );
-
-    /// <summary>Returns a shell command that stops a server and then runs another command.</summary>
-    public string StopAnd(int number, string command) =>
-        $"{Programs}/pg_ctl stop -m fast -w -D {DirectoryOf(number)} && {command}";
-
-    public string StartCommand(int number) =>
-        $"{Programs}/pg_ctl start -w -D {DirectoryOf(number)} -l {lab.Instances[number - 1].LogFile}";
-
-    /// <summary>Creates the incomplete copy of a run that was killed.</summary>
-    public string CreatePartialCopy(int number)
-    {
-        var directory = $"{DirectoryOf(number)}.rejoin-20260101-000000.partial";
-        _account.CreateDirectory(directory);
-        _account.WriteFile(Path.Combine(directory, "PG_VERSION"), "15");
-        return directory;
-    }
-
-    /// <summary>Creates a tablespace, which is outside of the data directory, and returns its directory.</summary>
-    public async Task<string> CreateTablespaceAsync(int number)
-    {
-        var directory = $"{DirectoryOf(number)}-outside";
-        _account.CreateDirectory(directory);
-        await lab.ExecuteAsync(number, $"CREATE TABLESPACE outside LOCATION '{directory}'", Cancellation);
-        return directory;
-    }
-
-    /// <summary>Restarts a server with its configuration outside of the data directory.</summary>
-    public async Task MoveConfigurationAsync(int number)
-    {
-        await lab.StopAsync(number, Cancellation);
-        var (data, configuration) = (DirectoryOf(number), $"{DirectoryOf(number)}-etc");
-        _account.CreateDirectory(configuration);
-        foreach (var file in (string[])["postgresql.conf", "pg_hba.conf", "pg_ident.conf", "upstream.conf"])
-            File.Move(Path.Combine(data, file), Path.Combine(configuration, file));
-        await File.AppendAllTextAsync(
-            Path.Combine(configuration, "postgresql.conf"),
-            $"hba_file = '{configuration}/pg_hba.conf'\nident_file = '{configuration}/pg_ident.conf'\n",
-            Cancellation
-        );
-        var started = await _account
-            .Command(
-                Path.Combine(Programs, "pg_ctl"),
-                [
-                    "start",
-                    "-w",
-                    "-D",
-                    data,
-                    "-l",
-                    lab.Instances[number - 1].LogFile,
-                    "-o",
-                    $"-c config_file={configuration}/postgresql.conf",
-                ],
-                Path.GetDirectoryName(data)!
-            )
-            .ExecuteBufferedAsync(Cancellation);
-        Assert.True(started.ExitCode == 0, started.StandardError);
-    }
-
-    string DirectoryOf(int number) => lab.Instances[number - 1].DataDirectory;
 }
