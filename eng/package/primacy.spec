@@ -52,4 +52,5 @@ fi
 /usr/share/doc/primacy
 /usr/share/fish/vendor_completions.d/primacy.fish
 /usr/share/man/man1/primacy.1.gz
+/usr/share/primacy
 /usr/share/zsh/site-functions/_primacy

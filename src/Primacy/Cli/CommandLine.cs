@@ -40,6 +40,7 @@ internal static class CommandLine
             DivergenceCommand.Create(services),
             PlanCommand.Create(services),
             RejoinCommand.Create(services),
+            GuardCommand.Create(services),
             AckCommand.Create(services),
             SilenceCommand.Create(services),
             MaintenanceCommand.Create(services),

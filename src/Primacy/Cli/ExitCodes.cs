@@ -30,6 +30,12 @@ internal static class ExitCodes
     /// <summary><c>divergence</c>: something could not be read or compared.</summary>
     public const int Incomplete = 3;
 
+    /// <summary><c>guard</c>: the server would be a second primary.</summary>
+    public const int Superseded = 2;
+
+    /// <summary><c>guard</c>: no other member answers, and the operator has chosen not to start then.</summary>
+    public const int Alone = 3;
+
     /// <summary>
     /// Returns the exit code for a cluster. "Blind" is not a state of the cluster, so it is neither a warning nor
     /// critical.

@@ -18,6 +18,8 @@ public sealed class HelpTests
     [InlineData("incidents show")]
     [InlineData("divergence")]
     [InlineData("plan")]
+    [InlineData("rejoin")]
+    [InlineData("guard")]
     [InlineData("ack")]
     [InlineData("silence")]
     [InlineData("silence add")]

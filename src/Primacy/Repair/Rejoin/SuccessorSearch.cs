@@ -1,0 +1,114 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Rejoin;
+
+/// <summary>Asks the other members of a cluster whether a stopped primary has been replaced.</summary>
+/// <param name="control">The control data of the stopped server.</param>
+/// <param name="port">The port of the stopped server, by which it is recognised among the members.</param>
+/// <param name="timeout">The time limit for each member.</param>
+internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan timeout, TimeProvider time)
+{
+    /// <summary>
+    /// Needs no privileges. The control data of a server that was just promoted still has its old timeline.
+    /// </summary>
+    const string Sql = """
+        WITH recovery AS MATERIALIZED (SELECT pg_is_in_recovery() AS standby)
+        SELECT system_identifier::text, standby::text, current_setting('synchronous_standby_names'),
+               CASE WHEN standby THEN greatest(timeline_id, min_recovery_end_timeline)
+                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text
+          FROM recovery, pg_control_system(), pg_control_checkpoint(), pg_control_recovery()
+        """;
+
+    /// <summary>Returns the answers of all members but the stopped server.</summary>
+    public async Task<MemberAnswer[]> AskAsync(
+        IEnumerable<(string Name, ConnectionSettings Connection)> members,
+        CancellationToken cancellation
+    ) =>
+        [
+            .. (
+                await Task.WhenAll(members.Select(one => AskAsync(one.Name, one.Connection, cancellation)))
+            ).OfType<MemberAnswer>(),
+        ];
+
+    async Task<MemberAnswer?> AskAsync(string name, ConnectionSettings member, CancellationToken cancellation)
+    {
+        using var deadline = new Deadline(timeout, time, cancellation);
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(member, timeout, deadline.Token);
+            var row = await connection.QueryRowAsync(Sql);
+            var timeline = uint.Parse(row[3] ?? "", CultureInfo.InvariantCulture);
+            var isLater = timeline > control.Timeline.Value;
+            return (row[0] == control.System, row[1] is "true") switch
+            {
+                (false, _) => Answer(MemberRole.Unknown, "belongs to another cluster"),
+                (_, true) when isLater => Answer(
+                    MemberRole.FollowsSuccessor,
+                    $"follows a primary on timeline {timeline}"
+                ),
+                (_, true) => Answer(MemberRole.Standby, "is a standby"),
+                _ when FenceSettings.Parse(row[2] ?? "") is not null => Answer(
+                    MemberRole.Fenced,
+                    "is a fenced primary"
+                ),
+                _ => Answer(
+                    isLater ? MemberRole.Successor : MemberRole.OtherPrimary,
+                    $"is a primary on timeline {timeline}"
+                ),
+            };
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return $"{member.Port}" == port && await IsThisHostAsync(member, deadline.Token)
+                ? null
+                : Answer(MemberRole.Unknown, $"does not answer: {ConnectionErrors.Describe(fault)}");
+        }
+
+        MemberAnswer Answer(MemberRole role, string text) => new(member, role, $"{name} {text}");
+    }
+
+    /// <summary>A socket can be bound only to an address of this host.</summary>
+    static async Task<bool> IsThisHostAsync(ConnectionSettings member, CancellationToken cancellation)
+    {
+        try
+        {
+            if (member.IsSocket || await HostAddresses.ResolveAsync(member.Host, cancellation) is not [var address, ..])
+                return member.IsSocket;
+            using var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            socket.Bind(new IPEndPoint(address, 0));
+            return true;
+        }
+        catch (Exception fault) when (fault is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+}
+
+/// <summary>The role of a member, as it concerns a primary that is about to start.</summary>
+internal enum MemberRole
+{
+    /// <summary>It does not answer, and may have any role.</summary>
+    Unknown,
+    Standby,
+
+    /// <summary>A primary that has lost a split, and accepts no writes.</summary>
+    Fenced,
+
+    /// <summary>A standby on a later timeline.</summary>
+    FollowsSuccessor,
+
+    /// <summary>A primary on a later timeline.</summary>
+    Successor,
+
+    /// <summary>A primary on the same or an earlier timeline.</summary>
+    OtherPrimary,
+}
+
+/// <param name="Text">The member's name and role, as a sentence without a full stop.</param>
+internal sealed record MemberAnswer(ConnectionSettings Connection, MemberRole Role, string Text);
