@@ -47,6 +47,10 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
             bench/repair managers [--scenario NAME,PREFIX*] [--arm both|alone|protect] [--jobs 2] [--seed 1] [--returns 20]
                                   [--output artifacts/repair-managers]
                 Runs the same faults beside repmgr and Patroni, with the manager alone and with 'protect'. Needs root.
+            bench/rejoin [--sizes 150,1500] [--rounds 3]
+                Measures the bytes and the time of 'primacy rejoin --no-copy' beside pg_rewind.
+            bench/rejoin guard [--rounds 50] [--jobs 4] [--seed 1]
+                Restarts a killed primary around a failover by repmgrd, and counts splits. Needs root.
             bench/wall [--clusters 2000] [--onlookers 10] [--window 30]
                 Measures the overview page: time to first byte, and live updates for a number of viewers.
             bench/parts [BenchmarkDotNet options]

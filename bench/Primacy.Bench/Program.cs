@@ -3,6 +3,7 @@ using BenchmarkDotNet.Running;
 using Primacy.Bench;
 using Primacy.Bench.KubernetesStory;
 using Primacy.Bench.ProbeCost;
+using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
 using Primacy.Bench.Scale;
 using Primacy.Bench.ScrapeCost;
@@ -22,6 +23,8 @@ return args switch
     ["wal", .. var rest] => await WalBench.RunAsync(rest),
     ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
     ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
+    ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),
+    ["rejoin", .. var rest] => await RejoinBench.RunAsync(rest),
     ["wall", .. var rest] => await WallBench.RunAsync(WallOptions.Parse(rest)),
     ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
         address,
