@@ -50,6 +50,35 @@ public sealed class McpCommandTests
     }
 
     [Theory]
+    [InlineData("2025-03-26", "2024-11-05")]
+    [InlineData("2025-06-18", "2025-06-18")]
+    [InlineData("2027-01-01", "2025-11-25")]
+    public async Task Initialize_OffersNoNewerVersionThanTheClients(string requested, string offered)
+    {
+        var message = $$"""{"id":1,"method":"initialize","params":{"protocolVersion":"{{requested}}"} }""";
+
+        var response = await new McpServer(path => throw new InvalidOperationException(path)).RespondAsync(message);
+
+        Assert.Equal(offered, (string?)response!["result"]!["protocolVersion"]);
+    }
+
+    [Theory]
+    [InlineData("server/discover", "2026-07-28")]
+    [InlineData("tools/list", "getCluster")]
+    public async Task Request_WithoutHandshake_HasCompleteCacheableResult(string method, string text)
+    {
+        const string Meta = """{"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28"}}""";
+        var server = new McpServer(path => throw new InvalidOperationException(path));
+
+        var result = (await server.RespondAsync($$"""{"id":1,"method":"{{method}}","params":{{Meta}} }"""))!["result"]!;
+
+        Assert.Equal(("complete", "public"), ((string?)result["resultType"], (string?)result["cacheScope"]));
+        Assert.True((int)result["ttlMs"]! > 0);
+        Assert.Contains(text, result.ToJsonString(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("""{"id":1,"params":{"_meta":{"io.modelcontextprotocol/protocolVersion":"2099-01-01"}}}""", -32022)]
     [InlineData("{", -32700)]
     [InlineData("""{"id":1,"id":2}""", -32700)]
     [InlineData("[]", -32600)]
