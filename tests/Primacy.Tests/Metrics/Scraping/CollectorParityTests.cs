@@ -93,7 +93,7 @@ public sealed class CollectorParityTests
         let name = family.Kind is MetricType.Histogram ? family.Name + "_count" : family.Name
         let limited = Limited.FirstOrDefault(one => Regex.IsMatch(name, one.Pattern))
         where limited.Pattern is null || (major >= limited.First && major <= limited.Last)
-        where !compared.Contains(name)
+        where !compared.Contains(name) && !KnownDifference.Covers(name, DifferenceKind.Extra)
         select $"{name} was not compared";
 
     static async Task<(IReadOnlyList<string> Findings, IEnumerable<string> Metrics)> CompareAsync(
