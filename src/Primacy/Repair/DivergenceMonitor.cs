@@ -73,14 +73,17 @@ internal sealed partial class DivergenceMonitor(
     /// Reads what each side has written up to now, or returns the latest result if a side cannot be read any more; null
     /// if the cluster is not monitored.
     /// </summary>
-    public async Task<RowComparisonReport?> ReadAsync(string cluster, CancellationToken cancellation)
+    /// <param name="isTrusted">False if the caller may not cause more load than the regular readings may.</param>
+    public async Task<RowComparisonReport?> ReadAsync(string cluster, bool isTrusted, CancellationToken cancellation)
     {
         if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
             return null;
+        var last = _latest.GetValueOrDefault(cluster);
+        var isLimited = !isTrusted && last?.Incident == FindIncident(snapshot) && last?.PauseForLoad > ReuseFor;
         var report =
             DivergedServers.Of(snapshot.View).Count == 0
                 ? RowComparisonReport.None(snapshot)
-                : await Start(snapshot, ReuseFor).WaitAsync(cancellation);
+                : await Start(snapshot, isLimited ? last!.PauseForLoad : ReuseFor).WaitAsync(cancellation);
         return report.Sides.Count == 0 && GetLatest(snapshot) is { } latest ? latest.AsOutdated(report) : report;
     }
 
@@ -173,7 +176,7 @@ internal sealed partial class DivergenceMonitor(
         }
         finally
         {
-            var pause = time.GetElapsedTime(started) * PausePerDuration;
+            var pause = reading.PauseForLoad = time.GetElapsedTime(started) * PausePerDuration;
             var isContinuous = snapshot.View.Primaries.Count > 1 && export?.IsContinuous(snapshot.Cluster) is true;
             reading.Pause = isContinuous || pause > PauseMin ? pause : PauseMin;
             reading.EndedAt = time.GetTimestamp();
@@ -218,5 +221,8 @@ internal sealed partial class DivergenceMonitor(
 
         /// <summary>Time until the next reading.</summary>
         public TimeSpan Pause { get; set; }
+
+        /// <summary>The shortest pause that keeps the share of the time spent reading.</summary>
+        public TimeSpan PauseForLoad { get; set; }
     }
 }

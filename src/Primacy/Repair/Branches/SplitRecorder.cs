@@ -129,7 +129,10 @@ internal sealed partial class SplitRecorder(
                 await recording.RecordAsync(settings, stop);
                 return;
             }
-            catch (Exception fault) when (ConnectionErrors.IsExpected(fault) && !ReplicationErrors.IsWalRemoved(fault))
+            catch (Exception fault)
+                when ((fault is BranchStorageException && recording.AwaitedBytes > 0)
+                    || (ConnectionErrors.IsExpected(fault) && !ReplicationErrors.IsWalRemoved(fault))
+                )
             {
                 stop.ThrowIfCancellationRequested();
                 if (!isLogged)

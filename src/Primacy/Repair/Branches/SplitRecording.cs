@@ -36,12 +36,17 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
     /// <summary>The directory of the files; null while nothing is recorded.</summary>
     public string? Directory => _archive?.Directory;
 
+    /// <summary>The size of a file for which the store had no space; 0 if there is none.</summary>
+    public long AwaitedBytes { get; private set; }
+
     /// <summary>
     /// Records until the server has shut down. After an error of the connection, another call continues the recording.
     /// </summary>
     /// <exception cref="BranchStorageException">There is no space for more.</exception>
     public async Task RecordAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
+        if (AwaitedBytes > 0)
+            store.EnsureSpace(AwaitedBytes);
         using var stall = new Deadline(Timeout, time, cancellation);
         var source = new BranchSource(settings, Timeout, stall.Token);
         Queue<Lsn>? starts = null;
@@ -131,10 +136,16 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
     void BeginSegment(BranchSource source, TimelineId timeline, ReadOnlyMemory<byte> data)
     {
         var segment = (long)source.Server.SegmentBytes;
-        _bytes += segment;
-        if (_bytes > bytesMax)
+        if (_bytes + segment > bytesMax)
             throw new BranchStorageException($"Its share of 'maxMiB' of 'splits', {bytesMax >> 20} MiB, is used up.");
-        store.Allocate(segment, () => (_archive ??= CreateArchive(source)).Append(timeline, _position, data));
+        AwaitedBytes = segment;
+        store.Allocate(segment, Create);
+
+        void Create()
+        {
+            (AwaitedBytes, _bytes) = (0, _bytes + segment);
+            (_archive ??= CreateArchive(source)).Append(timeline, _position, data);
+        }
     }
 
     BranchArchive CreateArchive(BranchSource source)

@@ -1,4 +1,5 @@
 using Primacy.Repair;
+using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
@@ -7,7 +8,8 @@ internal sealed class DivergenceRoutes(
     ClusterLookup clusters,
     IDivergenceStore store,
     DivergenceMonitor monitor,
-    DivergenceHistory history
+    DivergenceHistory history,
+    Authorization authorization
 )
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
@@ -29,7 +31,9 @@ internal sealed class DivergenceRoutes(
     async Task<RowComparisonReport> GetAsync(ApiRequest request)
     {
         var (name, incident) = (request.Cluster, request.Query("at"));
-        var report = incident is null ? await monitor.ReadAsync(name, request.Aborted) : store.Find(incident);
+        var report = incident is null
+            ? await monitor.ReadAsync(name, authorization.IsFromUser(request.Context), request.Aborted)
+            : store.Find(incident);
         if (report?.Cluster == name)
             return report with { OtherReports = history.FindOthers(report) };
         throw incident is null

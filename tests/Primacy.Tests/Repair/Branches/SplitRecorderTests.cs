@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Evidence.RowComparison;
@@ -98,6 +99,30 @@ public sealed class SplitRecorderTests : IDisposable
         await WaitUntilRecordedAsync(2, await WriteSegmentsAsync(servers, 2, 1));
     }
 
+    [Fact]
+    public async Task Split_StoreIsFull_RecordingBeginsWhenFilesAreDeleted()
+    {
+        var ballast = Path.Combine(Directory.CreateDirectory(Path.Combine(_state.Path, "splits")).FullName, "old");
+        await File.WriteAllBytesAsync(ballast, new byte[20 << 20], Cancellation);
+        await using var servers = await SplitAsync();
+        var segment = await WriteSegmentsAsync(servers, 1, 1);
+        using var log = new LogLines();
+        await using var service = await WatchAsync(
+            servers,
+            _state.Path,
+            new SplitOptions { BytesMax = 20 << 20 },
+            log: log
+        );
+        await Eventually.Holds(
+            () => log.All.Count(line => line.Contains("is limited to 20 MiB", StringComparison.Ordinal)) == 2,
+            "neither side has space"
+        );
+
+        File.Delete(ballast);
+
+        await WaitUntilRecordedAsync(1, segment);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -138,7 +163,8 @@ public sealed class SplitRecorderTests : IDisposable
         WalEvidenceLab servers,
         string state,
         SplitOptions splits,
-        RepairMode mode = RepairMode.Observe
+        RepairMode mode = RepairMode.Observe,
+        LogLines? log = null
     )
     {
         var instances = servers.Lab.Instances.Select(one => new InstanceOptions(
@@ -162,7 +188,7 @@ public sealed class SplitRecorderTests : IDisposable
                 Listen = null,
             },
             _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
+            logging => logging.ClearProviders().Services.AddSingleton<ILoggerFactory>(log ?? new()),
             Cancellation
         );
     }
