@@ -1,3 +1,4 @@
+using System.Security.Authentication;
 using Primacy.Files;
 using Primacy.Topology;
 
@@ -51,6 +52,20 @@ internal sealed record ConnectionSettings
 
     public string? SslPassword { get; init; }
 
+    /// <summary>A file of revocation lists, which need not exist. It is read for every connection.</summary>
+    public string? SslCrl { get; init; }
+
+    public string? SslCrlDir { get; init; }
+
+    /// <summary>The only version of TLS that is allowed; None for those of the system.</summary>
+    public SslProtocols SslProtocols { get; init; }
+
+    /// <summary>True if the server must request the client's certificate, as with sslcertmode=require.</summary>
+    public bool RequiresClientCertificate { get; init; }
+
+    /// <summary>The user of the operating system that must run a server behind a Unix socket; null for any.</summary>
+    public string? RequirePeer { get; init; }
+
     public ChannelBinding ChannelBinding { get; init; } = ChannelBinding.Prefer;
 
     /// <summary>
@@ -62,6 +77,9 @@ internal sealed record ConnectionSettings
     /// The reason why this server gets no password, shown if it requests one; null if it may have it.
     /// </summary>
     public string? PasswordRefusal { get; init; }
+
+    /// <summary>The same for a server that requests MD5, whose answer is cheap to attack.</summary>
+    public string? Md5Refusal { get; init; }
 
     /// <summary>True if a certificate authority confirms the server, or the file system does.</summary>
     public bool IsServerVerified =>

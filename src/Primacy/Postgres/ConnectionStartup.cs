@@ -98,6 +98,8 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
         {
             await using (connection.AbortOn(cancellation))
             {
+                if (settings is { IsSocket: true, RequirePeer: { } peer })
+                    ServerSocket.CheckPeer(socket, peer);
                 if (mode is not SslMode.Disable)
                     await RequestTlsAsync(connection, socket, mode);
                 FrontendMessages.Startup(connection.Output, session.ForStartup(settings));

@@ -1,3 +1,4 @@
+using System.Security.Authentication;
 using System.Text;
 
 namespace Primacy.Postgres;
@@ -45,6 +46,11 @@ internal static class Conninfo
                 ("channel_binding", settings.ChannelBinding is ChannelBinding.Require ? "require" : null),
                 ("require_auth", NameOf(settings.RequireAuth)),
                 ("sslrootcert", settings.SslRootCert),
+                ("sslcrl", File.Exists(settings.SslCrl) ? settings.SslCrl : null),
+                ("sslcrldir", settings.SslCrlDir),
+                ("ssl_min_protocol_version", settings.SslProtocols is SslProtocols.Tls13 ? "TLSv1.3" : null),
+                ("ssl_max_protocol_version", settings.SslProtocols is SslProtocols.Tls12 ? "TLSv1.2" : null),
+                ("requirepeer", settings.RequirePeer),
                 ("sslcert", settings.SslCert),
                 ("sslkey", settings.SslKey),
                 ("application_name", settings.ApplicationName),

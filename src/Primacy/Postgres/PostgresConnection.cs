@@ -17,6 +17,7 @@ namespace Primacy.Postgres;
 internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAsyncDisposable
 {
     const int RowsMax = 10_000;
+    const int ResultBytesMax = 16 << 20;
 
     static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
@@ -33,6 +34,8 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
 
     /// <summary>The certificate of the server; null without TLS.</summary>
     public X509Certificate2? ServerCertificate => (_stream as SslStream)?.RemoteCertificate as X509Certificate2;
+
+    public bool HasSentCertificate => _stream is SslStream { LocalCertificate: not null };
 
     /// <summary>
     /// The size above which a message is rejected without being read. WAL comes in messages of at most 128 KiB; only
@@ -143,10 +146,13 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     {
         var (reader, query, rows) = (new RowReader(this), PreparedQuery.Simple(sql), new List<string?[]>());
         await reader.ExecuteAsync(query);
+        var (bytes, bytesMax) = (0L, Math.Max(ResultBytesMax, MessageBytesMax));
         while (await reader.ReadAsync() is { } row)
         {
             if (rows.Count == RowsMax)
                 throw MessageFraming.ProtocolViolation($"it returns more than {RowsMax} rows");
+            if ((bytes += Message.Length) > bytesMax)
+                throw MessageFraming.ProtocolViolation($"it returns more than {bytesMax} bytes");
             rows.Add(row.ToArray());
         }
         return new QueryResult(query.Columns?.Names ?? [], rows);

@@ -31,7 +31,7 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
                 {
                     Request.ClearText => SendClearTextAsync(),
                     Request.Md5 => SendMd5Async(),
-                    Request.Sasl => ExchangeScramAsync(),
+                    Request.Sasl => ExchangeScramAsync(cancellation),
                     _ => LogInWithKerberosAsync(cancellation),
                 }
             );
@@ -61,6 +61,8 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
 
     void CheckAllowed(AuthenticationMethods method)
     {
+        if (settings.RequiresClientCertificate && !connection.HasSentCertificate)
+            throw Failure("sslcertmode is require, but the server has requested no certificate, or none is configured");
         var lacksBinding =
             settings.ChannelBinding is ChannelBinding.Require && method is not AuthenticationMethods.ScramSHA256;
         if (lacksBinding || !settings.RequireAuth.HasFlag(method))
@@ -81,12 +83,14 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
 
     Task SendMd5Async()
     {
+        if (settings.Md5Refusal is { } refusal)
+            throw Failure(refusal);
         var stored = Convert.ToHexStringLower(MD5.HashData(Encoding.UTF8.GetBytes(GetPassword() + settings.User)));
         var salted = Convert.ToHexStringLower(MD5.HashData([.. Encoding.ASCII.GetBytes(stored), .. Data]));
         return SendAsync(Encoding.ASCII.GetBytes($"md5{salted}\0"));
     }
 
-    async Task ExchangeScramAsync()
+    async Task ExchangeScramAsync(CancellationToken cancellation)
     {
         var offered = Encoding.UTF8.GetString(Data).Split('\0', StringSplitOptions.RemoveEmptyEntries);
         var scram = new ScramExchange(offered, settings.ChannelBinding, connection.ServerCertificate);
@@ -94,7 +98,8 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
         FrontendMessages.SaslInitialResponse(connection.Output, scram.Mechanism, scram.ClientFirst);
         await connection.SendAsync();
         await ExpectAsync(Request.SaslContinue);
-        await SendAsync(Encoding.UTF8.GetBytes(scram.CreateClientFinal(Encoding.UTF8.GetString(Data), password)));
+        var proof = await scram.CreateClientFinalAsync(Encoding.UTF8.GetString(Data), password, cancellation);
+        await SendAsync(Encoding.UTF8.GetBytes(proof));
         await ExpectAsync(Request.SaslFinal);
         scram.VerifyServerFinal(Data);
     }

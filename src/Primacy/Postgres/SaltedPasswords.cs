@@ -12,16 +12,38 @@ internal static class SaltedPasswords
 {
     const int CountMax = 20_000;
 
+    /// <summary>Ten times PostgreSQL's default.</summary>
+    const int CheapIterationsMax = 40_960;
+
     static readonly ConcurrentDictionary<string, Lazy<byte[]>> s_derived = [];
 
-    public static byte[] Get(string password, byte[] salt, int iterations)
+    /// <summary>Servers that demand expensive keys, with a new salt each time, get one thread between them.</summary>
+    static readonly SemaphoreSlim s_expensive = new(1);
+
+    public static async Task<byte[]> GetAsync(
+        string password,
+        byte[] salt,
+        int iterations,
+        CancellationToken cancellation
+    )
     {
         if (s_derived.Count >= CountMax)
             s_derived.Clear();
         var secret = Encoding.UTF8.GetBytes(password);
         // A hash, because the server chooses the length of the salt.
         var key = $"{iterations} {Convert.ToHexString([.. SHA256.HashData(salt), .. SHA256.HashData(secret)])}";
-        return s_derived.GetOrAdd(key, _ => new(Derive)).Value;
+        var derived = s_derived.GetOrAdd(key, _ => new(Derive));
+        if (iterations <= CheapIterationsMax || derived.IsValueCreated)
+            return derived.Value;
+        await s_expensive.WaitAsync(cancellation);
+        try
+        {
+            return derived.Value;
+        }
+        finally
+        {
+            s_expensive.Release();
+        }
 
         byte[] Derive() =>
             Rfc2898DeriveBytes.Pbkdf2(secret, salt, iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes);

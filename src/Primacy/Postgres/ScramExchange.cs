@@ -47,14 +47,18 @@ internal sealed class ScramExchange
     string ClientFirstBare => $"n=,r={_nonce}";
 
     /// <summary>Returns the proof of the password.</summary>
-    public string CreateClientFinal(string serverFirst, string password)
+    public async Task<string> CreateClientFinalAsync(
+        string serverFirst,
+        string password,
+        CancellationToken cancellation
+    )
     {
         var (nonce, salt, iterations) = ParseServerFirst(serverFirst);
         var channel = Convert.ToBase64String([.. Encoding.ASCII.GetBytes(_header), .. _certificateHash]);
         var withoutProof = $"c={channel},r={nonce}";
         var transcript = Encoding.UTF8.GetBytes($"{ClientFirstBare},{serverFirst},{withoutProof}");
 
-        var salted = SaltedPasswords.Get(password, salt, iterations);
+        var salted = await SaltedPasswords.GetAsync(password, salt, iterations, cancellation);
         var clientKey = HMACSHA256.HashData(salted, "Client Key"u8);
         var clientSignature = HMACSHA256.HashData(SHA256.HashData(clientKey), transcript);
         var serverSignature = HMACSHA256.HashData(HMACSHA256.HashData(salted, "Server Key"u8), transcript);
@@ -85,18 +89,15 @@ internal sealed class ScramExchange
     }
 
     /// <summary>
-    /// Hashes a certificate with the algorithm of its signature, but at least SHA-256 (RFC 5929); null if the name of
-    /// the signature contains none.
+    /// Hashes a certificate with the algorithm of its signature, but at least SHA-256 (RFC 5929); null if the signature
+    /// has none.
     /// </summary>
     static byte[]? HashOf(X509Certificate2 certificate) =>
-        certificate.SignatureAlgorithm.FriendlyName switch
+        new SignedData(certificate.RawDataMemory).Hash switch
         {
-            "md5RSA" or "sha1RSA" or "sha1ECDSA" or "sha256RSA" or "sha256ECDSA" => SHA256.HashData(
-                certificate.RawData
-            ),
-            "sha384RSA" or "sha384ECDSA" => SHA384.HashData(certificate.RawData),
-            "sha512RSA" or "sha512ECDSA" => SHA512.HashData(certificate.RawData),
-            _ => null,
+            { Name: "MD5" or "SHA1" } => SHA256.HashData(certificate.RawData),
+            { } hash => CryptographicOperations.HashData(hash, certificate.RawData),
+            null => null,
         };
 
     static ConnectionFailureException Failure(string reason) => new(ProbeFailure.Authentication, reason);

@@ -1,12 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using Primacy.Files;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
 
 /// <summary>Opens the TCP connection or the Unix socket to a server.</summary>
-internal static class ServerSocket
+internal static partial class ServerSocket
 {
     /// <summary>
     /// Leaves time to send a lost packet again. It applies to every connection until its login, because an attempt
@@ -19,6 +20,8 @@ internal static class ServerSocket
 
     /// <summary>TCP_USER_TIMEOUT of Linux, see tcp(7).</summary>
     const int UserTimeoutOption = 18;
+
+    static readonly Lock s_users = new();
 
     /// <summary>Tries the addresses of the host in their order, and throws the error of the last one.</summary>
     public static async Task<Socket> ConnectAsync(
@@ -63,6 +66,29 @@ internal static class ServerSocket
             throw;
         }
     }
+
+    /// <summary>Throws unless a user runs the process behind a Unix socket. See SO_PEERCRED in unix(7).</summary>
+    public static void CheckPeer(Socket socket, string user)
+    {
+        const int SocketLevel = 1,
+            PeerCredentials = 17;
+        // The IDs of the process, the user and the group.
+        Span<uint> peer = stackalloc uint[3];
+        socket.GetRawSocketOption(SocketLevel, PeerCredentials, MemoryMarshal.AsBytes(peer));
+        string? name;
+        // The entry begins with the name, and is overwritten by the next call.
+        lock (s_users)
+            name = FindUser(peer[1]) is not 0 and var entry ? Marshal.PtrToStringUTF8(Marshal.ReadIntPtr(entry)) : null;
+        if (name != user)
+            throw new ConnectionFailureException(
+                ProbeFailure.Authentication,
+                $"requirepeer is {user}, but the server runs as {name ?? "an unknown user"}"
+            );
+    }
+
+    [LibraryImport("libc", EntryPoint = "getpwuid")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint FindUser(uint id);
 
     /// <summary>Ends the frequent checks of the network that apply during the login.</summary>
     public static void ConfigureForSession(Socket socket, SessionParameters session) =>

@@ -1,4 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
@@ -22,9 +22,11 @@ internal static class TlsHandshake
         {
             TargetHost = settings.ServerName,
             AllowTlsResume = false,
+            EnabledSslProtocols = settings.SslProtocols,
             CertificateChainPolicy = CreateChainPolicy(settings),
             ClientCertificateContext = LoadClientCertificate(settings),
-            RemoteCertificateValidationCallback = (_, _, _, errors) => IsAccepted(errors, settings, out rejection),
+            RemoteCertificateValidationCallback = (_, _, chain, errors) =>
+                (rejection = FindProblem(chain, errors, settings)) is null,
         };
         try
         {
@@ -36,18 +38,34 @@ internal static class TlsHandshake
         }
     }
 
-    static bool IsAccepted(SslPolicyErrors errors, ConnectionSettings settings, [NotNullWhen(false)] out string? reason)
+    static string? FindProblem(X509Chain? chain, SslPolicyErrors errors, ConnectionSettings settings)
     {
-        reason = errors switch
-        {
-            _ when !settings.IsServerVerified => null,
-            SslPolicyErrors.None => null,
-            SslPolicyErrors.RemoteCertificateNameMismatch => settings.SslMode is SslMode.VerifyFull
-                ? $"the server's certificate does not name the host {settings.ServerName}"
-                : null,
-            _ => "the server's certificate is not signed by sslrootcert, or is out of date",
-        };
-        return reason is null;
+        if (!settings.IsServerVerified)
+            return null;
+        if (chain is null || (errors & ~SslPolicyErrors.RemoteCertificateNameMismatch) is not SslPolicyErrors.None)
+            return "the server's certificate is not signed by sslrootcert, or is out of date";
+        var isNamed = IPAddress.TryParse(settings.ServerName, out var address)
+            ? NamesAddress(chain.ChainElements[0].Certificate, settings.ServerName, address)
+            : errors is SslPolicyErrors.None;
+        return settings.SslMode is SslMode.VerifyFull && !isNamed
+            ? $"the server's certificate does not name the host {settings.ServerName}"
+            : RevocationList.FindProblem(chain, settings, TimeProvider.System.GetUtcNow());
+    }
+
+    /// <summary>libpq also accepts a DNS name, but the Common Name only if no address is listed.</summary>
+    static bool NamesAddress(X509Certificate2 certificate, string host, IPAddress address)
+    {
+        var names = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() ?? new();
+        var addresses = names.EnumerateIPAddresses().ToArray();
+        return addresses.Contains(address)
+            || names.EnumerateDnsNames().Contains(host, StringComparer.OrdinalIgnoreCase)
+            || (
+                addresses.Length == 0
+                && host.Equals(
+                    certificate.GetNameInfo(X509NameType.SimpleName, false),
+                    StringComparison.OrdinalIgnoreCase
+                )
+            );
     }
 
     /// <summary>Addresses in the server's certificate are never contacted.</summary>

@@ -254,7 +254,7 @@ public sealed class ConfigurationFileTests : IDisposable
 
     [Theory]
     [InlineData("clusters: [{name: a, host: h, password: secret}]")]
-    [InlineData("kubernetes: { password: secret, secret: preset }")]
+    [InlineData("kubernetes: { password: secret, namespaces: [shop] }")]
     [InlineData("{ notify: [{ webhook: 'https://u:p@alerts' }], clusters: [{ name: a, host: h }] }")]
     [InlineData("clusters: [{name: a, host: h, passwordFile: primacy.yaml}]")]
     [UnsupportedOSPlatform("windows")]

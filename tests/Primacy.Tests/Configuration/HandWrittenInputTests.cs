@@ -76,10 +76,8 @@ public sealed class HandWrittenInputTests : IDisposable
 
     [Theory]
     [InlineData("PGSERVICE", "missing")]
-    [InlineData("PGSSLCRL", "/crl")]
     [InlineData("PGGSSENCMODE", "require")]
-    [InlineData("PGREQUIREPEER", "postgres")]
-    [InlineData("PGSSLMINPROTOCOLVERSION", "TLSv1.3")]
+    [InlineData("PGSSLMAXPROTOCOLVERSION", "TLSv1.1")]
     [InlineData("PGPASSWORD", "gr\uFFFDe")]
     public void Variable_ThatCannotBeHonoured_IsRejectedByName(string name, string value) =>
         AssertOne(

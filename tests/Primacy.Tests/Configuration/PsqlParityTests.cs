@@ -1,4 +1,6 @@
 using System.Runtime.Versioning;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Configuration;
@@ -120,6 +122,116 @@ public sealed class PsqlParityTests(LoginServer server) : IClassFixture<LoginSer
         );
 
     [Theory]
+    [InlineData("sslcrl", "other", true)]
+    [InlineData("sslcrl", "revoked", false)]
+    [InlineData("sslcrl", "expired", false)]
+    [InlineData("sslcrl", "forged", false)]
+    [InlineData("sslcrl", "missing", true)]
+    [InlineData("sslcrldir", "other", true)]
+    [InlineData("sslcrldir", "revoked", false)]
+    [InlineData("sslcrldir", "missing", false)]
+    [InlineData("default", "other", true)]
+    [InlineData("default", "revoked", false)]
+    public async Task RevocationList_IsCheckedAsByPsql(string place, string kind, bool connects)
+    {
+        using var root = X509Certificate2.CreateFromPemFile(server["server.crt"], server["server.key"]);
+        using var forger = Certificates.SelfSigned("db1");
+        var (list, now) = (new CertificateRevocationListBuilder(), TimeProvider.System.GetUtcNow());
+        list.AddEntry(kind == "revoked" ? root.SerialNumberBytes.Span : [1], now.AddDays(-2));
+        var until = now.AddDays(kind == "expired" ? -1 : 1);
+        var der = list.Build(
+            kind == "forged" ? forger : root,
+            1,
+            until,
+            HashAlgorithmName.SHA256,
+            null,
+            now.AddDays(-2)
+        );
+        var directory = Directory.CreateDirectory(_home[".postgresql"]).FullName;
+        if (kind != "missing")
+            Write(
+                place == "default" ? ".postgresql/root.crl" : ".postgresql/a.crl",
+                PemEncoding.WriteString("X509 CRL", der)
+            );
+        await server.OpenSslAsync($"rehash {directory}");
+        if (place != "default")
+            _variables[$"PG{place.ToUpperInvariant()}"] = place == "sslcrl" ? $"{directory}/a.crl" : directory;
+
+        await AssertBothAsync(
+            connects,
+            $"{Address} sslmode=verify-ca sslrootcert={server["server.crt"]} {await LoginAsync()}"
+        );
+    }
+
+    [Theory]
+    [InlineData("/CN=127.0.0.1 -addext subjectAltName=IP:127.0.0.9", false)]
+    [InlineData("/CN=127.0.0.1 -addext subjectAltName=DNS:other", true)]
+    [InlineData("/CN=other -addext subjectAltName=DNS:127.0.0.1", true)]
+    [InlineData("/CN=other -addext subjectAltName=IP:127.0.0.9,IP:127.0.0.1", true)]
+    [InlineData("/CN=127.0.0.1 -sha384 -sigopt rsa_padding_mode:pss", true)]
+    [InlineData("/CN=127.0.0.2", false)]
+    public async Task ServerCertificate_ForAnAddress_IsJudgedAsByPsql(string subject, bool connects)
+    {
+        await server.OpenSslAsync($"req -x509 -key rsa.key -out {_home["own.crt"]} -subj {subject}");
+        await server.UseCertificateAsync(_home["own.crt"], "rsa.key");
+        try
+        {
+            await AssertBothAsync(
+                connects,
+                $"{Address} sslmode=verify-full channel_binding=require sslrootcert={_home["own.crt"]} {await LoginAsync()}"
+            );
+        }
+        finally
+        {
+            await server.UseCertificateAsync(server["server.crt"], "server.key");
+        }
+    }
+
+    [Theory]
+    [InlineData("ssl_min_protocol_version=TLSv1.3", "TLSv1.3")]
+    [InlineData("ssl_max_protocol_version=TLSv1.2", "TLSv1.2")]
+    public async Task ProtocolVersion_IsHonoured(string setting, string version)
+    {
+        await using var connection = await OpenAsync($"{Address} {setting} {await LoginAsync()}");
+
+        Assert.Equal(
+            [version],
+            await connection.QueryRowAsync("SELECT version FROM pg_stat_ssl WHERE pid = pg_backend_pid()")
+        );
+    }
+
+    [Fact]
+    public async Task RequirePeer_IsCheckedAsByPsql()
+    {
+        var owner = await CliWrap
+            .Cli.Wrap("stat")
+            .WithArguments(["-c", "%U", server["PG_VERSION"]])
+            .ExecuteBufferedAsync(Cancellation);
+        var local = $"host={server.SocketDirectory} port={server.Port} dbname=postgres user=postgres";
+
+        await AssertBothAsync(true, $"{local} requirepeer={owner.StandardOutput.Trim()}");
+        await AssertBothAsync(false, $"{local} requirepeer=other");
+        await AssertBothAsync(true, $"{Address} requirepeer=other {await LoginAsync()}");
+    }
+
+    /// <summary>psql only knows the setting from version 16.</summary>
+    [Fact]
+    public async Task CertificateMode_Require_NeedsACertificateThatTheServerRequests()
+    {
+        var text = $"{Address} sslcertmode=require {await LoginAsync()}";
+        var withCertificate = $"{text} sslcert={server["ec.crt"]} sslkey={server["ec.key"]}";
+        Assert.Null(await TryLoginAsync(withCertificate));
+        Assert.StartsWith("sslcertmode is require", await TryLoginAsync(text), StringComparison.Ordinal);
+
+        await server.UseCertificateAsync(server["server.crt"], "server.key", authority: "");
+        var error = await TryLoginAsync(withCertificate);
+        await server.UseCertificateAsync(server["server.crt"], "server.key");
+
+        Assert.StartsWith("sslcertmode is require", error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("sslrootcert=ec.crt sslcrl=ec.crt", "ec.crt contains no certificate revocation list")]
     [InlineData("sslcert=ec.crt sslkey=rsa.key", "rsa.key does not contain the private key of CN=certified")]
     [InlineData("sslcert=ed.crt sslkey=ed.key", "ed.key is an EdDSA key")]
     [InlineData("sslrootcert=ec.key", "ec.key contains no certificate")]
@@ -171,16 +283,20 @@ public sealed class PsqlParityTests(LoginServer server) : IClassFixture<LoginSer
         Assert.True(connects == (error is null), $"Primacy: {error}");
     }
 
+    async Task<string> LoginAsync() => $"user={await server.CreateRoleAsync("secret")} password=secret";
+
+    Task<PostgresConnection> OpenAsync(string text) =>
+        PostgresConnection.OpenAsync(
+            Assert.IsType<LoadedConfiguration.Valid>(Load(text)).Options.Clusters[0].Instances[0].Connection,
+            ProbeExtensions.GenerousTimeout,
+            Cancellation
+        );
+
     async Task<string?> TryLoginAsync(string text)
     {
-        var settings = Assert.IsType<LoadedConfiguration.Valid>(Load(text)).Options.Clusters[0].Instances[0].Connection;
         try
         {
-            await using var connection = await PostgresConnection.OpenAsync(
-                settings,
-                ProbeExtensions.GenerousTimeout,
-                Cancellation
-            );
+            await using var connection = await OpenAsync(text);
             return null;
         }
         catch (Exception e) when (ConnectionErrors.IsExpected(e))
@@ -216,6 +332,8 @@ public sealed class LoginServer : IAsyncLifetime
 
     public int Port => _lab.Lab.Instances[0].RealPort;
 
+    public string SocketDirectory => _lab.Lab.Instances[0].SocketDirectory;
+
     public string this[string file] => Path.Combine(_lab.Lab.Instances[0].DataDirectory, file);
 
     public async ValueTask InitializeAsync()
@@ -244,6 +362,26 @@ public sealed class LoginServer : IAsyncLifetime
         var name = $"u{Guid.NewGuid():N}";
         await _lab.RunAsync(1, $"CREATE ROLE {name} LOGIN PASSWORD $${password}$$ IN ROLE people");
         return name;
+    }
+
+    /// <summary>Makes the server present a certificate, and request those of clients if it has an authority.</summary>
+    public async Task UseCertificateAsync(string certificate, string key, string authority = "server.crt")
+    {
+        var name = $"{Guid.NewGuid():N}";
+        foreach (var (source, extension) in new[] { (certificate, "crt"), (this[key], "key") })
+        {
+            using var copy = new TemporaryDirectory();
+            File.Copy(source, copy[$"{name}.{extension}"]);
+            await _lab.InstallFileAsync(1, copy[$"{name}.{extension}"]);
+        }
+        await _lab.RunAsync(1, $"ALTER SYSTEM SET ssl_cert_file = '{name}.crt'");
+        await _lab.RunAsync(1, $"ALTER SYSTEM SET ssl_key_file = '{name}.key'");
+        await _lab.RunAsync(1, $"ALTER SYSTEM SET ssl_ca_file = '{authority}'");
+        await _lab.RunAsync(1, "SELECT pg_reload_conf()");
+        await Eventually.Holds(
+            async () => await _lab.QueryAsync(1, "SHOW ssl_cert_file") == $"{name}.crt",
+            "the server has reloaded its configuration"
+        );
     }
 
     public async Task OpenSslAsync(string arguments) =>

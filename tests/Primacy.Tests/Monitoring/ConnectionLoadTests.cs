@@ -119,15 +119,20 @@ public sealed class ConnectionLoadTests
         }
     }
 
-    [Fact]
-    public void SaltedPasswords_OtherPasswordSaltOrCount_IsNotTakenFromTheCache()
+    [Theory]
+    [InlineData(2)]
+    [InlineData(50_000)]
+    public async Task SaltedPasswords_OtherPasswordSaltOrCount_IsNotTakenFromTheCache(int count)
     {
-        var key = SaltedPasswords.Get("one", [1], 2);
+        static Task<byte[]> GetAsync(string password, byte salt, int iterations) =>
+            SaltedPasswords.GetAsync(password, [salt], iterations, TestContext.Current.CancellationToken);
 
-        Assert.Equal(key, SaltedPasswords.Get("one", [1], 2));
-        Assert.NotEqual(key, SaltedPasswords.Get("other", [1], 2));
-        Assert.NotEqual(key, SaltedPasswords.Get("one", [2], 2));
-        Assert.NotEqual(key, SaltedPasswords.Get("one", [1], 3));
+        var key = await GetAsync("one", 1, count);
+
+        Assert.Equal(key, await GetAsync("one", 1, count));
+        Assert.NotEqual(key, await GetAsync("other", 1, count));
+        Assert.NotEqual(key, await GetAsync("one", 2, count));
+        Assert.NotEqual(key, await GetAsync("one", 1, count + 1));
     }
 
     [Theory]

@@ -12,6 +12,24 @@ public sealed class PostgresConnectionTests
 
     /// <summary>The last statement is larger than the buffers of the sockets.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Query_ResultOfManyLargeRows_IsRejected()
+    {
+        await using var lab = await ProbeLab.StartAsync();
+        await using var connection = await PostgresConnection.OpenAsync(
+            lab.Settings(1),
+            ProbeExtensions.GenerousTimeout,
+            TestContext.Current.CancellationToken
+        );
+
+        var error = await Assert.ThrowsAsync<ConnectionFailureException>(() =>
+            connection.QueryAsync("SELECT repeat('x', 1000000) FROM generate_series(1, 17)")
+        );
+
+        Assert.Contains("more than 16777216 bytes", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Query_ServerFreezes_FailsWithoutDeadlineOfTheCaller()
     {
         await using var servers = await WalEvidenceLab.StartAsync(instances: 1);

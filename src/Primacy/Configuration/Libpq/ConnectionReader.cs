@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Authentication;
 using Primacy.Files;
 using Primacy.Postgres;
 
@@ -43,6 +44,7 @@ internal static class ConnectionReader
             ConnectTimeout = Timeout(layers.Find("connect_timeout"), problems),
             ChannelBinding = Binding(layers.Find("channel_binding"), problems),
             RequireAuth = Methods(layers.Find("require_auth"), problems),
+            RequirePeer = layers.Find("requirepeer")?.Value,
         };
         settings = TlsSettingsReader.Read(settings, layers, problems);
         new CredentialCheck(settings, layers, problems).Run();
@@ -143,14 +145,52 @@ internal static class TlsSettingsReader
             mode is SslMode.Disable || layers.Find("sslcertmode")?.Value == "disable"
                 ? (null, null)
                 : ClientCertificate(layers, problems);
-        return settings with
+        return WithRevocationLists(settings, rootPath, layers, problems) with
         {
+            SslProtocols = Protocols(layers, problems),
+            RequiresClientCertificate = layers.Find("sslcertmode")?.Value == "require",
             SslMode = mode,
             SslRootCert = rootPath,
             SslCert = certificate,
             SslKey = key,
             SslPassword = layers.Find("sslpassword")?.Value,
         };
+    }
+
+    /// <summary>As in libpq, they only apply together with a file of root certificates.</summary>
+    static ConnectionSettings WithRevocationLists(
+        ConnectionSettings settings,
+        string? root,
+        ConnectionLayers layers,
+        Problems problems
+    )
+    {
+        var (file, directory) = (layers.Find("sslcrl"), layers.Find("sslcrldir"));
+        if (root is null or SystemStore)
+        {
+            if ((file ?? directory) is { } unused)
+                problems.Warn(
+                    unused.At,
+                    "revocation is only checked with sslmode=verify-full and a file in sslrootcert"
+                );
+            return settings;
+        }
+        if (file is { } && !layers.Environment.FileExists(file.Value))
+            problems.Warn(file.At, $"revocation is not checked until the file '{file.Value}' exists");
+        if (directory is { } && !layers.Environment.DirectoryExists(directory.Value))
+            problems.Add(directory.At, $"the directory of revocation lists '{directory.Value}' does not exist");
+        var usual = directory is null ? Path.Combine(layers.Environment.PostgresDirectory, "root.crl") : null;
+        return settings with { SslCrl = file?.Value ?? usual, SslCrlDir = directory?.Value };
+    }
+
+    static SslProtocols Protocols(ConnectionLayers layers, Problems problems)
+    {
+        var (min, max) = (layers.Find("ssl_min_protocol_version"), layers.Find("ssl_max_protocol_version"));
+        if (min is { Value: "TLSv1.3" } && max is { Value: "TLSv1.2" })
+            problems.Add(max.At, "ssl_max_protocol_version must not be below ssl_min_protocol_version");
+        return min?.Value is "TLSv1.3" ? SslProtocols.Tls13
+            : max?.Value is "TLSv1.2" ? SslProtocols.Tls12
+            : SslProtocols.None;
     }
 
     static SslMode Mode(Setting? setting, Problems problems)

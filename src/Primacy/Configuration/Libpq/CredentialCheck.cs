@@ -18,6 +18,8 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
             CheckPassFile(settings.PassFile ?? Path.Combine(layers.Environment.HomeDirectory, ".pgpass"));
         if (settings.SslRootCert is { } root and not "system" && problems.IsUnchecked($"sslrootcert {root}"))
             CheckCertificate("sslrootcert", root, () => CertificateFiles.Read(root));
+        if (settings.SslCrl is { } lists && problems.IsUnchecked($"sslcrl {lists}"))
+            CheckCertificate("sslcrl", lists, () => RevocationList.Read(settings));
         if (
             settings.SslCert is { } own
             && problems.IsUnchecked($"sslcert {own} {settings.SslKey} {settings.SslPassword}")

@@ -8,10 +8,8 @@ namespace Primacy.Configuration.Libpq;
 /// </summary>
 internal static class LibpqKeywords
 {
-    const string NoGss = "GSSAPI is supported only for the login";
+    const string NoGss = "GSSAPI is supported only for the login, so encrypt with sslmode=verify-full";
     const string NoOAuth = "OAuth is not supported yet";
-    const string NoRevocation =
-        "certificate revocation lists are not supported yet, so the connection would be less secure than configured";
     const string Deadline = "'timeout' limits every probe";
     const string KeepAlive = "probes detect dead connections sooner than keepalives";
 
@@ -56,34 +54,34 @@ internal static class LibpqKeywords
             new Ignored("Primacy uses protocol 3.0, which every server supports"),
             "PGMAXPROTOCOLVERSION"
         ),
-        new("min_protocol_version", new Limited(["3.0"], "Primacy uses protocol 3.0"), "PGMINPROTOCOLVERSION"),
+        new(
+            "min_protocol_version",
+            new Fixed("3.0", "3.2 only protects cancel requests, which Primacy does not send"),
+            "PGMINPROTOCOLVERSION"
+        ),
         new("replication", new Limited(["false", "off", "no", "0"], "probes use regular connections")),
         new(
             "sslnegotiation",
             new Fixed("postgres", "every server accepts the regular negotiation"),
             "PGSSLNEGOTIATION"
         ),
-        new(
-            "sslcertmode",
-            new Limited(["allow", "disable"], "it is not checked whether the server requests a certificate"),
-            "PGSSLCERTMODE"
-        ),
+        new("sslcertmode", new Limited(["allow", "disable", "require"], "libpq has no others"), "PGSSLCERTMODE"),
         new(
             "ssl_min_protocol_version",
-            new Limited(["TLSv1", "TLSv1.1", "TLSv1.2"], "TLS 1.2 and later are used"),
+            new Limited(["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"], "libpq has no others"),
             "PGSSLMINPROTOCOLVERSION"
         ),
         new(
             "ssl_max_protocol_version",
-            new Limited(["TLSv1.3"], "the latest TLS version that both sides support is used"),
+            new Limited(["TLSv1.2", "TLSv1.3"], "older versions are not secure"),
             "PGSSLMAXPROTOCOLVERSION"
         ),
-        new("sslcrl", new Unsupported(NoRevocation), "PGSSLCRL"),
-        new("sslcrldir", new Unsupported(NoRevocation), "PGSSLCRLDIR"),
+        new("sslcrl", Yes, "PGSSLCRL"),
+        new("sslcrldir", Yes, "PGSSLCRLDIR"),
         new("sslkeylogfile", new Unsupported("session keys are never logged")),
-        new("requirepeer", new Unsupported("the owner of the server process cannot be verified yet"), "PGREQUIREPEER"),
+        new("requirepeer", Yes, "PGREQUIREPEER"),
         new("gssencmode", new Limited(["disable", "prefer"], NoGss), "PGGSSENCMODE"),
-        new("gssdelegation", new Limited(["0"], NoGss), "PGGSSDELEGATION"),
+        new("gssdelegation", new Fixed("0", "credentials are never delegated"), "PGGSSDELEGATION"),
         new("gsslib", new Ignored("it applies to Windows"), "PGGSSLIB"),
         new("krbsrvname", new Fixed("postgres", "the Kerberos service is always postgres"), "PGKRBSRVNAME"),
         new("scram_client_key", new Unsupported("use the password instead")),

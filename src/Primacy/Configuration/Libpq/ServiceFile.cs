@@ -38,7 +38,9 @@ internal static class ServiceFile
                 return new ConnectionLayer();
             }
         }
-        problems.Add(service.At, $"the service '{service.Value}' is not defined in {string.Join(", ", paths)}");
+        // It is not ignored, since its definition may demand TLS.
+        var remedy = service.At.Source is "PGSERVICE" ? ": define it, or unset PGSERVICE" : "";
+        problems.Add(service.At, $"the service '{service.Value}' is not defined in {string.Join(", ", paths)}{remedy}");
         return new ConnectionLayer();
     }
 

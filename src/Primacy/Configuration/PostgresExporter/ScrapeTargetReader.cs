@@ -89,6 +89,8 @@ internal sealed class ScrapeTargetReader(ProcessEnvironment environment)
             settings = settings with { ConnectTimeout = read.ConnectTimeout };
         if (Sets(module, "channel_binding"))
             settings = settings with { ChannelBinding = read.ChannelBinding };
+        if (Sets(module, "requirepeer"))
+            settings = settings with { RequirePeer = read.RequirePeer };
         // A discovered server stays excluded from logins in clear text.
         if (Sets(module, "require_auth"))
             settings = settings with { RequireAuth = configured.RequireAuth & read.RequireAuth };
@@ -97,6 +99,11 @@ internal sealed class ScrapeTargetReader(ProcessEnvironment environment)
             {
                 SslMode = read.SslMode,
                 SslRootCert = read.SslRootCert,
+                // A module that names the root again does not turn off the configured check for revocation.
+                SslCrl = Sets(module, "sslcrl") ? read.SslCrl : configured.SslCrl ?? read.SslCrl,
+                SslCrlDir = read.SslCrlDir ?? configured.SslCrlDir,
+                SslProtocols = read.SslProtocols == default ? configured.SslProtocols : read.SslProtocols,
+                RequiresClientCertificate = read.RequiresClientCertificate,
                 SslCert = read.SslCert,
                 SslKey = read.SslKey,
                 SslPassword = read.SslPassword,

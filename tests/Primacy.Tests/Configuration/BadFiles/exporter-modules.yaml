@@ -9,7 +9,7 @@ exporter:
     three:
       type: iam
       userpass: { username: u }
-      options: { sslmod: disable, host: db1, sslcrl: x, dbname: [a] }
+      options: { sslmod: disable, host: db1, sslkeylogfile: x, dbname: [a] }
     four:
       type: userpass
       userpass: { username: u, password: secret, user: v }
