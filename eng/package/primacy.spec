@@ -12,6 +12,8 @@ License:  Apache-2.0
 Requires: openssl-libs
 Recommends: libunistring
 Requires(pre): shadow-utils
+# rpm 4.19 and later require the group of /etc/primacy, which is created before the installation.
+Provides: group(primacy)
 Recommends: ca-certificates
 
 %description

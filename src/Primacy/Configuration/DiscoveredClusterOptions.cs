@@ -95,6 +95,7 @@ internal static class DiscoveredClusterOptions
     /// <summary>
     /// Returns connection settings for discovered servers. Every user who can create a pod can pretend that it belongs
     /// to a cluster. So it gets no password in clear text, and the shared password only in a configured namespace.
+    /// Without a list of namespaces, all get it by SCRAM, which does not reveal it.
     /// </summary>
     static ConnectionSettings Connection(ClusterTarget cluster, DiscoveredClusterDefaults defaults)
     {
@@ -105,11 +106,13 @@ internal static class DiscoveredClusterOptions
             Password = cluster.Credentials?.Password ?? shared.Password,
             RequireAuth = shared.RequireAuth & ~AuthenticationMethods.Password,
         };
-        return cluster.Credentials?.Password is { } || IsTrusted(cluster, defaults)
-            ? connection
+        return cluster.Credentials?.Password is { } || IsTrusted(cluster, defaults) ? connection
+            : defaults.TrustedNamespaces.Count > 0 ? connection with { PasswordRefusal = RefusalFor(cluster) }
             : connection with
             {
-                PasswordRefusal = RefusalFor(cluster),
+                Md5Refusal =
+                    "the server requests MD5, which is only allowed in listed namespaces: "
+                    + $"add 'namespaces: [{cluster.Key.Namespace}]' to 'kubernetes', or use SCRAM",
             };
     }
 

@@ -198,7 +198,7 @@ public sealed class ChartTests
                 .Where(rule => rule.Children.ContainsKey("alert"))
                 .Select(rule => rule["alert"].ToString())
         );
-        Assert.Contains("https://example.org/primacy/docs/paged#no-primary", Text(rules), StringComparison.Ordinal);
+        Assert.Contains("https://example.org/primacy/docs/paged.md#no-primary", Text(rules), StringComparison.Ordinal);
         Assert.Equal(
             File.ReadAllText(Path.Combine(Helm.Chart, "files", "dashboards", "primacy.json")).TrimEnd('\n'),
             dashboards.At("data/primacy.json").ToString().TrimEnd('\n')

@@ -125,7 +125,7 @@ public sealed partial class ManualExampleTests
     }
 
     /// <summary>Writes an example with the files that it names, below a directory.</summary>
-    static async Task WriteWithFilesAsync(string example, TemporaryDirectory directory)
+    internal static async Task WriteWithFilesAsync(string example, TemporaryDirectory directory)
     {
         var local = example.Replace("/etc/primacy/", "", StringComparison.Ordinal);
         foreach (Match file in NamedFile().Matches(local))

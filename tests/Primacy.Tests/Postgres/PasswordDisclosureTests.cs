@@ -56,6 +56,25 @@ public sealed class PasswordDisclosureTests
         Assert.StartsWith("md5", Assert.Single(responses), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Sasl, "wrong", 1)]
+    [InlineData(Md5, "add 'namespaces: [tenant]' to 'kubernetes'", 0)]
+    [InlineData(ClearText, "in clear text", 0)]
+    public async Task Discovered_server_without_a_list_of_namespaces_is_answered_by_SCRAM_only(
+        byte method,
+        string detail,
+        int answers
+    )
+    {
+        var responses = new ConcurrentQueue<string>();
+        await using var server = Requesting(method, responses);
+
+        var failed = await ProbeDiscoveredAsync(server, trusted: []);
+
+        Assert.Contains(detail, failed.Detail, StringComparison.Ordinal);
+        Assert.Equal(answers, responses.Count);
+    }
+
     [Fact]
     public async Task Configured_server_that_requests_clear_text_is_reported_once()
     {

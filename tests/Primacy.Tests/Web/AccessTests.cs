@@ -178,6 +178,7 @@ public sealed class AccessTests
         var port = new Uri(server.Url).Port;
 
         Assert.Equal(status, (int)await Status(server, HttpMethod.Get, "/", $"Host: {host}:{port}"));
+        Assert.Equal(HttpStatusCode.OK, await Status(server, HttpMethod.Get, "/metrics", $"Host: {host}:{port}"));
         // A proxy on this machine keeps the name that the browser uses, with its own port.
         Assert.Equal(HttpStatusCode.OK, await Status(server, HttpMethod.Get, "/", $"Host: {host}"));
     }

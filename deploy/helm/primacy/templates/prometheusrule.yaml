@@ -16,5 +16,9 @@ spec:
   {{- end }}
   {{- $service := printf "http://%s.%s.svc:%v" (include "primacy.fullname" .) .Release.Namespace .Values.service.port }}
   {{- $base := .Values.prometheusRule.runbookBase | default .Values.config.externalUrl | default $service }}
+  {{- /* The base may be the service or a copy of the repository. Only names of files exist in both. */}}
+  {{- if .Values.prometheusRule.runbookBase }}
+  {{- $rules = regexReplaceAll "(runbook_url: [^#\\s]+)#" $rules "${1}.md#" }}
+  {{- end }}
   {{- $rules | replace "http://primacy:9432/" (printf "%s/" (trimSuffix "/" $base)) | nindent 2 }}
 {{- end }}

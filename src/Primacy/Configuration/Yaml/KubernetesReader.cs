@@ -52,13 +52,11 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
 
     void WarnAboutPassword(SourceLocation at, KubernetesOptions options, ConnectionSettings connection)
     {
-        if (
-            options is { Namespaces.Count: 0, Secret: null }
-            && connection is not { Password: null, PasswordFile: null }
-        )
+        if (options.Namespaces.Count == 0 && connection is not { Password: null, PasswordFile: null })
             problems.Warn(
                 at,
-                "discovered servers do not get the configured password: name the 'namespaces' that may have it, or use 'secret'"
+                "the password is used in all namespaces, by SCRAM only, and any pod can test guesses of it: add "
+                    + "'namespaces: [NAME, ...]' to 'kubernetes', in the chart 'discovery.namespaces'"
             );
     }
 

@@ -10,6 +10,9 @@ namespace Primacy.Web.Access;
 /// </summary>
 internal static class HostCheck
 {
+    /// <summary>Programs reach these through tunnels and aliases.</summary>
+    static readonly string[] AnyHost = ["/metrics", "/probe", "/healthz", "/readyz"];
+
     static readonly Lazy<string[]> MachineNames = new(ReadMachineNames);
 
     /// <summary>
@@ -23,6 +26,7 @@ internal static class HostCheck
             connection.RemoteIpAddress is not { } address
             || !IPAddress.IsLoopback(address)
             || host.Port != connection.LocalPort
+            || AnyHost.Contains(context.Request.Path.Value)
             || IsOwn(host.Host, options)
             ? null
             : $"The host name '{host.Host}' is not known for this service: use localhost, or set 'externalUrl'.";
