@@ -26,6 +26,7 @@ internal static class OpenQuestions
             return true;
         return now.Members.Any(member =>
             ReplicationStatus.AwaitsRestore(primary, member)
+            || (ReplicationStatus.MayBeAhead(primary, member) && ReplicationStatus.Of(now, primary, member).IsFollowing)
             // It is about to switch, or makes another attempt that will fail.
             || (member.State is { Upstream.IsStreaming: true } standby && standby.Timeline < state.Timeline)
             || (

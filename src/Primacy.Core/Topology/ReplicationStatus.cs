@@ -45,6 +45,13 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
                 $"belongs to another database system ({state.System})"
             ),
             var state when DescribeStop(state, primary.State) is { } stop => new(false, stop),
+            // The probes of one check are not simultaneous, so a position has to be older than the primary's answer.
+            var state
+                when state.Lsn > primary.State.Lsn
+                    && primary.Newest!.At - member.LastKnown?.LsnAdvancedAt >= SilenceMax => new(
+                false,
+                $"has replayed WAL that {primary.Id} does not have, as after a restore of {primary.Id}"
+            ),
             { Upstream.IsStreaming: true } state => Streaming(view, primary, member, state),
             var state => WithoutStream(view, member, primary.State.Lsn.BytesSince(state.Lsn)),
         };
@@ -88,6 +95,10 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
         member.State is { HasArchive: true, Upstream: not { IsStreaming: true }, ReplayWait: ReplayWait.None } state
         && primary.State!.Lsn.BytesSince(state.Lsn) > ArchiveLagBytesMax
         && !HasAdvanced(member);
+
+    /// <summary>Checks for a standby that seems to be ahead of the primary, and was not yet seen to advance.</summary>
+    public static bool MayBeAhead(Member primary, Member member) =>
+        member.State?.Lsn > primary.State!.Lsn && !HasAdvanced(member);
 
     static bool HasAdvanced(Member member) => member.LastKnown?.LsnAdvancedAt > member.LastKnown?.StartObservedAt;
 

@@ -38,14 +38,17 @@ internal static class Faults
         };
 
     /// <summary>Node 2 takes over without the last rows, as after a restore, and node 3 keeps them.</summary>
-    public static async Task AbandonTimelineAsync(PromiseCluster cluster)
+    /// <param name="isSnapshot">It starts like a volume snapshot, without a new timeline.</param>
+    public static async Task RestoreAsync(PromiseCluster cluster, bool isSnapshot)
     {
         await cluster.SetAsync(3, "restore_command", "false");
         await CutStreamAsync(cluster, 2, "");
         await cluster.RunAsync(1, "INSERT INTO reports SELECT generate_series(1, 5000)");
         await cluster.ReplayedAsync(3);
         await cluster.Lab.KillAsync(1);
-        await cluster.Lab.PromoteAsync(2);
+        if (isSnapshot)
+            File.Delete(Path.Combine(cluster.Lab.Instances[1].DataDirectory, "standby.signal"));
+        await (isSnapshot ? cluster.Servers.CrashAsync(2) : cluster.Lab.PromoteAsync(2));
         await cluster.Lab.FollowAsync(3, 2);
         await cluster.Servers.RestartAsync(3);
         cluster.Primary = 2;

@@ -54,7 +54,7 @@ public sealed class PromiseTests
         var shape =
             cluster.Members.Count == 3 ? Pick(["star", "star", "star", "cascade", "impostor", "restored"]) : "star";
         keeper.Note(shape);
-        await ArrangeAsync(cluster, shape);
+        await ArrangeAsync(cluster, shape, isSnapshot: seed % 2 == 0);
         foreach (
             var standby in cluster
                 .Standbys.Except(cluster.Cascaded)
@@ -122,13 +122,15 @@ public sealed class PromiseTests
         await ExpectAsync(cluster, "replication-broken: * set max_connections = 120, *did: failover");
     }
 
-    [Fact]
-    public async Task StandbyOnAbandonedTimeline_HasDiverged()
+    [Theory]
+    [InlineData(false, "standby-on-losing-branch: *NotReady*")]
+    [InlineData(true, "replication-broken: * has replayed WAL that node-2 does not have*NotReady*")]
+    public async Task StandbyOfRestoredPrimary_IsNeitherHealthyNorCandidate(bool isSnapshot, string expected)
     {
         await using var cluster = await PromiseCluster.StartAsync(null, 3);
-        await Faults.AbandonTimelineAsync(cluster);
+        await Faults.RestoreAsync(cluster, isSnapshot);
 
-        await ExpectAsync(cluster, "standby-on-losing-branch: *NotReady*");
+        await ExpectAsync(cluster, expected);
     }
 
     [Fact]
@@ -155,7 +157,7 @@ public sealed class PromiseTests
         await cluster.Servers.RunAsync(1, "BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT");
 
         await Faults.WrapAroundAsync(cluster);
-        await BlockedAsync("to avoid wraparound");
+        await BlockedAsync("drop unused replication slots, and run VACUUM in the database postgres");
         Assert.Null(await cluster.CommitAsync(CommitLimit));
 
         async Task BlockedAsync(string reason)
@@ -181,12 +183,12 @@ public sealed class PromiseTests
         Assert.Contains(readiness.Obstacles, obstacle => obstacle.Code == "archive-failing");
     }
 
-    static async Task ArrangeAsync(PromiseCluster cluster, string shape)
+    static async Task ArrangeAsync(PromiseCluster cluster, string shape, bool isSnapshot)
     {
         if (shape is "impostor")
             await Faults.ImpersonateAsync(cluster);
         else if (shape is "restored")
-            await Faults.AbandonTimelineAsync(cluster);
+            await Faults.RestoreAsync(cluster, isSnapshot);
         else if (shape is "cascade")
         {
             await cluster.Lab.FollowAsync(3, 2);
