@@ -21,6 +21,16 @@ internal static class SuccessorObstacles
                 $"{id} would refuse writes: default_transaction_read_only is on.",
                 $"Turn it off on {id}; a standby is read-only without it."
             );
+        if (
+            state.ClosedDatabases is { }
+            || primary.State!.Usage is { ReadOnlyDatabases: { } } or { WrappedDatabase: { } }
+        )
+            yield return new(
+                "would-be-read-only",
+                id,
+                $"{id} would refuse writes like {primary.Id}: the cause is in the catalog, which it replicates.",
+                $"Follow the advice of writes-blocked on {primary.Id}."
+            );
         var followers = FindFollowers(view, primary, candidate.Member);
         if (state.CommitsWaitForStandbys && FindWaitingCommits(candidate.Member, followers, rules) is { } waiting)
             yield return waiting;

@@ -134,6 +134,15 @@ public sealed class PromiseTests
     }
 
     [Fact]
+    public async Task ReadOnlyDatabase_IsObstacleOnStandbyToo()
+    {
+        await using var cluster = await PromiseCluster.StartAsync(null, 2);
+        await Faults.OfCluster["database-read-only"](cluster);
+
+        await ExpectAsync(cluster, "writes-blocked: *AtRisk [would-be-read-only]*");
+    }
+
+    [Fact]
     public async Task SynchronousStandbyNamesCopiedToAll_AreObstacle()
     {
         await using var cluster = await PromiseCluster.StartAsync(null, 3);
