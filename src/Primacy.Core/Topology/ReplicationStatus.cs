@@ -50,7 +50,7 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
                 when state.Lsn > primary.State.Lsn
                     && primary.Newest!.At - member.LastKnown?.LsnAdvancedAt >= SilenceMax => new(
                 false,
-                $"has replayed WAL that {primary.Id} does not have, as after a restore of {primary.Id}"
+                $"has replayed WAL that {primary.Id} does not have"
             ),
             { Upstream.IsStreaming: true } state => Streaming(view, primary, member, state),
             var state => WithoutStream(view, member, primary.State.Lsn.BytesSince(state.Lsn)),

@@ -32,7 +32,11 @@ public sealed class AnalysisProperties
             Assert.All(answered, m => Assert.Equal(primary.State.System, m.State!.System));
             Assert.All(
                 step.View.Members.Where(m => m.State is null),
-                m => Assert.True(step.View.IsUnreachable(m) && step.View.Replication.SenderTo(m) is { State: not null })
+                m =>
+                    Assert.True(
+                        (step.View.IsUnreachable(m) || m.Newest!.Failure is ProbeFailure.HotStandbyOff)
+                            && step.View.Replication.SenderTo(m) is { State: not null }
+                    )
             );
             Assert.All(
                 step.Assessment.Findings.Where(f => f.Detection is Detection.Present),

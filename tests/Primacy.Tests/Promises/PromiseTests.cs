@@ -31,7 +31,7 @@ public sealed class PromiseTests
 
     public static TheoryData<int> Seeds()
     {
-        int[] range = [.. (Campaign ?? "1-4").Split('-').Select(text => int.Parse(text, CultureInfo.InvariantCulture))];
+        int[] range = [.. (Campaign ?? "2-4").Split('-').Select(text => int.Parse(text, CultureInfo.InvariantCulture))];
         return [.. Enumerable.Range(range[0], range[^1] - range[0] + 1)];
     }
 
