@@ -40,7 +40,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
                 Performs planned switchovers and counts notifications. There must be none.
             bench/kubernetes-story [--rounds 5]
                 Measures the detection and the repair of a pod that returns as a second primary.
-            bench/wal [parser|report]
+            bench/wal [parser|report|merge]
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.
             bench/repair [--runs 200] [--first 0] [--jobs 2]
                 Repairs real splits while Primacy, servers and the network fail, and counts what went wrong.

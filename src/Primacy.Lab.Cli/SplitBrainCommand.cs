@@ -26,8 +26,8 @@ internal static class SplitBrainCommand
         """
         Three PostgreSQL servers and a Primacy service with 'repair: protect' are started. Server 1 is killed, server
         2 takes over, and server 1 returns as a primary, with clients that still use it. Primacy detects the split,
-        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. All servers and files
-        are removed at the end.
+        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. Then psql runs the
+        merge script, which puts those rows on server 2. All servers and files are removed at the end.
         """
     );
 
@@ -145,6 +145,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         );
         await UntilAsync(_service.GetIncidentsAsync, open => open.Length == 0, "resolved", cancellation);
         _output.WriteEvent("resolved", "green", "The incident is resolved.");
+        await MergeAsync(stale.Rows, cancellation);
     }
 
     /// <summary>Keeps everything running until it is cancelled.</summary>
@@ -271,6 +272,46 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
             "rejoined",
             "green",
             $"Primacy has run 'primacy rejoin': {Name(Primary)} is a standby of {Name(Promoted)}, and its changes are kept."
+        );
+    }
+
+    /// <summary>Does what an operator does afterwards, and asks the kept primary for the result.</summary>
+    /// <param name="acknowledged">The number of orders that the former primary has confirmed to its clients.</param>
+    async Task MergeAsync(long acknowledged, CancellationToken cancellation)
+    {
+        var rows = new DirectoryInfo(Path.Combine(_service.StateDirectory, "rows"));
+        var name = $"merge.{Name(Primary)}.sql";
+        if (
+            rows.Exists
+            && rows.GetFiles(name, SearchOption.AllDirectories).MaxBy(one => one.LastWriteTimeUtc) is { } script
+        )
+        {
+            if (LabPsql.Find(_lab) is null)
+            {
+                _output.WriteEvent("merge", "yellow", $"psql is not installed, so {name} is not applied.");
+                return;
+            }
+            _output.WriteEvent("merge", "blue", $"The operator runs on {Name(Promoted)}: psql -f {name}");
+            var result = await LabPsql.RunAsync(
+                _lab,
+                Promoted,
+                LabCluster.ShopDatabase,
+                script.FullName,
+                [],
+                cancellation
+            );
+            if (!result.IsSuccess)
+                throw new LabException($"the demonstration failed: {result.StandardError.Trim()}");
+            foreach (var line in result.StandardOutput.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+                _output.WriteDetail(line);
+        }
+        var found = await LabClients.CountAsync(_lab, Promoted, Primary, cancellation);
+        if (found < acknowledged)
+            throw new LabException($"the demonstration failed: {Name(Promoted)} has {found} of {acknowledged} orders");
+        _output.WriteEvent(
+            "MERGED",
+            "green",
+            $"{Name(Promoted)} has all {acknowledged} orders that {Name(Primary)} had acknowledged."
         );
     }
 

@@ -28,10 +28,21 @@ internal sealed class LabClients : IAsyncDisposable
         await using var connection = new NpgsqlConnection(ConnectionString(lab, primary));
         await connection.OpenAsync(cancellationToken);
         await using var create = new NpgsqlCommand(
-            "CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, placed timestamptz DEFAULT now())",
+            "CREATE TABLE IF NOT EXISTS orders "
+                + "(id bigserial PRIMARY KEY, placed timestamptz DEFAULT now(), port int DEFAULT inet_server_port())",
             connection
         );
         await create.ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    /// <summary>Counts the orders on a server that clients have placed on another one.</summary>
+    public static async Task<long> CountAsync(LabCluster lab, int number, int placedOn, CancellationToken cancellation)
+    {
+        await using var connection = new NpgsqlConnection(ConnectionString(lab, number));
+        await connection.OpenAsync(cancellation);
+        await using var count = new NpgsqlCommand("SELECT count(*) FROM orders WHERE port = $1", connection);
+        count.Parameters.Add(new NpgsqlParameter<int> { TypedValue = lab.Instances[placedOn - 1].RealPort });
+        return (long)(await count.ExecuteScalarAsync(cancellation))!;
     }
 
     public static LabClients Start(LabCluster lab, int number, int count, TimeProvider time) =>

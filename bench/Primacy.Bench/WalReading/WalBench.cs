@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using CliWrap;
 using Npgsql;
 using Primacy.Evidence.RowComparison;
 using Primacy.Lab;
@@ -45,14 +46,25 @@ internal sealed class WalBench(LabCluster lab)
         INSERT INTO orders SELECT generate_series(0, 299999), 'open';
         """;
 
+    const string ShopSchema = """
+        CREATE TABLE orders (id bigserial PRIMARY KEY, placed timestamptz DEFAULT now(), note text);
+        CREATE TABLE items (id bigserial PRIMARY KEY, orders int8 REFERENCES orders, price numeric, note text);
+        CREATE INDEX ON items (orders);
+        """;
+
+    const string MatchingItems =
+        "SELECT count(*) FROM items AS i JOIN orders AS o ON (o.id, o.note) = (orders, i.note)";
+
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (arguments is not ([] or ["parser" or "report"]))
+        if (arguments is not ([] or ["parser" or "report" or "merge"]))
             return BenchOptions.Explain();
-        if (arguments is not ["report"])
+        if (arguments is [] or ["parser"])
             await RunAsync(1, bench => bench.MeasureParserAsync());
-        if (arguments is not ["parser"])
+        if (arguments is [] or ["report"])
             await RunAsync(2, bench => bench.MeasureReportAsync());
+        if (arguments is [] or ["merge"])
+            await RunAsync(2, bench => bench.MeasureMergeAsync());
         return 0;
     }
 
@@ -94,12 +106,7 @@ internal sealed class WalBench(LabCluster lab)
 
     async Task MeasureReportAsync()
     {
-        await ExecuteAsync(1, OrdersSchema, "CHECKPOINT");
-        while (
-            !await lab.QueryScalarAsync<bool>(1, "SELECT replay_lsn = pg_current_wal_lsn() FROM pg_stat_replication")
-        )
-            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System);
-        await lab.PromoteAsync(2);
+        await SplitAsync(OrdersSchema);
         await Task.WhenAll(lab.Instances.Select(side => ExecuteAsync(side.Number, ChangeOrders(side.Number))));
         var reader = new DivergenceReader(TimeProvider.System, TimeSpan.FromMinutes(1));
         for (var round = 0; round < ReportRounds; round++)
@@ -117,6 +124,82 @@ internal sealed class WalBench(LabCluster lab)
             );
         }
     }
+
+    /// <summary>The tables are empty at the fork, so that a dump has the same rows as the merge script.</summary>
+    async Task MeasureMergeAsync()
+    {
+        await SplitAsync(ShopSchema, "CREATE DATABASE restored");
+        await ExecuteAsync(1, PlaceOrders(100_000));
+        await ExecuteAsync(2, PlaceOrders(10_000));
+        var directory = Directory.CreateTempSubdirectory("primacy-bench-");
+        try
+        {
+            var (dump, rows) = (Path.Combine(directory.FullName, "dump.sql"), Path.Combine(directory.FullName, "rows"));
+            var source = lab.Instances[0];
+            var dumped = await TimeAsync(() =>
+                new Command(Path.Combine(lab.PostgresDirectory, "pg_dump"))
+                    .WithArguments(["--file", dump, LabPsql.ConnectionOf(source, "postgres")])
+                    .ExecuteAsync()
+            );
+            var restored = await TimeAsync(() => RunScriptAsync("restored", dump));
+            var reader = new DivergenceReader(TimeProvider.System, TimeSpan.FromMinutes(1));
+            var written = await TimeAsync(() =>
+                ExportDirectory.WriteAsync(
+                    rows,
+                    files => reader.ReadAsync([.. lab.Instances.Select(Connect)], files, CancellationToken.None)
+                )
+            );
+            var applied = await TimeAsync(() => RunScriptAsync("postgres", $"{rows}/postgres/merge.{source.Name}.sql"));
+            if (await lab.QueryScalarAsync<long>(2, MatchingItems) != 4 * 110_000)
+                throw new InvalidOperationException("The merge is wrong.");
+            using var process = Process.GetCurrentProcess();
+            Console.WriteLine(
+                $"500000 rows: pg_dump {dumped:F1} s, restore {restored:F1} s; export {written:F1} s "
+                    + $"({written / (dumped + restored):F1} times both), at most {process.PeakWorkingSet64 >> 20} MiB "
+                    + $"resident; merge {applied:F1} s ({applied / (dumped + restored):F1} times both)"
+            );
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+
+        async Task RunScriptAsync(string database, string script)
+        {
+            var result = await LabPsql.RunAsync(lab, 2, database, script, [], CancellationToken.None);
+            if (result.StandardError.Length > 0)
+                throw new InvalidOperationException(result.StandardError);
+        }
+
+        static async Task<double> TimeAsync(Func<Task> run)
+        {
+            var started = Stopwatch.GetTimestamp();
+            await run();
+            return Stopwatch.GetElapsedTime(started).TotalSeconds;
+        }
+    }
+
+    async Task SplitAsync(params string[] statements)
+    {
+        await ExecuteAsync(1, [.. statements, "CHECKPOINT"]);
+        while (
+            !await lab.QueryScalarAsync<bool>(1, "SELECT replay_lsn = pg_current_wal_lsn() FROM pg_stat_replication")
+        )
+            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System);
+        await lab.PromoteAsync(2);
+    }
+
+    /// <summary>Each transaction inserts an order with four items.</summary>
+    static string PlaceOrders(int count) =>
+        $"""
+            DO $$ DECLARE mark text; BEGIN
+            FOR n IN 1..{count} LOOP
+                mark := md5(random()::text);
+                INSERT INTO orders (note) VALUES (mark);
+                INSERT INTO items (orders, price, note) SELECT currval('orders_id_seq'), 9.99, mark FROM generate_series(1, 4);
+                COMMIT;
+            END LOOP; END $$
+            """;
 
     /// <summary>Each side inserts 125,000 rows with the same keys, updates 100,000 and deletes 25,000.</summary>
     static string ChangeOrders(int side) =>

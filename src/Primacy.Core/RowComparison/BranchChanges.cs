@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -30,11 +29,14 @@ internal sealed class BranchChanges
 
     /// <param name="start">Start of reading, at or before the fork.</param>
     /// <param name="fork">The last common position of the branches.</param>
-    /// <param name="sizeMax">The number of row positions that may be kept in memory.</param>
+    /// <param name="sizeMax">The number of changed rows that may be kept in memory.</param>
     public BranchChanges(Lsn start, Lsn fork, int sizeMax) =>
         (_start, Fork, To, _sizeMax) = (start, fork, start, sizeMax);
 
     public Lsn Fork { get; }
+
+    /// <summary>Gets the committed transactions; null if only rows are counted.</summary>
+    public TransactionLog? Log { get; init; }
 
     /// <summary>End of the last record.</summary>
     public Lsn To { get; private set; }
@@ -159,6 +161,8 @@ internal sealed class BranchChanges
             if (file.Number == CatalogFiles.Relations)
                 AddCatalogEntry(id, isNew: operation == HeapRecord.Insert);
         }
+        if (operation == HeapRecord.Delete && HeapRecord.IsMove(main))
+            Log?.AddMove(To);
         if (file.Number != 0 && HeapRecord.TryRead(operation, main, oldBlock, block.Block, out var from, out var to))
             Add(id, file, from, to);
         else
@@ -175,13 +179,12 @@ internal sealed class BranchChanges
         if (count < 0)
             UnreadableRecords++;
         for (var i = 0; i < count; i++)
-        {
-            // A page that was empty is filled from its beginning, and the record does not repeat the numbers.
-            var offset = rows.IsEmpty
-                ? (ushort)(i + 1)
-                : BinaryPrimitives.ReadUInt16LittleEndian(rows[(i * sizeof(ushort))..]);
-            Add(record.TransactionId, file, default, new RowPosition(content.First.Block, offset));
-        }
+            Add(
+                record.TransactionId,
+                file,
+                default,
+                new RowPosition(content.First.Block, HeapRecord.OffsetAt(rows, i))
+            );
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -256,8 +259,10 @@ internal sealed class BranchChanges
             CommitsWithUnknownStart++;
         if (end.DropsFiles)
             RemoveFiles(end, transaction, at);
-        if (transaction is { })
-            _committed.Add(transaction, at);
+        if (transaction is null)
+            return;
+        _committed.Add(transaction, at);
+        Log?.Add(transaction, end);
     }
 
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)

@@ -27,8 +27,23 @@ internal sealed class BranchComparer
             comparer.Compare(database, first, second);
         comparer.CheckFiles(one);
         comparer.CheckFiles(other);
-        return (comparer._tables, comparer._gaps);
+        return (
+            [.. comparer._tables.CountBy(NameOf).Join(comparer._tables, name => name.Key, NameOf, Rename)],
+            comparer._gaps
+        );
+
+        static (string, string, string) NameOf(ComparedTable table) => (table.Database, table.Schema, table.Name);
     }
+
+    /// <summary>A table that the other side has renamed and replaced by a new one gets its name from there.</summary>
+    static ComparedTable Rename(KeyValuePair<(string, string, string), int> uses, ComparedTable table) =>
+        uses.Value > 1 && table.Other.Relation is { } other
+            ? table with
+            {
+                Schema = other.Schema,
+                Name = other.Name,
+            }
+            : table;
 
     /// <summary>Returns the tables of each database that both sides have, as pairs.</summary>
     IEnumerable<(CatalogDatabase, IEnumerable<(CatalogRelation?, CatalogRelation?)>)> Match() =>

@@ -11,7 +11,6 @@ namespace Primacy.RowComparison;
 internal sealed class CommitApplier
 {
     const int BatchSize = 128;
-    const int PositionsPerChange = 2;
 
     /// <summary>The number of empty batches that are kept for the next files.</summary>
     const int SpareBatchesMax = 64;
@@ -19,7 +18,7 @@ internal sealed class CommitApplier
     readonly List<BranchFile> _filesWithBatch = [];
     readonly Stack<List<(RowPosition, RowPosition)>> _spareBatches = [];
 
-    /// <summary>The number of row positions in the files and their batches. Applying a batch never adds any.</summary>
+    /// <summary>The number of changed rows in the files and their batches. Applying a batch never adds any.</summary>
     public long Size { get; private set; }
 
     /// <summary>Adds a transaction. The rows of its files are up to date after <see cref="Flush"/>.</summary>
@@ -56,7 +55,7 @@ internal sealed class CommitApplier
         if (batch.Count == BatchSize)
             ApplyBatch(file);
         batch.Add((from, to));
-        Size += PositionsPerChange;
+        Size++;
     }
 
     List<(RowPosition, RowPosition)> StartBatch(BranchFile file)
@@ -69,7 +68,7 @@ internal sealed class CommitApplier
     {
         var rows = file.Rows;
         var batch = CollectionsMarshal.AsSpan(file.Batch);
-        Size -= rows.Size + PositionsPerChange * batch.Length;
+        Size -= rows.Size + batch.Length;
         _ = Preload(rows, batch);
         foreach (var (from, to) in batch)
         {

@@ -83,8 +83,10 @@ internal sealed record DivergedTable
 
     public required string Name { get; init; }
 
-    /// <summary>Number of rows that existed at the fork and were updated or deleted on several sides.</summary>
-    public required long Conflicts { get; init; }
+    /// <summary>
+    /// Number of rows that existed at the fork and were updated or deleted on several sides; null if WAL is missing.
+    /// </summary>
+    public required long? Conflicts { get; init; }
 
     /// <summary>
     /// Number of unique keys that different rows got on several sides; null if they could not be compared.
@@ -98,7 +100,7 @@ internal sealed record DivergedTable
         var tables = pairs.ToArray();
         return tables[0] with
         {
-            Conflicts = tables.Sum(table => table.Conflicts),
+            Conflicts = tables.All(table => table.Conflicts is { }) ? tables.Sum(table => table.Conflicts) : null,
             ClashingKeys = tables.All(table => table.ClashingKeys is { })
                 ? tables.Sum(table => table.ClashingKeys)
                 : null,

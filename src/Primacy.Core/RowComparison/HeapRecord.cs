@@ -24,8 +24,12 @@ internal static class HeapRecord
     /// <summary>The operation that logs a whole page, as when pages are copied to another file.</summary>
     public const byte FullPage = 0xB0;
 
+    /// <summary>The offset of the flags in the main data of updates and deletes.</summary>
+    public const int FlagsAt = 7;
+
     /// <summary>The page was empty before the operation.</summary>
     const byte InitializesPage = 0x80;
+    const byte MovesToPartition = 0x10;
     const int OffsetsAt = 4;
     const int OldOffsetAt = 4;
     const int NewOffsetAt = 12;
@@ -56,6 +60,16 @@ internal static class HeapRecord
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     static RowPosition ReadPosition(uint block, ReadOnlySpan<byte> main, int at) =>
         new(block, BinaryPrimitives.ReadUInt16LittleEndian(main.Slice(at, sizeof(ushort))));
+
+    /// <summary>Returns whether a delete is half of an update that moves the row to another partition.</summary>
+    public static bool IsMove(ReadOnlySpan<byte> main) =>
+        main.Length > FlagsAt && (main[FlagsAt] & MovesToPartition) != 0;
+
+    /// <summary>Returns an item of the result of <see cref="ReadOffsets"/>.</summary>
+    public static ushort OffsetAt(ReadOnlySpan<byte> offsets, int index) =>
+        offsets.IsEmpty
+            ? (ushort)(index + 1)
+            : BinaryPrimitives.ReadUInt16LittleEndian(offsets[(index * sizeof(ushort))..]);
 
     /// <summary>
     /// Returns the numbers of rows that were inserted into one page; none if the page was empty before, where they

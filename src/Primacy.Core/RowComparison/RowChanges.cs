@@ -67,8 +67,8 @@ internal sealed class RowChanges
 
     public bool IsEmpty => Size == 0;
 
-    /// <summary>The number of positions that are kept in memory.</summary>
-    public int Size => InsertedCount + 2 * UpdatedCount + DeletedCount;
+    /// <summary>The number of changed rows.</summary>
+    public int Size => InsertedCount + UpdatedCount + DeletedCount;
 
     /// <summary>
     /// The present position, or <see cref="Deleted"/>, by the one at the fork. It is built when needed, since a row may

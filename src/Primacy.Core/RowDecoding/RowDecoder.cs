@@ -5,15 +5,14 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace Primacy.RowDecoding;
 
 /// <summary>
-/// The second pass over a recorded branch: finds the stored form of each row that a committed transaction changed. See
-/// access/heapam_xlog.h of PostgreSQL.
+/// Finds the stored form of the rows that WAL records change. See access/heapam_xlog.h of PostgreSQL.
 /// </summary>
 /// <remarks>
 /// A record has the new row, but leaves out what it shares with the old one. So rows are remembered, from records and
 /// from the page images that follow each checkpoint. They begin at t_infomask2, as in records.
 /// </remarks>
-/// <param name="files">The files whose rows are needed.</param>
-internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile> files)
+/// <param name="isNeeded">Selects the pages whose rows are needed, by file and block.</param>
+internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
 {
     /// <summary>The size of t_infomask2, t_infomask and t_hoff.</summary>
     public const int RowHeaderBytes = 5;
@@ -32,6 +31,20 @@ internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile>
     public static int FindData(ReadOnlySpan<byte> row) => row[RowHeaderBytes - 1] - SkippedBytes;
 
     /// <summary>Returns the committed changes of a record.</summary>
+    public List<StoredChange> Decode(in WalRecord record, BranchSurvey survey)
+    {
+        var changes = Decode(record);
+        return survey.Commits.TryGetValue(record.TransactionId, out var commit)
+            ? changes.ConvertAll(change => change with { Commit = commit })
+            : [];
+    }
+
+    /// <summary>Returns the row at a position after the last record; null if it is not known.</summary>
+    public byte[]? Find(RelationFile file, RowPosition position) => _rows.GetValueOrDefault((file, position));
+
+    public void Forget(RelationFile file, uint block) => Remember(new BlockReference(file, 0, block, 0), null);
+
+    /// <summary>Returns the changes of a record.</summary>
     public List<StoredChange> Decode(in WalRecord record)
     {
         if (_rememberedBytes > RememberedBytesMax)
@@ -40,18 +53,18 @@ internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile>
         var content = WalRecordContent.Of(record);
         if (!record.IsComplete || content.Relation == 0)
             return changes;
-        var blocks = files.Contains(content.First.File) ? BlockContent.Of(record) : [];
-        foreach (var block in blocks.Where(block => block.Image.Length > 0 && block.Reference.Fork == 0))
+        var blocks = IsNeeded(content.First) || IsNeeded(content.Second) ? BlockContent.Of(record) : [];
+        foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
             Remember(block.Reference, block.RestorePage(record.Format));
         var operation = record.Operation & HeapRecord.Operations;
         if (record.ResourceManager is ResourceManager.Heap2 && operation == HeapRecord.MultiInsert)
             AddInserted(record, content, blocks.FirstOrDefault(), changes);
         else if (record.ResourceManager is ResourceManager.Heap)
             AddChanged(operation, content, blocks.FirstOrDefault(), changes);
-        if (!survey.Commits.TryGetValue(record.TransactionId, out var commit))
-            changes.Clear();
-        return changes.ConvertAll(change => change with { Commit = commit });
+        return changes;
     }
+
+    bool IsNeeded(BlockReference block) => block.Fork == 0 && isNeeded(block.File, block.Block);
 
     void AddChanged(int operation, in WalRecordContent content, BlockContent? block, List<StoredChange> changes)
     {
@@ -67,7 +80,11 @@ internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile>
         }
         var isInsert = operation == HeapRecord.Insert;
         if (block is { Data.Length: > 0 })
-            Remember(file, to, isInsert ? block.Data : Assemble(block.Data, flags: content.Main[7], old));
+            Remember(
+                file,
+                to,
+                isInsert ? block.Data : Assemble(block.Data, flags: content.Main[HeapRecord.FlagsAt], old)
+            );
         var row = _rows.GetValueOrDefault((file, to));
         changes.Add(new(file, isInsert ? RowOperation.Insert : RowOperation.Update, old, row));
     }
@@ -77,7 +94,7 @@ internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile>
         var offsets = HeapRecord.ReadOffsets(record, content.Main, out var count);
         for (var (i, at) = (0, 0); i < count; i++)
         {
-            var offset = offsets.IsEmpty ? (ushort)(i + 1) : ReadUInt16LittleEndian(offsets[(2 * i)..]);
+            var offset = HeapRecord.OffsetAt(offsets, i);
             var (file, position) = (content.First.File, new RowPosition(content.First.Block, offset));
             if (block is { Data: [_, ..] data })
             {
@@ -122,7 +139,7 @@ internal sealed class RowDecoder(BranchSurvey survey, IReadOnlySet<RelationFile>
     {
         if (_rows.Remove((file, position), out var former))
             _rememberedBytes -= former.Length + BytesPerEntry;
-        if (row is null)
+        if (row is null || !isNeeded(file, position.Block))
             return;
         _rows.Add((file, position), row);
         _rememberedBytes += row.Length + BytesPerEntry;

@@ -175,6 +175,12 @@ internal readonly record struct TransactionBaseline(uint? Next, bool IsFresh)
             _ => null,
         };
 
+    /// <summary>Returns the position at which a checkpoint began; null for other records.</summary>
+    public static Lsn? FindCheckpoint(in WalRecord record) =>
+        record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint or OnlineCheckpoint }
+            ? Redo(record)
+            : null;
+
     /// <summary>A checkpoint contains the next transaction ID as of its start, not of the time it is written.</summary>
     static Lsn? Redo(in WalRecord record) =>
         BinaryPrimitives.TryReadUInt64LittleEndian(WalRecordContent.Of(record).Main, out var redo)

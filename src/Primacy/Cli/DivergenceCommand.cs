@@ -45,6 +45,14 @@ internal static class DivergenceCommand
         HelpName = "DIR",
     };
 
+    static readonly Option<string[]> Add = new("--add")
+    {
+        Description =
+            "Let the merge scripts of the export add up the changes of both sides to this column, such as a balance. "
+            + "May be repeated.",
+        HelpName = "TABLE.COLUMN",
+    };
+
     static readonly HelpSection Examples = new(
         "Examples",
         """
@@ -53,7 +61,9 @@ internal static class DivergenceCommand
         primacy divergence orders --config /etc/primacy.yaml --output json
             Read the servers directly, and print the result as JSON.
         primacy divergence 'host=db1,db2,db3 user=primacy' --export orders-split
-            Write the changed rows as JSON lines and SQL, too.
+            Write the changed rows as JSON lines, and a script for each database and side that merges them.
+        psql -h db2 -d shop -v dry_run=1 -f orders-split/shop/merge.db1.sql
+            Rehearse carrying the transactions of db1 to db2. Without '-v dry_run=1' they are applied.
         primacy divergence orders --at orders/multiple-primaries/20260301T031200.000Z
             Show what was recorded during an earlier incident.
         """
@@ -83,6 +93,7 @@ internal static class DivergenceCommand
             At,
             Config,
             Export,
+            Add,
             SharedOptions.Timeout,
             ServiceConnection.Options,
             SharedOptions.Output,
@@ -109,6 +120,19 @@ internal static class DivergenceCommand
             result.AddError("--timeout requires a CONNINFO or --config, because a service has its own");
         if (result.GetValue(Export) is "")
             result.AddError("--export requires the name of a new directory, got ''");
+        ValidateAdded(result, isConnection || hasFile);
+    }
+
+    static void ValidateAdded(CommandResult result, bool hasServers)
+    {
+        var columns = result.GetResult(Add)?.Tokens.Select(token => token.Value).ToArray() ?? [];
+        if (columns.Length > 0 && (!hasServers || result.GetValue(Export) is null))
+            result.AddError(
+                "--add requires --export, and a CONNINFO or --config. Any merge script also takes "
+                    + "'psql -v add=TABLE.COLUMN'"
+            );
+        foreach (var column in columns.Where(column => !column.Trim('.').Contains('.', StringComparison.Ordinal)))
+            result.AddError($"--add requires TABLE.COLUMN or SCHEMA.TABLE.COLUMN, got '{column}'");
     }
 
     /// <summary>The name of a cluster contains no equals sign and no colon.</summary>
@@ -181,6 +205,7 @@ internal static class DivergenceCommand
         var reader = new DivergenceReader(services.Time, ServerTimeout)
         {
             FindRecording = new SplitStore(options.StateDirectory, options.Splits).Find,
+            Added = [.. (arguments.GetValue(Add) ?? []).SelectMany(columns => columns.Split(','))],
         };
         var servers = await FindServersAsync(cluster, snapshot.View, reader, cancellation);
         if (servers.Count < 2)
@@ -192,6 +217,11 @@ internal static class DivergenceCommand
             var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             error.WriteLine($"primacy: the {rows} are in {Path.GetFullPath(path)}");
+            if (Directory.EnumerateFiles(path, "merge.*.sql", SearchOption.AllDirectories).Any())
+                error.WriteLine(
+                    "primacy: to rehearse a merge, run on the kept primary: "
+                        + $"psql -d DATABASE -v dry_run=1 -f {Path.Join(path, "DATABASE", "merge.LOSER.sql")}"
+                );
             return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -7,6 +7,9 @@ namespace Primacy.Cli;
 /// <summary>Prints a divergence report for a terminal.</summary>
 internal static class DivergenceOutput
 {
+    /// <summary>A report on more tables begins with their totals.</summary>
+    const int TablesWithoutSummaryMax = 20;
+
     public static void Write(ConsoleOutput screen, RowComparisonReport report, DivergenceSource source)
     {
         var instances = report.Sides.Select(side => ConsoleOutput.Sanitize(side.Instance)).ToArray();
@@ -29,6 +32,8 @@ internal static class DivergenceOutput
                     $"  Counted at {report.At:yyyy-MM-dd HH:mm:ss} UTC. Later changes are not included."
                 )
             );
+        if (report.Tables.Count > TablesWithoutSummaryMax)
+            screen.Section("Summary:", [.. Summarize(report)]);
         if (report.Tables.Count > 0)
         {
             screen.Line();
@@ -62,6 +67,27 @@ internal static class DivergenceOutput
         );
     }
 
+    static IEnumerable<string> Summarize(RowComparisonReport report)
+    {
+        foreach (var side in report.Tables.SelectMany(table => table.Sides).GroupBy(side => side.Instance))
+        {
+            var (inserted, updated) = (side.Sum(one => one.Inserted), side.Sum(one => one.Updated));
+            var total = new DivergedTableSideReport(side.Key, null, inserted, updated, side.Sum(one => one.Deleted));
+            var tables = side.Count(one => DivergenceSummary.Describe(one).Length > 0);
+            yield return tables == 0
+                ? $"{side.Key}: no changes"
+                : $"{side.Key}: {Describe(total)} in {HumanReadable.Count(tables, "table")}";
+        }
+        yield return Total("Conflicts", [.. report.Tables.Select(table => table.Conflicts)]);
+        yield return Total("Clashing keys", [.. report.Tables.Select(table => table.ClashingKeys)]);
+
+        static string Total(string label, long?[] counts) =>
+            counts.All(count => count is null)
+                ? $"{label}: unknown"
+                : $"{label}: {(counts.Contains(null) ? "at least " : "")}{counts.Sum()} in "
+                    + HumanReadable.Count(counts.Count(count => count > 0), "table");
+    }
+
     /// <summary>A connection string is not repeated, because it may contain a password.</summary>
     static string[] ExportAdvice(DivergenceSource source, string command) =>
         source switch
@@ -79,7 +105,7 @@ internal static class DivergenceOutput
         [
             $"{table.Database}: {table.Schema}.{table.Table}",
             .. sides.Select(side => Describe(table.Sides.FirstOrDefault(one => one.Instance == side.Instance))),
-            Number(table.Conflicts),
+            table.Conflicts is { } conflicts ? Number(conflicts) : "unknown",
             table.ClashingKeys is { } keys ? Number(keys) : "unknown",
         ];
 

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using Primacy.RowComparison;
 
@@ -6,18 +7,40 @@ namespace Primacy.Postgres;
 /// <summary>Quotes names and values for SQL.</summary>
 internal static class SqlText
 {
-    public static string QuoteName(CatalogRelation table) =>
-        $"{QuoteIdentifier(table.Schema)}.{QuoteIdentifier(table.Name)}";
+    static readonly SearchValues<char> SpecialInCopy = SearchValues.Create("\\\t\n\r");
+
+    public static string QuoteName(CatalogRelation table) => QuoteName(table.Schema, table.Name);
+
+    public static string QuoteName(string schema, string name) => $"{QuoteIdentifier(schema)}.{QuoteIdentifier(name)}";
 
     public static string QuoteIdentifier(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 
-    /// <summary>Returns a literal for standard_conforming_strings, in which backslashes have no meaning.</summary>
+    /// <summary>Returns a literal that means the same with and without standard_conforming_strings.</summary>
     public static string QuoteLiteral(string? value) =>
-        value is null ? "NULL" : $"'{value.Replace("'", "''", StringComparison.Ordinal)}'";
+        value?.Replace("'", "''", StringComparison.Ordinal) is not { } text ? "NULL"
+        : text.Contains('\\', StringComparison.Ordinal) ? $"E'{text.Replace(@"\", @"\\", StringComparison.Ordinal)}'"
+        : $"'{text}'";
+
+    public static string ArrayOf(IEnumerable<string> values, string type) =>
+        $"ARRAY[{string.Join(", ", values.Select(QuoteLiteral))}]::{type}[]";
+
+    /// <summary>Returns a value in the text format of COPY.</summary>
+    public static string CopyValue(string? value) =>
+        value is null ? @"\N"
+        : !value.AsSpan().ContainsAny(SpecialInCopy) ? value
+        : new StringBuilder(value)
+            .Replace(@"\", @"\\")
+            .Replace("\t", @"\t")
+            .Replace("\n", @"\n")
+            .Replace("\r", @"\r")
+            .ToString();
 
     /// <summary>Returns a comment on one line, whatever the text contains.</summary>
-    public static string Comment(string text) =>
-        $"-- {string.Concat(text.Select(letter => char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter))}";
+    public static string Comment(string text) => $"-- {ToSingleLine(text)}";
+
+    /// <summary>Replaces line breaks and other control characters, which names may contain.</summary>
+    public static string ToSingleLine(string text) =>
+        string.Concat(text.Select(letter => char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter));
 
     /// <summary>Returns a literal of positions, which consist of digits and need no escapes.</summary>
     public static string TidArray(IEnumerable<string> positions)

@@ -15,7 +15,7 @@ internal static class DivergenceSummary
         if (report is null)
             return [];
         var lines = report
-            .Tables.OrderByDescending(table => table.Conflicts + (table.ClashingKeys ?? 0))
+            .Tables.OrderByDescending(table => (table.Conflicts ?? 0) + (table.ClashingKeys ?? 0))
             .ThenByDescending(table => table.Sides.Sum(side => side.Inserted + side.Updated + side.Deleted))
             .Take(TablesMax)
             .Select(Describe)
@@ -62,7 +62,7 @@ internal static class DivergenceSummary
             .Select(side => $"{side.Instance} {side.Changes}")
             .ToList();
         if (table.Conflicts > 0)
-            parts.Add(HumanReadable.Count(table.Conflicts, "conflict"));
+            parts.Add(HumanReadable.Count(table.Conflicts.Value, "conflict"));
         if (table.ClashingKeys > 0)
             parts.Add(HumanReadable.Count(table.ClashingKeys.Value, "clashing key"));
         return $"{table.Database}, {table.Schema}.{table.Table}: {string.Join("; ", parts)}.";

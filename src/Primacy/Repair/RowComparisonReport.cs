@@ -92,8 +92,8 @@ internal sealed record DivergedTableReport
 
     public required string Table { get; init; }
 
-    /// <summary>Number of rows that several sides have updated or deleted.</summary>
-    public required long Conflicts { get; init; }
+    /// <summary>Number of rows that several sides have updated or deleted; null if WAL is missing.</summary>
+    public required long? Conflicts { get; init; }
 
     /// <summary>Number of unique keys that several sides gave to different rows; null if not compared.</summary>
     public required long? ClashingKeys { get; init; }

@@ -106,7 +106,29 @@ public sealed class BranchChangesTests
         _wal.Commit(11);
         _wal.Commit(10);
 
-        Assert.Equal(1, Read().Files[File].Rows.InsertedCount);
+        var changes = Read();
+
+        Assert.Equal(1, changes.Files[File].Rows.InsertedCount);
+        Assert.Equal(0, changes.Log!.Files[File].Find(changes.Files[File].Rows.Present.Single().At)?.Transaction);
+        Assert.Equal(1, changes.Log.FindGroup(1));
+    }
+
+    [Fact]
+    public void Transactions_that_share_rows_form_a_group()
+    {
+        foreach (var id in (uint[])[10, 11, 12])
+        {
+            Insert(id, (ushort)id);
+            _wal.Commit(id);
+        }
+        Delete(13, 12);
+        Delete(13, 10);
+        _wal.Commit(13);
+
+        var log = Read().Log!;
+
+        Assert.Equal([10u, 11u, 12u, 13u], log.Transactions.Select(transaction => transaction.Id));
+        Assert.Equal([0, 1, 0, 0], Enumerable.Range(0, 4).Select(log.FindGroup));
     }
 
     [Fact]
@@ -186,12 +208,13 @@ public sealed class BranchChangesTests
         var changes = Read(sizeMax: sizeMax);
 
         Assert.Equal((false, 1000L, 0), (changes.IsOverLimit, changes.Commits, changes.Files[File].Rows.Size));
+        Assert.Equal(sizeMax < 1000, changes.Log!.IsFull);
     }
 
     [Fact]
-    public void Updated_rows_count_twice_towards_the_limit()
+    public void Updated_rows_count_once_towards_the_limit()
     {
-        for (byte row = 10; row < 14; row++)
+        for (byte row = 10; row < 16; row++)
         {
             Add(HeapRecord.HotUpdate, row, [0, 0, 0, 0, row, .. new byte[7], (byte)(row + 100)]);
             _wal.Commit(row);
@@ -199,7 +222,7 @@ public sealed class BranchChangesTests
 
         var changes = Read(sizeMax: 4);
 
-        Assert.Equal((true, 2L), (changes.IsOverLimit, changes.Commits));
+        Assert.Equal((true, 4L), (changes.IsOverLimit, changes.Commits));
     }
 
     [Fact]
@@ -245,7 +268,7 @@ public sealed class BranchChangesTests
     BranchChanges Read(Lsn? fork = null, int sizeMax = 100, TransactionSnapshot? snapshot = null)
     {
         var reader = new WalReader(_wal.Start);
-        var changes = new BranchChanges(_wal.Start, fork ?? _wal.Start, sizeMax);
+        var changes = new BranchChanges(_wal.Start, fork ?? _wal.Start, sizeMax) { Log = new(sizeMax) };
         if (snapshot is { })
             changes.RestrictTo(File.Database, snapshot);
         WalReaderExtensions.Feed(reader, _wal.Bytes);

@@ -36,7 +36,7 @@ public sealed class DivergenceCommandTests : IDisposable
         await lab.StartAsync(1, Cancellation);
         AssertRun(0, "1 inserted", await RunAsync(lab, lab.Password, "--export", _directory["rows/"]));
         Assert.Equal([_directory["rows"]], Directory.GetDirectories(_directory.Path));
-        Assert.Equal(2, Directory.GetFiles(_directory["rows/postgres"]).Length);
+        Assert.Equal(3, Directory.GetFiles(_directory["rows/postgres"]).Length);
     }
 
     [Fact]
@@ -86,13 +86,26 @@ public sealed class DivergenceCommandTests : IDisposable
         Assert.DoesNotContain(servers.Lab.Password, counted.ToString(), StringComparison.Ordinal);
         AssertRun(0, "1 inserted", exported);
         var rows = Assert.Single(Directory.GetFiles(_directory["rows/postgres"], "*.jsonl"));
-        Assert.Equal(["""{"change":"insert","new":{"x":4711}}"""], await File.ReadAllLinesAsync(rows, Cancellation));
+        Assert.StartsWith(
+            $$"""{"change":"insert","new":{"x":4711},"transaction":{{await servers.QueryAsync(1, "SELECT xmin::text FROM t")}},""",
+            Assert.Single(await File.ReadAllLinesAsync(rows, Cancellation)),
+            StringComparison.Ordinal
+        );
+
+        Assert.DoesNotContain("Summary:", counted.Out, StringComparison.Ordinal);
+        await servers.RunAsync(
+            1,
+            string.Concat(Enumerable.Range(0, 20).Select(n => $"CREATE TABLE t{n} AS SELECT 1;"))
+        );
+        AssertRun(0, ": 21 inserted in 21 tables", await RunDirectlyAsync(connection, "--timeout", "30s"));
     }
 
     [Theory]
     [InlineData("name of a new directory", "orders", "-c", "x", "--export", "")]
     [InlineData("--export requires --config FILE, or a CONNINFO", "orders", "--export", "rows")]
     [InlineData("cannot be combined with a CONNINFO", "host=db1,db2", "-c", "x")]
+    [InlineData("--add requires --export", "host=db1,db2", "--add", "accounts.balance")]
+    [InlineData("got 'balance'", "host=db1,db2", "--export", "rows", "--add", "balance")]
     [InlineData("--timeout requires", "orders", "--timeout", "5s")]
     [InlineData("--at requires a service", "postgresql://db1,db2/", "--at", "x")]
     public async Task Divergence_InvalidArguments_AreRejected(string message, params string[] arguments) =>

@@ -101,11 +101,11 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
     public async Task<string> QueryAsync(int number, string sql) =>
         await lab.QueryScalarAsync<string>(number, sql, Cancellation) ?? "";
 
-    public async Task<NpgsqlConnection> ConnectAsync(int number)
+    public async Task<NpgsqlConnection> ConnectAsync(int number, string database = "postgres")
     {
         var instance = lab.Instances[number - 1];
         var connection = new NpgsqlConnection(
-            $"Host={instance.SocketDirectory};Port={instance.RealPort};Username=postgres;Pooling=false"
+            $"Host={instance.SocketDirectory};Port={instance.RealPort};Username=postgres;Database={database};Pooling=false"
         );
         await connection.OpenAsync(Cancellation);
         return connection;

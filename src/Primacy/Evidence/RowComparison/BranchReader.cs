@@ -1,48 +1,59 @@
 using Primacy.Analysis;
 using Primacy.Postgres;
 using Primacy.RowComparison;
+using Primacy.RowDecoding;
 using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Evidence.RowComparison;
 
 /// <summary>Reads the WAL that one side has written since the fork.</summary>
-internal sealed class BranchReader(ComparedServer server, int sizeMax)
+/// <param name="logsTransactions">True to keep the transaction of each change, as an export needs it.</param>
+internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logsTransactions)
 {
     /// <summary>How far to go back before the fork for transactions that were in progress there.</summary>
     const ulong BytesBeforeForkMax = 1 << 30;
 
     readonly List<string> _gaps = [];
     WalReader _reader = null!;
+    Lsn _start;
 
     public InstanceId Instance => server.Instance;
 
     public ConnectionSettings Settings => server.Settings;
 
+    public WalServerInfo Server => server.Info!;
+
     public BranchChanges Changes { get; private set; } = null!;
+
+    /// <summary>True if every change since the fork is known.</summary>
+    public bool IsComplete => !FindGaps().Any();
 
     /// <summary>Reads the WAL that the server has flushed so far.</summary>
     /// <param name="fork">The last common position of the sides.</param>
-    /// <param name="available">The start of a segment that the server still had a moment ago.</param>
+    /// <param name="available">The start of a segment that the server had a moment ago; null for its last.</param>
     /// <param name="cancellation">Ends reading with an exception.</param>
-    public async Task ReadAsync(Lsn fork, Lsn available, CancellationToken cancellation)
+    public async Task ReadAsync(Lsn fork, Lsn? available, CancellationToken cancellation)
     {
         var segment = server.Info!.SegmentBytes;
         var start = new Lsn(fork.Value - fork.Value % segment);
-        var (step, isLast, readable) = (segment, false, available);
+        var readable = available ?? new Lsn(Server.FlushedLsn.Value - Server.FlushedLsn.Value % segment);
+        var (step, isLast, oldest) = (segment, false, segment);
         while (await TryReadAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
         {
             if (result == ReadResult.NeedsEarlierStart)
-            {
                 readable = start;
-                start = new Lsn(Math.Max(start.Value - Math.Min(step, start.Value), segment));
-                step *= 2;
-                isLast = start.Value == segment || fork.BytesSince(start) >= BytesBeforeForkMax;
-            }
             else if (isLast && start == readable)
                 throw new InvalidDataException($"its WAL from {start} on was removed while it was read");
             else
-                (start, isLast) = (readable, true);
+                // The last step may have skipped WAL that is still there.
+                (oldest, step) = (
+                    readable > fork ? readable.Value : Math.Min(start.Value + segment, readable.Value),
+                    segment
+                );
+            start = new Lsn(Math.Max(readable.Value - Math.Min(step, readable.Value), oldest));
+            step *= 2;
+            isLast = start.Value == oldest || fork.BytesSince(start) >= BytesBeforeForkMax;
         }
         if (start > fork)
             _gaps.Add($"{Instance} has already removed its WAL between {fork} and {start}.");
@@ -54,6 +65,39 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax)
         Changes.RestrictTo(session.Oid, session.Snapshot);
         server.ExtendTo(session.SnapshotLsn);
         await ReadOnAsync(isLast: true, cancellation);
+    }
+
+    /// <summary>
+    /// Reads the WAL again for versions of rows. The image of their page may be as old as the last checkpoint before
+    /// the fork, so reading starts earlier and earlier while any is missing.
+    /// </summary>
+    /// <param name="begin">Returns a replay of the versions that are still missing.</param>
+    public async Task ReplayAsync(Func<RowReplay> begin, CancellationToken cancellation)
+    {
+        var segment = Server.SegmentBytes;
+        // In segments before the start: the farthest that was read, and the nearest that is known to be missing.
+        var (read, missing) = (-1L, (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment) + 1);
+        while (read + 1 < missing && server.Error is null && begin() is { IsDone: false } replay)
+        {
+            var back = Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
+            var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
+            try
+            {
+                while (!replay.IsDone && reader.Error is null && await server.ReadIntoAsync(reader, cancellation))
+                    replay.AddAll(reader);
+                read = replay.HasCheckpoint ? missing : back;
+            }
+            catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
+            {
+                missing = back;
+            }
+            catch (Exception e) when (e is IndexOutOfRangeException or ArgumentException)
+            {
+                // The server was built with another size of pages. The versions stay unknown.
+                read = missing;
+            }
+            await server.StopStreamAsync();
+        }
     }
 
     /// <summary>Returns what could not be read, one sentence each.</summary>
@@ -76,7 +120,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax)
     async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)
     {
         await server.StopStreamAsync();
-        (Changes, _reader) = (new BranchChanges(start, fork, sizeMax), new WalReader(start));
+        Changes = new BranchChanges(start, fork, sizeMax) { Log = logsTransactions ? new(sizeMax) : null };
+        (_start, _reader) = (start, new WalReader(start));
         try
         {
             return await ReadOnAsync(isLast, cancellation);

@@ -12,6 +12,7 @@ internal sealed class ChangeFiles : IDisposable
 {
     /// <summary>The settings with which values were read.</summary>
     const string Settings = """
+        \set ON_ERROR_STOP on
         SET client_encoding = 'UTF8';
         SET standard_conforming_strings = on;
         SET datestyle = 'ISO, YMD';
@@ -20,6 +21,7 @@ internal sealed class ChangeFiles : IDisposable
         """;
 
     readonly ExportFile _json;
+    readonly ExportedTable _from;
     readonly RowSource _source;
     readonly RowSource _target;
     readonly RowStatements _statements;
@@ -29,37 +31,45 @@ internal sealed class ChangeFiles : IDisposable
 
     /// <param name="directory">The directory of the database.</param>
     /// <param name="from">The side that changed the rows.</param>
+    /// <param name="conflicts">The number of rows that both sides have changed.</param>
     /// <param name="clashes">The number of clashing keys.</param>
-    public ChangeFiles(ExportDirectory directory, string table, ExportedTable from, ExportedTable to, int clashes)
+    public ChangeFiles(
+        ExportDirectory directory,
+        string table,
+        ExportedTable from,
+        ExportedTable to,
+        int conflicts,
+        int clashes
+    )
     {
-        var name = $"{table}.{from.Side}";
-        (_source, _target) = (from.Rows!, to.Rows ?? from.Rows!);
+        var name = $"{table}.{from.Side.Name}";
+        (_from, _source, _target) = (from, from.Rows!, to.Rows ?? from.Rows!);
         _statements = new RowStatements(_source, _target);
         _json = new ExportFile(directory, name, "jsonl");
         if (from.Changes.Relation is { Schema: "pg_catalog" })
             return;
         _sql = new ExportFile(directory, name, "sql");
-        foreach (var line in Explain(table, from, to, clashes))
+        foreach (var line in Explain(table, from, to, conflicts, clashes))
             _sql.WriteLine(SqlText.Comment(line));
         _sql.WriteLine(Settings);
     }
 
-    public void Insert(string?[] row)
+    public void Insert(RowHistory? history, string?[] row)
     {
-        WriteJson("insert", null, row);
+        WriteJson(history, "insert", null, row);
         _sql?.WriteLine(_statements.Insert(row));
     }
 
-    public void Update(string?[] old, string?[] row)
+    public void Update(RowHistory? history, string?[] old, string?[] row)
     {
-        WriteJson("update", old, row);
+        WriteJson(history, "update", old, row);
         if (_statements.Update(old, row) is { } statement)
             _sql?.WriteLine(statement);
     }
 
-    public void Delete(string?[] old)
+    public void Delete(RowHistory? history, string?[] old)
     {
-        WriteJson("delete", old, null);
+        WriteJson(history, "delete", old, null);
         _sql?.WriteLine(_statements.Delete(old));
     }
 
@@ -76,37 +86,27 @@ internal sealed class ChangeFiles : IDisposable
     }
 
     /// <summary>Returns what a person must know before running the statements.</summary>
-    IEnumerable<string> Explain(string table, ExportedTable from, ExportedTable to, int clashes)
+    IEnumerable<string> Explain(string table, ExportedTable from, ExportedTable to, int conflicts, int clashes)
     {
-        yield return $"Changes of {from.Side} to {table}, for {to.Side}. Review them first.";
-        yield return $"A statement changes nothing if the row on {to.Side} has other values by now.";
+        yield return $"Changes of {from.Side.Name} to {table}, for {to.Side.Name}. Review them first.";
+        yield return $"A statement changes nothing if the row on {to.Side.Name} has other values by now.";
+        yield return "This file ignores transactions, foreign keys, cascades and sequences.";
+        yield return $"To carry the changes over, use {ExportDirectory.Escape($"merge.{from.Side.Name}")}.sql instead.";
+        if (conflicts > 0)
+            yield return $"Left out: {HumanReadable.Count(conflicts, "row")} that both sides changed; see the conflicts.";
         if (to.Rows is null)
-            yield return $"{to.Side} does not have this table. Create it first.";
+            yield return $"{to.Side.Name} does not have this table. Create it first.";
         if (from.Changes.Kind is TableChangeKind.Truncated)
-            yield return $"{from.Side} has truncated this table. These statements only insert its new rows.";
+            yield return $"{from.Side.Name} has truncated this table. These statements only insert its new rows.";
         foreach (var column in _statements.MissingColumns)
-            yield return $"{to.Side} does not have the column {column}. Add it, or use its former name in this file.";
+            yield return $"{to.Side.Name} does not have the column {column}. Add it, or use its former name in this file.";
         if (clashes == 0)
             yield break;
         yield return $"{HumanReadable.Count(clashes, "key")} {(clashes == 1 ? "belongs" : "belong")} to another row on "
-            + $"{to.Side}; see the conflicts.";
+            + $"{to.Side.Name}; see the conflicts.";
         yield return "Rows of other tables that refer to such a key would then refer to the wrong row.";
     }
 
-    void WriteJson(string operation, string?[]? old, string?[]? row) =>
-        _json.WriteLine(
-            RowJson.Write(json =>
-            {
-                json.WriteString("change", operation);
-                if (old is { })
-                    RowJson.WriteRow(json, "old", _target.Columns, old);
-                if (row is { })
-                    RowJson.WriteRow(json, "new", _source.Columns, row);
-            })
-        );
+    void WriteJson(RowHistory? history, string change, string?[]? old, string?[]? row) =>
+        _json.WriteLine(RowJson.WriteChange(change, (_target, old), (_source, row), _from.FindTransaction(history)));
 }
-
-/// <summary>A table on one side of an export.</summary>
-/// <param name="Changes">Its changes on this side.</param>
-/// <param name="Rows">Reads its rows; null if this side does not have the table.</param>
-internal sealed record ExportedTable(string Side, TableChanges Changes, RowSource? Rows);

@@ -24,6 +24,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
         SET LOCAL timezone = 'UTC';
         SET LOCAL bytea_output = 'hex';
         SET LOCAL extra_float_digits = 1;
+        SET LOCAL constraint_exclusion = off;
         SET LOCAL lock_timeout = '1s';
         SET LOCAL max_parallel_workers_per_gather = 0;
         SET LOCAL idle_in_transaction_session_timeout = '10min';
@@ -61,6 +62,26 @@ internal sealed class DatabaseSession : IAsyncDisposable
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           JOIN pg_database AS d ON d.datname = current_database()
          WHERE c.relkind IN ('r', 't', 'm') AND c.relpersistence <> 't'
+        """;
+
+    /// <summary>
+    /// The planner evaluates the constant parts of a table's indexes and statistics objects, and of the checks of their
+    /// domains. Roles that have all rights of Primacy's role gain nothing by that.
+    /// </summary>
+    const string ForeignFunctionsSql = """
+        WITH RECURSIVE used (relation, class, object) AS (
+            SELECT indrelid, 'pg_class'::regclass::oid, indexrelid FROM pg_index
+             WHERE num_nonnulls(indexprs, indpred) > 0
+            UNION SELECT stxrelid, tableoid, oid FROM pg_statistic_ext
+            UNION SELECT relation, next.* FROM used, LATERAL (
+                SELECT refclassid, refobjid FROM pg_depend
+                 WHERE classid = class AND objid = object AND class <> 'pg_proc'::regclass
+                   AND refclassid = ANY ('{pg_proc,pg_operator,pg_type}'::regclass[]::oid[])
+                UNION ALL SELECT tableoid, oid FROM pg_constraint
+                 WHERE class = 'pg_type'::regclass AND contypid = object) AS next)
+        SELECT relation::int8, min(p.oid::regprocedure::text)
+          FROM used JOIN pg_proc AS p ON class = 'pg_proc'::regclass AND p.oid = object
+         WHERE NOT pg_has_role(proowner, current_user, 'USAGE') GROUP BY 1
         """;
 
     const string UnloggedSql = """
@@ -140,6 +161,8 @@ internal sealed class DatabaseSession : IAsyncDisposable
     {
         var relations = new List<CatalogRelation>();
         var opaque = new List<string>();
+        var functions = await ReadAsync(ForeignFunctionsSql)
+            .ToDictionaryAsync(row => row.GetInt64(0), row => row.GetString(1));
         await foreach (var row in ReadAsync(RelationsSql))
         {
             var (schema, name) = (row.GetString(1), row.GetString(2));
@@ -148,6 +171,7 @@ internal sealed class DatabaseSession : IAsyncDisposable
                 new CatalogRelation((uint)row.GetInt64(0), schema, name, row.GetBoolean(3), file)
                 {
                     IsReadable = row.GetBoolean(7),
+                    ForeignFunction = functions.GetValueOrDefault(row.GetInt64(0)),
                 }
             );
             if (row.GetBoolean(6))
@@ -155,6 +179,12 @@ internal sealed class DatabaseSession : IAsyncDisposable
         }
         return (new CatalogDatabase(Oid, Name, relations), opaque);
     }
+
+    /// <summary>Returns why a table must not be queried; null if it may.</summary>
+    public static string? FindForeignFunction(ComparedTable table) =>
+        (table.One.Relation?.ForeignFunction ?? table.Other.Relation?.ForeignFunction) is { } function
+            ? $"a query could run {function} of another role. Connect as its owner, or let a superuser own it"
+            : null;
 
     /// <summary>Reads the names of unlogged tables that contain rows.</summary>
     public async Task<IReadOnlyList<string>> ReadUnloggedTablesAsync()
@@ -186,8 +216,8 @@ internal sealed class DatabaseSession : IAsyncDisposable
     public IAsyncEnumerable<ResultRow> ReadAsync(string sql) => new RowReader(_connection).ReadAllAsync(sql);
 
     /// <summary>
-    /// Reads a table on both sides, which stay usable if a query fails. Returns the error of a server, without the
-    /// values that messages about invalid data contain; null if there is none.
+    /// Reads a table on both sides, which stay usable if a query fails. Returns the error of a server, without its
+    /// message, which may contain values; null if there is none.
     /// </summary>
     public static async Task<string?> TryReadTableAsync(DatabaseSession one, DatabaseSession other, Func<Task> read)
     {
@@ -199,9 +229,13 @@ internal sealed class DatabaseSession : IAsyncDisposable
         }
         catch (ServerErrorException error)
         {
-            return error.SqlState.StartsWith("22", StringComparison.Ordinal)
-                ? $"the server reports error {error.SqlState}"
-                : error.MessageText;
+            return error.SqlState switch
+            {
+                "42501" => "permission denied, or row-level security hides rows",
+                "42703" => "a column does not exist",
+                "55P03" => "the table is locked",
+                var state => $"the server reports error {state}",
+            };
         }
         finally
         {

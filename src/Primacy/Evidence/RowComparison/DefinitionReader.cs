@@ -10,11 +10,13 @@ namespace Primacy.Evidence.RowComparison;
 /// <param name="own">The side whose changes are read.</param>
 /// <param name="ownSession">A session on it.</param>
 /// <param name="otherSession">A session on it, in the same database.</param>
+/// <param name="hasOldRows">False if WAL is missing, so that the other side may have other rows by now.</param>
 internal sealed class DefinitionReader(
     Branch own,
     DatabaseSession ownSession,
     Branch other,
-    DatabaseSession otherSession
+    DatabaseSession otherSession,
+    bool hasOldRows
 )
 {
     readonly List<(DefinitionChange Change, uint Owner)> _changes = [];
@@ -100,7 +102,9 @@ internal sealed class DefinitionReader(
         }
 
         RowPosition? OnOtherSide(RowPosition? origin) =>
-            origin is { } position && otherRows?.HasChanged(position) is true ? otherRows.Find(position) : origin;
+            !hasOldRows ? null
+            : origin is { } position && otherRows?.HasChanged(position) is true ? otherRows.Find(position)
+            : origin;
 
         static CatalogRow? Get(Dictionary<RowPosition, CatalogRow> found, RowPosition? at) =>
             at is { } position ? found.GetValueOrDefault(position) : null;

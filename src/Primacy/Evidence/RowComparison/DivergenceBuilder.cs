@@ -39,6 +39,11 @@ internal sealed class DivergenceBuilder(
     /// <inheritdoc cref="DivergenceReader.Reserved"/>
     public ReservedSessions? Reserved { get; init; }
 
+    /// <inheritdoc cref="DivergenceReader.Added"/>
+    public required IReadOnlyList<string> Added { get; init; }
+
+    public required bool IsForkCertain { get; init; }
+
     public async Task<DataDivergence> BuildAsync(CancellationToken cancellation)
     {
         var databases = await FindDatabasesAsync(cancellation);
@@ -167,8 +172,12 @@ internal sealed class DivergenceBuilder(
         var otherBranch = new Branch(other.Instance, other.Changes, [others]);
         var (tables, gaps) = BranchComparer.Compare(oneBranch, otherBranch);
         _gaps.AddRange(gaps);
-        var keys = first is null || second is null ? null : new KeyComparer(first, second);
-        var exporter = CreateExporter(first, second);
+        // After a gap, a position may belong to another row than at the fork.
+        var isProven = IsForkCertain && one.IsComplete && other.IsComplete;
+        var keys = first is null || second is null || !isProven ? null : new KeyComparer(first, second);
+        using var exporter = CreateExporter(first, second, isProven);
+        if (exporter is { })
+            await exporter.PrepareAsync(tables, cancellation);
         foreach (var table in tables)
         {
             var clashes = keys is null ? null : await keys.FindAsync(table);
@@ -178,7 +187,7 @@ internal sealed class DivergenceBuilder(
                     Database = table.Database,
                     Schema = table.Schema,
                     Name = table.Name,
-                    Conflicts = table.Conflicts.LongCount(),
+                    Conflicts = isProven ? table.Conflicts.LongCount() : null,
                     ClashingKeys = clashes?.Count,
                     Sides = [Describe(one, table.One), Describe(other, table.Other)],
                 }
@@ -191,18 +200,22 @@ internal sealed class DivergenceBuilder(
         if (first is null || second is null)
             return;
         await CompareSequencesAsync(first, second);
-        await ReadDefinitionsAsync(new DefinitionReader(oneBranch, first, otherBranch, second));
-        await ReadDefinitionsAsync(new DefinitionReader(otherBranch, second, oneBranch, first));
+        await FinishAsync(0, new DefinitionReader(oneBranch, first, otherBranch, second, isProven), ones, exporter);
+        await FinishAsync(1, new DefinitionReader(otherBranch, second, oneBranch, first, isProven), others, exporter);
         _needsSharedCatalogs = false;
     }
 
-    async Task ReadDefinitionsAsync(DefinitionReader reader)
+    /// <summary>Reads the changed definitions of a side, which its merge script depends on.</summary>
+    async Task FinishAsync(int side, DefinitionReader reader, CatalogDatabase database, RowExporter? exporter)
     {
-        _definitions.AddRange(await reader.ReadAsync(_needsSharedCatalogs));
+        var changes = await reader.ReadAsync(_needsSharedCatalogs);
+        _definitions.AddRange(changes);
         _gaps.AddRange(reader.Gaps);
+        if (exporter is { })
+            await exporter.FinishAsync(side, database, changes.Count + reader.Gaps.Count > 0);
     }
 
-    RowExporter? CreateExporter(DatabaseSession? first, DatabaseSession? second)
+    RowExporter? CreateExporter(DatabaseSession? first, DatabaseSession? second, bool isProven)
     {
         if (directory is null)
             return null;
@@ -213,11 +226,7 @@ internal sealed class DivergenceBuilder(
             );
             return null;
         }
-        return new RowExporter(
-            directory.Enter(first.Name),
-            new ExportedSide(one.Instance.Name, first),
-            new ExportedSide(other.Instance.Name, second)
-        );
+        return new RowExporter(directory.Enter(first.Name), [new(one, first), new(other, second)], isProven, Added);
     }
 
     static Task ReadToAsync(BranchReader side, DatabaseSession? session, CancellationToken cancellation) =>

@@ -9,14 +9,14 @@ namespace Primacy.Evidence.RowComparison;
 /// their names and keys. It changes nothing, uses no replication slot, and reads rows by position and not by scans.
 /// </summary>
 /// <param name="timeout">Time limit for connecting and for each query.</param>
-/// <param name="sizeMax">The number of row positions that may be kept in memory for each side.</param>
+/// <param name="sizeMax">The number of changed rows that may be kept in memory for each side.</param>
 internal sealed class DivergenceReader(
     TimeProvider time,
     TimeSpan timeout,
     int sizeMax = DivergenceReader.SizeMaxDefault
 )
 {
-    /// <summary>A position takes about 10 bytes, and up to 150 if it is the only one in its block.</summary>
+    /// <summary>A row takes about 10 bytes, and up to 150 if it is the only one in its block.</summary>
     public const int SizeMaxDefault = 2_000_000;
 
     /// <summary>Returns the recorded WAL of a server; null to read all WAL from the servers.</summary>
@@ -24,6 +24,9 @@ internal sealed class DivergenceReader(
 
     /// <summary>Sessions in databases that a fence has closed; null if there are none.</summary>
     public ReservedSessions? Reserved { get; init; }
+
+    /// <summary>The columns that merge scripts merge by their difference, as TABLE.COLUMN.</summary>
+    public IReadOnlyList<string> Added { get; init; } = [];
 
     /// <summary>Compares each pair of servers. Errors of the servers are part of the result.</summary>
     /// <param name="directory">Gets the changed rows; null to count them only.</param>
@@ -80,7 +83,10 @@ internal sealed class DivergenceReader(
         CancellationToken cancellation
     )
     {
-        var (ones, others) = (new BranchReader(one, sizeMax), new BranchReader(other, sizeMax));
+        var (ones, others) = (
+            new BranchReader(one, sizeMax, directory is { }),
+            new BranchReader(other, sizeMax, directory is { })
+        );
         try
         {
             await Task.WhenAll(one.IdentifyAsync(cancellation), other.IdentifyAsync(cancellation));
@@ -100,6 +106,8 @@ internal sealed class DivergenceReader(
             var result = await new DivergenceBuilder(ones, others, timeout, time, directory)
             {
                 Reserved = Reserved,
+                Added = Added,
+                IsForkCertain = fork.Error is null,
             }.BuildAsync(cancellation);
             return fork.Error is null ? result : result with { Gaps = [$"{Sentence(fork.Error)}", .. result.Gaps] };
         }
@@ -112,7 +120,7 @@ internal sealed class DivergenceReader(
     /// <summary>
     /// Finds the last common position by comparing WAL, since equal timeline numbers and histories prove nothing.
     /// </summary>
-    static async Task<(Lsn? Position, Lsn Available, string? Error)> FindForkAsync(
+    static async Task<(Lsn? Position, Lsn? Available, string? Error)> FindForkAsync(
         ComparedServer one,
         ComparedServer other,
         CancellationToken cancellation
@@ -127,6 +135,8 @@ internal sealed class DivergenceReader(
         var error = reader.Error ?? comparer?.One.Error ?? comparer?.Other.Error ?? one.Error ?? other.Error;
         return comparer switch
         {
+            // One side has removed all WAL that the other one has, which still shows its own changes.
+            null when presumed is { At: var at } && HasPassed(one, at) && HasPassed(other, at) => (at, null, error),
             null => (null, default, error),
             // Records after the fork of the histories are only equal by chance.
             { To: { } end } when presumed is { At: var at } && end > at => (at, comparer.One.Start, error),
@@ -134,6 +144,9 @@ internal sealed class DivergenceReader(
             { Relation: WalRelation.Apart } => (presumed?.At ?? comparer.From, comparer.One.Start, error),
             _ => (null, default, error),
         };
+
+        static bool HasPassed(ComparedServer server, Lsn fork) =>
+            server.Error is null && server.Info!.FlushedLsn > fork;
     }
 
     static async Task<TimelineHistory> ReadHistoryAsync(ComparedServer server, CancellationToken cancellation) =>

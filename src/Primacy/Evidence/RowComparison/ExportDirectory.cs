@@ -1,5 +1,6 @@
 using System.Text;
 using Primacy.Files;
+using Primacy.Postgres;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
@@ -40,11 +41,7 @@ internal sealed class ExportDirectory
         try
         {
             var result = await export(directory);
-            using (var file = new ExportFile(directory, "not-covered", "txt"))
-            {
-                foreach (var gap in result.Gaps)
-                    file.WriteLine(gap);
-            }
+            directory.WriteGaps(result);
             Directory.Move(partial, target);
             return result;
         }
@@ -53,6 +50,14 @@ internal sealed class ExportDirectory
             Directory.Delete(partial, recursive: true);
             throw;
         }
+    }
+
+    /// <summary>Lists what an export lacks, if anything.</summary>
+    public void WriteGaps(DataDivergence result)
+    {
+        using var file = new ExportFile(this, "not-covered", "txt");
+        foreach (var gap in result.Gaps)
+            file.WriteLine(SqlText.ToSingleLine(gap));
     }
 
     /// <summary>Returns a subdirectory, which is created with its first file.</summary>
@@ -67,6 +72,7 @@ internal sealed class ExportDirectory
             Mode = FileMode.CreateNew,
             Access = FileAccess.Write,
             Share = FileShare.Read,
+            BufferSize = 64 << 10,
         };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = OwnerOnly;

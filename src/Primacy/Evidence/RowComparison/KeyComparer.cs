@@ -32,6 +32,11 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because the table was rewritten.");
             return null;
         }
+        if (DatabaseSession.FindForeignFunction(table) is { } function)
+        {
+            _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because {function}.");
+            return null;
+        }
         // The rows of new tables do not count towards the limit while WAL is read.
         if (Math.Max(table.One.Inserted, table.Other.Inserted) > DivergenceReader.SizeMaxDefault)
         {

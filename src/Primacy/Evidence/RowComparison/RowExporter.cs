@@ -4,163 +4,295 @@ using Primacy.RowComparison;
 namespace Primacy.Evidence.RowComparison;
 
 /// <summary>
-/// Writes the changed rows of a database to files. Rows that both sides have changed, and rows with clashing keys, get
-/// a file of their own.
+/// Writes the changed rows of a database to files per table, and to a merge script per side. Rows that both sides have
+/// changed, and rows with clashing keys, get a file of their own.
 /// </summary>
-internal sealed class RowExporter(ExportDirectory directory, ExportedSide one, ExportedSide other)
+internal sealed class RowExporter : IDisposable
 {
     /// <summary>Rows may be large, and are kept in memory until the query has ended.</summary>
     const int RowsPerQuery = 1_000;
 
+    readonly ExportDirectory _directory;
+    readonly ExportedSide[] _sides;
+
+    /// <summary>False if WAL is missing. A position may then belong to different rows on the two sides.</summary>
+    readonly bool _isProven;
+
+    /// <summary>The script of each side; null if its transactions are not all known.</summary>
+    readonly MergeScript?[] _scripts;
+    readonly ForkValues _fork = new();
+    readonly HashSet<string> _names = new(StringComparer.OrdinalIgnoreCase);
     readonly List<string> _gaps = [];
+    int _missing;
+
+    /// <param name="added">The columns that the scripts merge by their difference.</param>
+    public RowExporter(ExportDirectory directory, ExportedSide[] sides, bool isProven, IReadOnlyList<string> added)
+    {
+        (_directory, _sides, _isProven) = (directory, sides, isProven);
+        _scripts =
+        [
+            .. sides.Select(
+                (side, i) => isProven && !side.Log.IsFull ? new MergeScript(directory, side, sides[1 - i], added) : null
+            ),
+        ];
+        if (!isProven)
+            _gaps.Add(
+                "The export has only new values, as JSON. Deleted rows, old values, conflicts and SQL need all WAL of "
+                    + "both sides since the fork."
+            );
+        foreach (var side in sides.Where(side => isProven && side.Log.IsFull))
+            _gaps.Add(
+                $"There is no merge script of {side.Name}, because it has committed more than "
+                    + $"{side.Log.Transactions.Count} transactions."
+            );
+    }
 
     /// <summary>Everything that was not exported, one sentence each.</summary>
     public IReadOnlyList<string> Gaps => _gaps;
 
+    /// <summary>Reads the values at the fork of the conflicts of all tables, in one pass over the WAL.</summary>
+    public async Task PrepareAsync(IEnumerable<ComparedTable> tables, CancellationToken cancellation)
+    {
+        var conflicting = new List<(ComparedTable, ExportedTable, ExportedTable)>();
+        foreach (var table in tables.Where(table => _isProven && FindObstacle(table) is null && table.Conflicts.Any()))
+            conflicting.Add((table, await OpenAsync(0, table.One), await OpenAsync(1, table.Other)));
+        await _fork.ReadAsync(conflicting, cancellation);
+    }
+
     public async Task ExportAsync(ComparedTable table, IReadOnlyList<KeyClash> clashes)
     {
         var name = $"{table.Schema}.{table.Name}";
-        if (new[] { table.One, table.Other }.Any(side => side.Relation is { IsReadable: false }))
+        var problem = FindObstacle(table) is { } obstacle
+            ? $"Rows of {name} were not exported, because {obstacle}."
+            : await TryExportAsync(name, table, clashes);
+        if (problem is { })
+            _gaps.Add(problem);
+        foreach (var (script, changes) in _scripts.Zip([table.One, table.Other]))
         {
-            _gaps.Add(
-                $"Rows of {name} were not exported, because Primacy's role may not read them. "
-                    + "Connect as a role that may."
-            );
-            return;
+            var reason =
+                problem is { } ? "was not exported"
+                : changes.Kind is TableChangeKind.Truncated ? "was truncated"
+                : table.Schema == "pg_catalog" ? "has large objects"
+                : null;
+            if (reason is { } && changes.Relation is { } relation)
+                script?.Hold(relation.File, $"changed {name}, which {reason}");
         }
-        if (!table.One.HasPositions || !table.Other.HasPositions)
-        {
-            _gaps.Add($"Rows of {name} were not exported, because the table was rewritten.");
-            return;
-        }
-        var error = await DatabaseSession.TryReadTableAsync(
-            one.Session,
-            other.Session,
-            () => ExportAsync(name, table, clashes)
-        );
-        if (error is { })
-            _gaps.Add($"Rows of {name} were not exported completely: {error}.");
     }
+
+    /// <summary>Ends the script of a side.</summary>
+    public Task FinishAsync(int side, CatalogDatabase database, bool hasDefinitions) =>
+        _scripts[side]?.FinishAsync(database, hasDefinitions) ?? Task.CompletedTask;
+
+    public void Dispose()
+    {
+        using var first = _scripts[0];
+        _scripts[1]?.Dispose();
+    }
+
+    static string? FindObstacle(ComparedTable table) =>
+        table.One.Relation is { IsReadable: false } || table.Other.Relation is { IsReadable: false }
+            ? "Primacy's role may not read them. Connect as a role that may"
+        : !table.One.HasPositions || !table.Other.HasPositions ? "the table was rewritten"
+        : DatabaseSession.FindForeignFunction(table);
+
+    /// <summary>Returns a sentence if rows are missing.</summary>
+    async Task<string?> TryExportAsync(string name, ComparedTable table, IReadOnlyList<KeyClash> clashes)
+    {
+        _missing = 0;
+        var error = await DatabaseSession.TryReadTableAsync(
+            _sides[0].Session,
+            _sides[1].Session,
+            () => ExportAsync(ReserveName(name), table, clashes)
+        );
+        return error is { } ? $"Rows of {name} were not exported completely: {error}."
+            : _missing > 0 ? $"{HumanReadable.Count(_missing, "row")} of {name} could not be read any more."
+            : null;
+    }
+
+    /// <summary>Names of tables may differ only in case, or in the place of a dot.</summary>
+    string ReserveName(string name) =>
+        Enumerable.Range(1, int.MaxValue).Select(n => n == 1 ? name : $"{name}-{n}").First(_names.Add);
 
     async Task ExportAsync(string name, ComparedTable table, IReadOnlyList<KeyClash> clashes)
     {
-        var first = await OpenAsync(one, table.One);
-        var second = await OpenAsync(other, table.Other);
+        var (first, second) = (await OpenAsync(0, table.One), await OpenAsync(1, table.Other));
+        if (!_isProven)
+        {
+            await ExportNewValuesAsync(name, first);
+            await ExportNewValuesAsync(name, second);
+            return;
+        }
         var conflicts = table.Conflicts.ToHashSet();
-        var missing = await ExportSideAsync(name, first, second, conflicts, [.. clashes.Select(clash => clash.One)]);
-        missing += await ExportSideAsync(name, second, first, conflicts, [.. clashes.Select(clash => clash.Other)]);
-        await ExportConflictsAsync(table, first.Rows, second.Rows, conflicts, clashes);
-        if (missing > 0)
-            _gaps.Add($"{HumanReadable.Count(missing, "row")} of {name} could not be read any more.");
+        using var ones = Begin(0, first, second);
+        using var others = Begin(1, second, first);
+        await ExportSideAsync(name, (first, second), ones, conflicts, [.. clashes.Select(clash => clash.One)]);
+        await ExportSideAsync(name, (second, first), others, conflicts, [.. clashes.Select(clash => clash.Other)]);
+        using var file = new ExportFile(_directory, $"{name}.conflicts", "jsonl");
+        await ExportConflictsAsync(file, (first, ones), (second, others), conflicts, clashes);
     }
 
-    static async Task<ExportedTable> OpenAsync(ExportedSide side, TableChanges changes) =>
-        new(side.Name, changes, changes.Relation is { } table ? await RowSource.OpenAsync(side.Session, table) : null);
+    async Task<ExportedTable> OpenAsync(int side, TableChanges changes) =>
+        new(
+            _sides[side],
+            changes,
+            changes.Relation is { } table ? await RowSource.OpenAsync(_sides[side].Session, table) : null
+        );
+
+    /// <summary>repmgr's tables describe the cluster as one side saw it, and are not the work of a client.</summary>
+    MergeTable? Begin(int side, ExportedTable from, ExportedTable to) =>
+        _scripts[side] is { } script
+        && from is { HasChangedRows: true, Changes.Relation.Schema: not ("pg_catalog" or "repmgr") }
+            ? new MergeTable(script, from, to)
+            : null;
+
+    /// <summary>Exports the rows that a side has written. Its own WAL shows whether they are new.</summary>
+    async Task ExportNewValuesAsync(string name, ExportedTable from)
+    {
+        if (!from.HasChangedRows)
+            return;
+        using var file = new ExportFile(_directory, $"{name}.{from.Side.Name}", "jsonl");
+        var isComplete = from.Side.Wal.IsComplete;
+        await foreach (var (changed, row, _) in ReadPresentAsync(from, null, from.Changes.Rows?.Present))
+        {
+            var change =
+                !isComplete ? "write"
+                : changed.Origin is null ? "insert"
+                : "update";
+            var history = isComplete ? from.History?.Find(changed.At) : null;
+            file.WriteLine(RowJson.WriteChange(change, default, (from.Rows!, row), from.FindTransaction(history)));
+        }
+    }
 
     /// <summary>
-    /// Exports the changes of a side without conflicts, and returns the number of unreadable rows. Deletions come first
-    /// and insertions last, because a row may have got a key that another one had at the fork.
+    /// Exports the changes of a side without conflicts. Deletions come first and insertions last, because a row may
+    /// have got a key that another one had at the fork.
     /// </summary>
-    /// <param name="from">The side that changed the rows.</param>
-    /// <param name="to">The other side, which has the old values.</param>
+    /// <param name="tables">The side that changed the rows, and the other one, which has the old values.</param>
     /// <param name="conflicts">The positions at the fork of rows that both sides have changed.</param>
     /// <param name="clashes">The present positions of this side's rows with a clashing key.</param>
-    async Task<int> ExportSideAsync(
+    async Task ExportSideAsync(
         string name,
-        ExportedTable from,
-        ExportedTable to,
+        (ExportedTable From, ExportedTable To) tables,
+        MergeTable? merge,
         HashSet<RowPosition> conflicts,
         HashSet<RowPosition> clashes
     )
     {
-        if (from.Rows is not { } source || from.Changes.Inserted + from.Changes.Updated + from.Changes.Deleted == 0)
-            return 0;
-        using var files = new ChangeFiles(directory, name, from, to, clashes.Count);
-        if (from.Changes.Rows is not { } changes)
+        var (from, to) = tables;
+        if (!from.HasChangedRows)
+            return;
+        using var files = new ChangeFiles(_directory, name, from, to, conflicts.Count, clashes.Count);
+        var changes = from.Changes.Rows;
+        foreach (var some in (changes?.DeletedRows ?? []).Where(row => !conflicts.Contains(row)).Chunk(RowsPerQuery))
         {
-            await foreach (var row in source.ReadAllAsync())
-                files.Insert(row);
-            return 0;
-        }
-        var missing = 0;
-        foreach (var some in changes.DeletedRows.Where(row => !conflicts.Contains(row)).Chunk(RowsPerQuery))
-        {
-            var olds = await ReadAsync(to.Rows, some);
-            foreach (var old in olds.Values)
-                files.Delete(old);
-            missing += some.Length - olds.Count;
-        }
-        var updated = changes.Present.Where(row =>
-            row.Origin is { } origin && !conflicts.Contains(origin) && !clashes.Contains(row.At)
-        );
-        foreach (var some in updated.Concat(changes.Present.Where(row => row.Origin is null)).Chunk(RowsPerQuery))
-        {
-            var rows = await source.ReadAsync(some.Select(row => row.At));
-            var olds = await ReadAsync(to.Rows, some.Select(row => row.Origin).OfType<RowPosition>());
-            foreach (var (at, origin) in some)
+            var olds = await ReadAsync(to, some);
+            foreach (var (origin, old) in olds)
             {
-                if (!rows.TryGetValue(at, out var row))
-                    missing++;
-                else if (origin is not { } former)
-                    files.Insert(row);
-                else if (olds.TryGetValue(former, out var old))
-                    files.Update(old, row);
-                else
-                    missing++;
+                files.Delete(from.FindHistory(origin), old);
+                merge?.Delete(from.FindHistory(origin), old);
+            }
+            _missing += some.Length - olds.Count;
+        }
+        var present = changes
+            ?.Present.Where(row => row.Origin is { } origin && !conflicts.Contains(origin))
+            .Concat(changes.Present.Where(row => row.Origin is null));
+        await foreach (var ((at, origin), row, old) in ReadPresentAsync(from, to, present))
+        {
+            var history = from.History?.Find(at);
+            if (origin is null)
+            {
+                files.Insert(history, row);
+                merge?.Insert(history, row);
+            }
+            else if (old is null)
+                _missing++;
+            else
+            {
+                merge?.Update(history, old, row);
+                if (!clashes.Contains(at))
+                    files.Update(history, old, row);
             }
         }
-        return missing;
+    }
+
+    /// <summary>Reads rows, and their old values from the other side if that is given.</summary>
+    /// <param name="present">The rows; null for all rows of a new table.</param>
+    async IAsyncEnumerable<(ChangedRow Changed, string?[] Row, string?[]? Old)> ReadPresentAsync(
+        ExportedTable from,
+        ExportedTable? to,
+        IEnumerable<ChangedRow>? present
+    )
+    {
+        if (present is null)
+        {
+            await foreach (var (at, row) in from.Rows!.ReadAllAsync())
+                yield return (new ChangedRow(at, null), row, null);
+            yield break;
+        }
+        foreach (var some in present.Chunk(RowsPerQuery))
+        {
+            var rows = await ReadAsync(from, some.Select(row => row.At));
+            var olds = await ReadAsync(to, some.Select(row => row.Origin).OfType<RowPosition>());
+            _missing += some.Length - rows.Count;
+            foreach (var changed in some.Where(row => rows.ContainsKey(row.At)))
+                yield return (changed, rows[changed.At], Get(olds, changed.Origin));
+        }
     }
 
     async Task ExportConflictsAsync(
-        ComparedTable table,
-        RowSource? first,
-        RowSource? second,
+        ExportFile file,
+        (ExportedTable Table, MergeTable? Merge) one,
+        (ExportedTable Table, MergeTable? Merge) other,
         HashSet<RowPosition> conflicts,
         IReadOnlyList<KeyClash> clashes
     )
     {
-        if (conflicts.Count + clashes.Count == 0)
-            return;
-        using var file = new ExportFile(directory, $"{table.Schema}.{table.Name}.conflicts", "jsonl");
         var pairs = conflicts
-            .Select(row => ("row", One: Find(table.One, row), Other: Find(table.Other, row)))
+            .Select(row =>
+                (Origin: (RowPosition?)row, One: one.Table.FindPosition(row), Other: other.Table.FindPosition(row))
+            )
             .Concat(
                 clashes
                     .Distinct()
-                    .Select(clash => ("key", One: (RowPosition?)clash.One, Other: (RowPosition?)clash.Other))
+                    .Select(clash =>
+                        (Origin: (RowPosition?)null, One: (RowPosition?)clash.One, Other: (RowPosition?)clash.Other)
+                    )
             );
         foreach (var some in pairs.Chunk(RowsPerQuery))
         {
-            var ones = await ReadAsync(first, some.Select(pair => pair.One).OfType<RowPosition>());
-            var others = await ReadAsync(second, some.Select(pair => pair.Other).OfType<RowPosition>());
-            foreach (var (same, at, otherAt) in some)
-                file.WriteLine(
-                    RowJson.Write(json =>
-                    {
-                        json.WriteString("same", same);
-                        json.WriteStartObject("sides");
-                        RowJson.WriteRow(json, one.Name, first?.Columns ?? [], Get(ones, at));
-                        RowJson.WriteRow(json, other.Name, second?.Columns ?? [], Get(others, otherAt));
-                        json.WriteEndObject();
-                    })
-                );
+            var ones = await ReadAsync(one.Table, some.Select(pair => pair.One).OfType<RowPosition>());
+            var others = await ReadAsync(other.Table, some.Select(pair => pair.Other).OfType<RowPosition>());
+            foreach (var (origin, at, otherAt) in some)
+            {
+                var (first, second) = (Describe(one.Table, ones, at), Describe(other.Table, others, otherAt));
+                var fork = origin is { } row ? _fork.Find(row, first, second) : null;
+                file.WriteLine(RowJson.WriteConflict(fork, first, second));
+                if (fork is null)
+                    continue;
+                one.Merge?.Merge(first, second, fork);
+                other.Merge?.Merge(second, first, fork);
+
+                ConflictingRow Describe(
+                    ExportedTable table,
+                    Dictionary<RowPosition, string?[]> rows,
+                    RowPosition? position
+                )
+                {
+                    _missing += position is { } && Get(rows, position) is null ? 1 : 0;
+                    var history = origin is { } former
+                        ? table.FindHistory(former)
+                        : table.History?.Find(position!.Value);
+                    return new ConflictingRow(table, Get(rows, position), history);
+                }
+            }
         }
     }
 
-    /// <summary>Returns the present position of a row; null if it does not exist any more.</summary>
-    static RowPosition? Find(TableChanges changes, RowPosition origin) =>
-        changes.IsEmptied ? null : changes.RowsOfFork?.Find(origin);
-
-    static string?[]? Get(IReadOnlyDictionary<RowPosition, string?[]> rows, RowPosition? at) =>
+    static string?[]? Get(Dictionary<RowPosition, string?[]> rows, RowPosition? at) =>
         at is { } position ? rows.GetValueOrDefault(position) : null;
 
-    static async Task<IReadOnlyDictionary<RowPosition, string?[]>> ReadAsync(
-        RowSource? source,
+    static async Task<Dictionary<RowPosition, string?[]>> ReadAsync(
+        ExportedTable? table,
         IEnumerable<RowPosition> positions
-    ) => source is null ? new Dictionary<RowPosition, string?[]>() : await source.ReadAsync(positions);
+    ) => table?.Rows is { } source ? await source.ReadAsync(positions) : [];
 }
-
-/// <summary>A side whose rows are exported.</summary>
-/// <param name="Session">A session in the exported database.</param>
-internal sealed record ExportedSide(string Name, DatabaseSession Session);

@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
 
 namespace Primacy.Evidence.RowComparison;
 
@@ -22,7 +24,61 @@ internal static class RowJson
         return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
     }
 
-    public static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
+    /// <summary>Returns a line of the changes of one side.</summary>
+    public static string WriteChange(
+        string change,
+        (RowSource Table, string?[]? Values) old,
+        (RowSource Table, string?[]? Values) row,
+        CommittedTransaction? transaction
+    ) =>
+        Write(json =>
+        {
+            json.WriteString("change", change);
+            if (old.Values is { })
+                WriteRow(json, "old", old.Table.Columns, old.Values);
+            if (row.Values is { })
+                WriteRow(json, "new", row.Table.Columns, row.Values);
+            WriteTransaction(json, transaction);
+        });
+
+    /// <summary>Returns a line of the conflicts.</summary>
+    /// <param name="fork">The known values at the fork; null for different rows with the same key.</param>
+    public static string WriteConflict(Dictionary<string, string?>? fork, params ConflictingRow[] sides) =>
+        Write(json =>
+        {
+            json.WriteString("same", fork is null ? "key" : "row");
+            json.WriteStartObject("sides");
+            foreach (var (table, values, _) in sides)
+                WriteRow(json, table.Side.Name, table.Rows?.Columns ?? [], values);
+            json.WriteEndObject();
+            if (fork is { })
+            {
+                var known = sides
+                    .SelectMany(side => side.Table.Rows?.Columns ?? [])
+                    .IntersectBy(fork.Keys, column => column.Name)
+                    .ToArray();
+                WriteRow(json, "fork", known, [.. known.Select(column => fork[column.Name])]);
+            }
+            json.WriteStartObject("changes");
+            foreach (var side in sides)
+            {
+                json.WriteStartObject(side.Table.Side.Name);
+                json.WriteString("row", side.Change);
+                WriteTransaction(json, side.Table.FindTransaction(side.History));
+                json.WriteEndObject();
+            }
+            json.WriteEndObject();
+        });
+
+    static void WriteTransaction(Utf8JsonWriter json, CommittedTransaction? transaction)
+    {
+        if (transaction is not { } known)
+            return;
+        json.WriteNumber("transaction", known.Id);
+        json.WriteString("committed", ValuePrinter.PrintTimestamp(known.At));
+    }
+
+    static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
     {
         json.WritePropertyName(name);
         if (row is null)

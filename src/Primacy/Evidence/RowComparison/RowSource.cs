@@ -1,5 +1,6 @@
 using Primacy.Postgres;
 using Primacy.RowComparison;
+using Primacy.RowDecoding;
 
 namespace Primacy.Evidence.RowComparison;
 
@@ -15,15 +16,26 @@ internal sealed class RowSource
                (base = ANY ('{bool,int2,int4,int8,text,varchar,bytea,uuid,date,time,timestamp,timestamptz}'::regtype[])
                    OR base = ANY ('{numeric,bpchar}'::regtype[]) AND atttypmod >= 0 OR typtype = 'e')
                    AND NOT EXISTS (SELECT FROM pg_collation WHERE oid = attcollation AND NOT collisdeterministic),
-               typcategory IN ('N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
-                   AND EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisprimary AND attnum = ANY (indkey))
+               CASE WHEN typcategory IN ('N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
+                    THEN CASE WHEN base < 16384 THEN 'pg_catalog'
+                              WHEN typtype = 'b' THEN typnamespace::regnamespace::text END END,
+               EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisprimary
+                          AND attnum = ANY (indkey[:indnkeyatts - 1])), attnum::int8
           FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid, coalesce(nullif(typbasetype, 0), t.oid) AS base
          WHERE attnum > 0 AND NOT attisdropped AND attrelid =
         """;
 
-    const string KeysSql = """
-        SELECT coalesce(bool_or(indisprimary), false), coalesce(bool_or(NOT indimmediate), false)
-          FROM pg_index WHERE indrelid =
+    const string StorageSql = """
+        SELECT (SELECT prosrc FROM pg_type AS t JOIN pg_proc AS p ON p.oid = typoutput WHERE t.oid = atttypid),
+               attlen::int4, CASE attalign WHEN 'd' THEN 8 WHEN 'i' THEN 4 WHEN 's' THEN 2 ELSE 1 END,
+               CASE WHEN atthasmissing AND NOT attisdropped THEN array_to_string(attmissingval, '') END
+          FROM pg_attribute WHERE attnum > 0 AND attrelid =
+        """;
+
+    const string TableSql = """
+        SELECT relhasrules OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indimmediate),
+               getdatabaseencoding() = 'UTF8'
+          FROM pg_class AS c WHERE oid =
         """;
 
     readonly DatabaseSession _session;
@@ -42,9 +54,16 @@ internal sealed class RowSource
 
     public IReadOnlyList<RowColumn> Columns { get; }
 
-    public bool HasPrimaryKey { get; private init; }
+    /// <summary>The columns as rows store them, including dropped ones.</summary>
+    public IReadOnlyList<ColumnStorage> Storage { get; private init; } = [];
 
-    public bool HasDeferrableKey { get; private init; }
+    /// <summary>Prints stored values, except for enums and arrays.</summary>
+    public ValuePrinter Printer { get; private init; } = null!;
+
+    public bool HasPrimaryKey => Columns.Any(column => column.IsKey);
+
+    /// <summary>PostgreSQL rejects ON CONFLICT for a table with a rule or a deferrable key.</summary>
+    public bool RejectsOnConflict { get; private init; }
 
     public static async Task<RowSource> OpenAsync(DatabaseSession session, CatalogRelation table)
     {
@@ -56,22 +75,32 @@ internal sealed class RowSource
                 row.GetString(2),
                 row.GetBoolean(3),
                 row.GetBoolean(4),
-                row.GetBoolean(5)
+                row.Text(5),
+                row.GetBoolean(6),
+                (int)row.GetInt64(7) - 1
             ))
             .ToListAsync();
-        var keys = await session
-            .ReadAsync($"{KeysSql} {table.Oid}")
-            .Select(row => (IsPrimary: row.GetBoolean(0), IsDeferrable: row.GetBoolean(1)))
+        var (rejectsOnConflict, isUtf8) = await session
+            .ReadAsync($"{TableSql} {table.Oid}")
+            .Select(row => (row.GetBoolean(0), row.GetBoolean(1)))
             .SingleAsync();
         return new RowSource(session, table, columns)
         {
-            HasPrimaryKey = keys.IsPrimary,
-            HasDeferrableKey = keys.IsDeferrable,
+            Storage = await session
+                .ReadAsync($"{StorageSql} {table.Oid} ORDER BY attnum")
+                .Select(row => new ColumnStorage(new(row.Text(0) ?? "", row.GetInt32(1), row.GetInt32(2)), row.Text(3)))
+                .ToListAsync(),
+            RejectsOnConflict = rejectsOnConflict,
+            Printer = new ValuePrinter([], [], isUtf8),
         };
     }
 
+    /// <summary>Returns the index of a column; -1 if there is none.</summary>
+    public int IndexOf(string column) =>
+        Columns.Index().FirstOrDefault(one => one.Item.Name == column, (-1, null!)).Index;
+
     /// <summary>Reads rows by position; those that do not exist are left out.</summary>
-    public async Task<IReadOnlyDictionary<RowPosition, string?[]>> ReadAsync(IEnumerable<RowPosition> positions)
+    public async Task<Dictionary<RowPosition, string?[]>> ReadAsync(IEnumerable<RowPosition> positions)
     {
         var rows = new Dictionary<RowPosition, string?[]>();
         var wanted = positions.Select(position => position.ToString()).ToArray();
@@ -83,10 +112,10 @@ internal sealed class RowSource
     }
 
     /// <summary>Reads all rows of a new table.</summary>
-    public async IAsyncEnumerable<string?[]> ReadAllAsync()
+    public async IAsyncEnumerable<(RowPosition At, string?[] Row)> ReadAllAsync()
     {
         await foreach (var row in _session.ReadAsync(_sql))
-            yield return Values(row);
+            yield return (RowPosition.Parse(row.GetString(0)), Values(row));
     }
 
     string?[] Values(ResultRow row)
@@ -103,16 +132,25 @@ internal sealed class RowSource
 /// <param name="TypeName">The name of its type, as SQL.</param>
 /// <param name="IsGenerated">True if its value is computed and cannot be assigned.</param>
 /// <param name="HasExactEquality">True if = takes a literal and is exact, unlike 1.0 = 1.00.</param>
-/// <param name="IsIndexed">True if it is part of the primary key, whose index finds a literal by =.</param>
+/// <param name="OperatorSchema">The schema of an operator = by which an index finds a literal; null if none.</param>
+/// <param name="IsKey">True if it is part of the primary key.</param>
+/// <param name="Stored">Its index in <see cref="RowSource.Storage"/>.</param>
 internal sealed record RowColumn(
     string Name,
     uint Type,
     string TypeName,
     bool IsGenerated,
     bool HasExactEquality,
-    bool IsIndexed
+    string? OperatorSchema,
+    bool IsKey,
+    int Stored
 )
 {
-    /// <summary>bool, int8, int2, int4, oid, float4, float8 and numeric.</summary>
-    public bool IsNumberOrBoolean => Type is 16 or 20 or 21 or 23 or 26 or 700 or 701 or 1700;
+    /// <summary>int8, int2, int4, float4, float8 and numeric.</summary>
+    public bool IsNumber => Type is 20 or 21 or 23 or 700 or 701 or 1700;
+
+    public bool IsTimestamp => Type is 1114 or 1184;
+
+    /// <summary>Also bool and oid.</summary>
+    public bool IsNumberOrBoolean => IsNumber || Type is 16 or 26;
 }

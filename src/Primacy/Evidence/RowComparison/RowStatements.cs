@@ -7,6 +7,10 @@ namespace Primacy.Evidence.RowComparison;
 /// <param name="target">The table on the other side, which has the old values, and may have another name.</param>
 internal sealed class RowStatements(RowSource source, RowSource target)
 {
+    /// <summary>Operators and functions are qualified, since another role may have put its own on the path.</summary>
+    const string Equal = "OPERATOR(pg_catalog.=)";
+
+    readonly bool _hasPrimaryKey = target.HasPrimaryKey;
     readonly (int Index, RowColumn Column)[] _assigned = [.. Stored(source)];
     readonly (int Index, RowColumn Column)[] _guarded = [.. Stored(target)];
 
@@ -28,8 +32,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
         var values = string.Join(", ", _assigned.Select(one => SqlText.QuoteLiteral(row[one.Index])));
         var content =
             _assigned.Length == 0 ? "DEFAULT VALUES" : $"({_assignedNames}) OVERRIDING SYSTEM VALUE VALUES ({values})";
-        // PostgreSQL rejects ON CONFLICT for a table with a deferrable key.
-        return $"INSERT INTO {target.Name} {content}{(target.HasDeferrableKey ? "" : " ON CONFLICT DO NOTHING")};";
+        return $"INSERT INTO {target.Name} {content}{(target.RejectsOnConflict ? "" : " ON CONFLICT DO NOTHING")};";
     }
 
     /// <summary>Returns null if no value has changed.</summary>
@@ -54,7 +57,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
             " AND ",
             _guarded.Select(one => Compare(one.Column, old[one.Index])).DefaultIfEmpty("true")
         );
-        return target.HasPrimaryKey ? values : $"ctid = (SELECT ctid FROM ONLY {target.Name} WHERE {values} LIMIT 1)";
+        return _hasPrimaryKey ? values : $"ctid {Equal} (SELECT ctid FROM ONLY {target.Name} WHERE {values} LIMIT 1)";
     }
 
     /// <summary>Other types are compared by their output, which concat also gives for NULL, as an empty text.</summary>
@@ -62,13 +65,16 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     {
         var (name, literal) = (SqlText.QuoteIdentifier(column.Name), SqlText.QuoteLiteral(value));
         if (column.HasExactEquality)
-            return value is null ? $"{name} IS NULL" : $"{name} = {literal}";
-        var output = $"concat({name}) COLLATE \"C\" = concat({literal}::{column.TypeName})";
+            return value is null ? $"{name} IS NULL" : $"{name} {Equal} {literal}";
+        var output =
+            $"pg_catalog.concat({name}) COLLATE pg_catalog.\"C\" {Equal} pg_catalog.concat({literal}::{column.TypeName})";
         return value switch
         {
-            null => $"{name}::text IS NULL",
-            "" => $"{name}::text IS NOT NULL AND {output}",
-            _ => column.IsIndexed ? $"{name} = {literal} AND {output}" : output,
+            null => $"pg_catalog.num_nulls({name}) {Equal} 1",
+            "" => $"pg_catalog.num_nulls({name}) {Equal} 0 AND {output}",
+            _ when column is { IsKey: true, OperatorSchema: { } schema } =>
+                $"{name} OPERATOR({schema}.=) {literal} AND {output}",
+            _ => output,
         };
     }
 }

@@ -8,7 +8,8 @@ namespace Primacy.Evidence.RowComparison;
 /// <param name="Filter">Selects the rows that can clash.</param>
 /// <param name="UsesOwnFunctions">
 /// True if the index uses functions or operators that are not part of PostgreSQL, or a type that may contain a domain
-/// with a check. Such a key is not read, because they would run with the rights of Primacy's role.
+/// with a check, or if its text could call a cast of another role. Such a key is not read, because they would run
+/// with the rights of Primacy's role.
 /// </param>
 internal sealed record UniqueKey(string Index, string Text, string Filter, bool UsesOwnFunctions)
 {
@@ -26,6 +27,9 @@ internal sealed record UniqueKey(string Index, string Text, string Filter, bool 
                                   AND EXISTS (SELECT FROM pg_type AS t
                                                 JOIN pg_type AS e ON e.oid IN (t.oid, t.typelem)
                                                WHERE t.oid = d.refobjid AND e.typtype NOT IN ('b', 'e'))))
+               OR num_nonnulls(i.indexprs, i.indpred) > 0
+                  AND EXISTS (SELECT FROM pg_cast JOIN pg_proc AS p ON p.oid = castfunc
+                               WHERE castfunc >= 16384 AND NOT pg_has_role(proowner, current_user, 'USAGE'))
           FROM pg_index AS i, generate_series(1, i.indnkeyatts) AS k
          WHERE i.indisunique AND i.indisvalid AND i.indrelid =
         """;

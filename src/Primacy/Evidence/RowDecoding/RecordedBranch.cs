@@ -29,7 +29,7 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
             gaps.Add($"{instance} has created, truncated or rewritten tables or indexes.");
         var known = survey.Changed.Except(survey.Created).ToHashSet();
         var tables = await StoredTableReader.ReadAsync(server, known, Timeout, cancellation);
-        var (decoder, printer) = (new RowDecoder(survey, known), new RowPrinter(tables));
+        var (decoder, printer) = (new RowDecoder((file, _) => known.Contains(file)), new RowPrinter(tables));
         var files = new Dictionary<StoredTable, ExportFile>();
         try
         {
@@ -45,7 +45,7 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
         void Write(in WalRecord record)
         {
             // Roles and databases are in shared catalogs.
-            foreach (var change in decoder.Decode(record).Where(change => change.File.Database != 0))
+            foreach (var change in decoder.Decode(record, survey).Where(change => change.File.Database != 0))
             {
                 if (printer.Print(change) is not { Table: var table } printed)
                     continue;

@@ -107,11 +107,7 @@ internal sealed partial class SplitRowExport(
                 ensureSpace();
             } while (!run.IsCompleted);
             var result = await run;
-            if (!result.IsComplete)
-            {
-                await using var file = directory.CreateFile("not-covered", "txt");
-                await file.WriteLineAsync(string.Join('\n', result.Gaps));
-            }
+            directory.WriteGaps(result);
             Directory.Move(directory.Path, path);
             return result;
         }

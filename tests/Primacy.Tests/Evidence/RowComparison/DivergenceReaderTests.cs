@@ -319,7 +319,7 @@ public sealed class DivergenceReaderTests
             Assert.Equal((name, ones[number].ChangesSince(atFork[number])), (name, Counts(table.Sides[0])));
             Assert.Equal((name, others[number].ChangesSince(atFork[number])), (name, Counts(table.Sides[1])));
             var conflicts = ones[number].ConflictsWith(others[number], atFork[number]);
-            Assert.Equal((name, conflicts), (name, (int)table.Conflicts));
+            Assert.Equal((name, (long?)conflicts), (name, table.Conflicts));
         }
     }
 

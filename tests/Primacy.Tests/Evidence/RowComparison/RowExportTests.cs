@@ -115,6 +115,7 @@ public sealed class RowExportTests
             "INSERT INTO alike VALUES ('Anna', 1, ''), ('anna', 1.0, ''), ('anna', 1, NULL), ('anna', 1, '')",
             "CREATE TABLE loose_key AS SELECT 'Anna'::citext AS e, 1.0 AS n; ALTER TABLE loose_key ADD PRIMARY KEY (e, n)",
             "CREATE TABLE deferred (x int UNIQUE DEFERRABLE)",
+            "CREATE TABLE ruled (x int); CREATE RULE ignored AS ON UPDATE TO ruled DO ALSO NOTIFY ruled",
             "CREATE TABLE no_columns ()",
             "INSERT INTO no_columns DEFAULT VALUES",
             "CREATE TABLE former_name AS SELECT 1 AS x",
@@ -134,7 +135,7 @@ public sealed class RowExportTests
             "INSERT INTO reused VALUES (2, 'new')",
             "DELETE FROM alike WHERE ctid = '(0,4)'",
             "UPDATE loose_key SET e = 'anna'",
-            "INSERT INTO deferred VALUES (1)",
+            "INSERT INTO deferred VALUES (1); INSERT INTO ruled VALUES (1)",
             "DELETE FROM no_columns",
             "INSERT INTO no_columns SELECT FROM generate_series(1, 2)",
             "DELETE FROM vacuumed WHERE x = 1000",
@@ -155,6 +156,7 @@ public sealed class RowExportTests
             "alike",
             "loose_key",
             "deferred",
+            "ruled",
             "no_columns",
             "vacuumed",
             "new_name"
@@ -206,6 +208,54 @@ public sealed class RowExportTests
                 File.ReadAllText(temporary[$"rows/postgres/public.{table}.node-1.sql"]),
                 StringComparison.Ordinal
             );
+    }
+
+    /// <summary>The second server has given the position of a deleted row to a new one, in WAL that is gone.</summary>
+    [Fact]
+    public async Task Export_WalIsMissing_HasOnlyNewValues()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1), (2)");
+        await servers.SplitAsync(2);
+        await servers.RunAsync(2, "DELETE FROM t", "VACUUM t", "INSERT INTO t VALUES (500), (501)");
+        await RemoveWalAsync(2);
+        await servers.RunAsync(1, "DELETE FROM t WHERE x = 1", "UPDATE t SET x = 20");
+
+        Assert.StartsWith("""{"change":"update","new":{"x":20},""", await ExportAsync(), StringComparison.Ordinal);
+
+        // Without its own WAL, the row may as well be a new one.
+        await RemoveWalAsync(1);
+        await servers.RunAsync(1, "UPDATE t SET x = 21");
+        Assert.Equal("""{"change":"write","new":{"x":21}}""", await ExportAsync());
+
+        async Task RemoveWalAsync(int side)
+        {
+            await servers.RunAsync(side, "ALTER SYSTEM SET wal_keep_size = 0");
+            await servers.Lab.StopAsync(side, Cancellation);
+            await servers.Lab.StartAsync(side, Cancellation);
+            await servers.RunAsync(
+                side,
+                "SELECT pg_switch_wal()",
+                "CHECKPOINT",
+                "SELECT pg_switch_wal()",
+                "CHECKPOINT"
+            );
+        }
+
+        async Task<string> ExportAsync()
+        {
+            using var temporary = new TemporaryDirectory();
+            var result = await DivergenceReaderTests.ReadAsync(
+                servers,
+                1,
+                2,
+                ExportDirectory.Create(temporary["rows"])
+            );
+            Assert.Contains(result.Gaps, gap => gap.Contains("has only new values", StringComparison.Ordinal));
+            Assert.Null(Assert.Single(result.Tables).Conflicts);
+            var file = Assert.Single(Directory.GetFiles(temporary["rows/postgres"]));
+            return Assert.Single(await File.ReadAllLinesAsync(file, Cancellation));
+        }
     }
 
     [Fact]
@@ -276,7 +326,14 @@ public sealed class RowExportTests
 
     internal static async Task ApplyAsync(WalEvidenceLab servers, string[] files, int from, int to)
     {
-        foreach (var file in files.Where(file => file.EndsWith($".node-{from}.sql", StringComparison.Ordinal)))
-            await servers.RunAsync(to, await File.ReadAllTextAsync(file, Cancellation));
+        var ofTables = files.Where(file =>
+            file.EndsWith($".node-{from}.sql", StringComparison.Ordinal)
+            && Path.GetFileName(file) != $"merge.node-{from}.sql"
+        );
+        foreach (var file in ofTables)
+            Assert.Equal(
+                "",
+                (await LabPsql.RunAsync(servers.Lab, to, "postgres", file, [], Cancellation)).StandardError
+            );
     }
 }

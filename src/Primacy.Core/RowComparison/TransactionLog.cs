@@ -1,0 +1,121 @@
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.RowComparison;
+
+/// <summary>
+/// The committed transactions of a branch, and the rows that each has changed. Only the last value of a row can be
+/// read, so transactions that changed the same row form a group, which cannot be taken apart.
+/// </summary>
+/// <param name="countMax">The number of transactions that may be kept in memory.</param>
+internal sealed class TransactionLog(int countMax)
+{
+    readonly List<CommittedTransaction> _transactions = [];
+
+    /// <summary>For each transaction, an earlier one of its group, or itself.</summary>
+    readonly List<int> _earlier = [];
+    readonly Dictionary<RelationFile, FileHistory> _files = [];
+    readonly HashSet<Lsn> _moves = [];
+
+    /// <summary>The transactions in the order of their commits. Their index is their number.</summary>
+    public IReadOnlyList<CommittedTransaction> Transactions => _transactions;
+
+    public IReadOnlyDictionary<RelationFile, FileHistory> Files => _files;
+
+    /// <summary>True if there were too many transactions. Nothing is known about rows then.</summary>
+    public bool IsFull { get; private set; }
+
+    /// <summary>Notes that the record which ends here deletes a row to insert it into another partition.</summary>
+    public void AddMove(Lsn recordEnd) => _moves.Add(recordEnd);
+
+    public void Add(OpenTransaction transaction, in TransactionEnd end)
+    {
+        if (IsFull |= _transactions.Count == countMax)
+        {
+            _files.Clear();
+            return;
+        }
+        var number = _transactions.Count;
+        var changesFiles = end.DropsFiles || transaction.Created is { };
+        _transactions.Add(new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles));
+        _earlier.Add(number);
+        foreach (ref readonly var change in transaction.Rows)
+        {
+            if (!_files.TryGetValue(change.File.Id, out var file))
+                _files[change.File.Id] = file = new FileHistory();
+            if (file.Transactions is not [.., var last] || last != number)
+                file.Transactions.Add(number);
+            // Catalog rows would join all transactions that use temporary tables.
+            if (change.To != RowChange.Truncated && !CatalogFiles.IsInitial(change.File.Id.Number))
+                Add(file, change, number);
+        }
+    }
+
+    /// <summary>Returns the number of the first transaction of a transaction's group.</summary>
+    public int FindGroup(int number)
+    {
+        while (_earlier[number] != number)
+            number = _earlier[number] = _earlier[_earlier[number]];
+        return number;
+    }
+
+    void Add(FileHistory file, in RowChange change, int number)
+    {
+        var row = new RowHistory(number, change.From, change.RecordEnd, change.RecordEnd, IsMoved: false);
+        if (change.From != default && file.Remove(change.From) is { } former)
+        {
+            var (one, other) = (FindGroup(former.Transaction), FindGroup(number));
+            _earlier[Math.Max(one, other)] = Math.Min(one, other);
+            row = row with { Origin = former.Origin, First = former.First };
+        }
+        if (change.To != default)
+            file.Add(change.To, row);
+        else if (_moves.Remove(change.RecordEnd) is var isMoved && row.Origin != default)
+            file.Deleted[row.Origin] = row with { IsMoved = isMoved };
+    }
+}
+
+/// <summary>A transaction that was committed after the fork.</summary>
+/// <param name="At">Time of the commit by the server's clock, in microseconds since 2000.</param>
+/// <param name="Database">The OID of its database; 0 if it changed only shared catalogs.</param>
+/// <param name="ChangesFiles">True if it has created or removed a relation's file.</param>
+internal readonly record struct CommittedTransaction(uint Id, long At, uint Database, bool ChangesFiles);
+
+/// <summary>The changes of a row since the fork.</summary>
+/// <param name="Transaction">The number of the last transaction that changed it.</param>
+/// <param name="Origin">Its position at the fork; the default value for an inserted row.</param>
+/// <param name="First">The end of the record of its first change.</param>
+/// <param name="Last">The end of the record of its last change.</param>
+/// <param name="IsMoved">True if it was deleted because it belongs to another partition now.</param>
+internal readonly record struct RowHistory(int Transaction, RowPosition Origin, Lsn First, Lsn Last, bool IsMoved);
+
+/// <summary>The changed rows of a file, and the transactions that changed them.</summary>
+internal sealed class FileHistory
+{
+    readonly Dictionary<RowPosition, RowHistory> _present = [];
+
+    /// <summary>Rows in a place that ON CONFLICT had used before, for a transaction that committed later.</summary>
+    readonly Dictionary<RowPosition, RowHistory> _covered = [];
+
+    public List<int> Transactions { get; } = [];
+
+    /// <summary>The deleted rows of the fork, by their position there.</summary>
+    public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];
+
+    public RowHistory? Find(RowPosition at) => _present.TryGetValue(at, out var row) ? row : null;
+
+    public void Add(RowPosition at, RowHistory row)
+    {
+        if (!_present.TryAdd(at, row))
+            (_covered[at], _present[at]) = (_present[at], row);
+    }
+
+    public RowHistory? Remove(RowPosition at)
+    {
+        if (!_present.Remove(at, out var row))
+            return null;
+        if (_covered.Remove(at, out var covered))
+            _present[at] = covered;
+        return row;
+    }
+}

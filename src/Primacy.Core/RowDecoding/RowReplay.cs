@@ -1,0 +1,59 @@
+using Primacy.RowComparison;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>A row as it was stored at a position, after the WAL record that ends at an LSN.</summary>
+internal readonly record struct RowVersion(RelationFile File, RowPosition Position, Lsn At);
+
+/// <summary>Finds certain versions of rows in WAL. Only their pages are kept, and only while they are needed.</summary>
+internal sealed class RowReplay
+{
+    readonly Queue<RowVersion> _wanted;
+    readonly Action<RowVersion, byte[]> _found;
+
+    /// <summary>The number of wanted versions on each page.</summary>
+    readonly Dictionary<(RelationFile File, uint Block), int> _pages;
+    readonly RowDecoder _decoder;
+    readonly Lsn _first;
+    Lsn? _start;
+
+    public RowReplay(IEnumerable<RowVersion> wanted, Action<RowVersion, byte[]> found)
+    {
+        (_wanted, _found) = (new(wanted.OrderBy(version => version.At.Value)), found);
+        _pages = _wanted.CountBy(version => (version.File, version.Position.Block)).ToDictionary();
+        _decoder = new RowDecoder((file, block) => _pages.ContainsKey((file, block)));
+        _first = _wanted.FirstOrDefault().At;
+    }
+
+    public bool IsDone => _wanted.Count == 0;
+
+    /// <summary>True if a checkpoint began before all versions, so that earlier WAL has no further ones.</summary>
+    public bool HasCheckpoint { get; private set; }
+
+    /// <summary>Replays all records for which the reader has data.</summary>
+    public void AddAll(WalReader reader)
+    {
+        while (!IsDone && reader.Read() == WalReadResult.Record)
+        {
+            var record = reader.Current;
+            _start ??= record.Lsn;
+            HasCheckpoint |= TransactionBaseline.FindCheckpoint(record) is { } redo && redo >= _start && redo < _first;
+            _ = _decoder.Decode(record);
+            while (_wanted.TryPeek(out var version) && version.At <= record.End)
+                Answer(_wanted.Dequeue(), record.End);
+        }
+    }
+
+    void Answer(RowVersion version, Lsn at)
+    {
+        if (version.At == at && _decoder.Find(version.File, version.Position) is { } row)
+            _found(version, row);
+        var page = (version.File, version.Position.Block);
+        if (--_pages[page] > 0)
+            return;
+        _pages.Remove(page);
+        _decoder.Forget(page.File, page.Block);
+    }
+}
