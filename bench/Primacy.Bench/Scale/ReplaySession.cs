@@ -27,7 +27,7 @@ internal sealed class ReplaySession(ReplayServer server, Socket socket)
     /// <summary>Stores the password of the cluster at an address. Each has its own salt, as real ones do.</summary>
     public static void SetPassword(IPAddress address) =>
         ServerKeys[address] = HMACSHA256.HashData(
-            SaltedPasswords.Get(Password, address.GetAddressBytes(), Iterations),
+            Rfc2898DeriveBytes.Pbkdf2(Password, address.GetAddressBytes(), Iterations, HashAlgorithmName.SHA256, 32),
             "Server Key"u8
         );
 
