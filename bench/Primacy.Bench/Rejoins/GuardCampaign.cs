@@ -8,9 +8,7 @@ namespace Primacy.Bench.Rejoins;
 /// <summary>Restarts a killed primary around a failover by repmgrd, with and without <c>primacy guard</c>.</summary>
 internal static class GuardCampaign
 {
-    /// <summary>
-    /// repmgrd promotes a standby 4 to 7 s after the crash, so the restarts fall on both sides of it.
-    /// </summary>
+    /// <summary>repmgrd gives up after two attempts, 3 s apart. The restarts fall on both sides of that.</summary>
     const double DelaySecondsMax = 10;
 
     /// <summary>Longer than a failover, also on a busy machine.</summary>
@@ -74,6 +72,8 @@ internal static class GuardCampaign
         var killedAt = Timeline.Now;
         await hosts.DelayUntilAsync(killedAt + delay);
         hosts.PowerOn("db1");
+        // Unlike after a reboot, the killed process may still be in the table.
+        await hosts.RunAsync("db1", "rm -f data/postmaster.pid .s.PGSQL.*");
         var members = $"host={string.Join(',', stack.Nodes.Select(hosts.Address))} user=repmgr";
         if (arm is not null)
             await hosts.RunAsync(

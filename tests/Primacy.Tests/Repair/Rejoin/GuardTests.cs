@@ -1,5 +1,6 @@
 using Primacy.Tests.Cli;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Tidy;
 using Xunit;
 
 namespace Primacy.Tests.Repair.Rejoin;
@@ -97,6 +98,26 @@ public sealed class GuardTests
             Assert.Contains(error, run.Error, StringComparison.Ordinal);
             Assert.Equal(exit, run.Exit);
         }
+    }
+
+    [Theory]
+    [InlineData("debian", "/var/lib/postgresql/%I")]
+    [InlineData("rpm", "/${PGDATA}")]
+    public async Task DropIn_OfSystemd_HasAValidCommandLine(string name, string directory)
+    {
+        var unit = await File.ReadAllTextAsync(
+            Path.Combine(Repository.Root, $"deploy/systemd/guard-{name}.conf"),
+            Cancellation
+        );
+        var line = unit.Replace("\\\n", "")
+            .Split('\n')
+            .Single(one => one.StartsWith("ExecStartPre=", StringComparison.Ordinal));
+
+        var run = await CliRun.Of(
+            line.Split("primacy ")[1].Replace("$PRIMACY_GUARD_OPTIONS", "").Replace("${PRIMACY_MEMBERS}", "host=db1")
+        );
+
+        Assert.Contains($"{directory} is not the data directory", run.Error, StringComparison.Ordinal);
     }
 
     [Theory]
