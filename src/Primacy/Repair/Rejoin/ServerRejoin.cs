@@ -217,7 +217,8 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         var position = new Lsn(_work.Journal.Position - 1);
         if (!options.IsDryRun)
             await _primary.HoldWalAsync(position, cancellation);
-        return await _primary.ReadWalAsync(position, 1, control.SegmentBytes, cancellation) is not null;
+        return await _primary.ReadWalAsync(position, 1, control.SegmentBytes, cancellation) is not null
+            || await _local.ReadRestoreCommandAsync(cancellation) is not "";
     }
 
     /// <summary>Uses the complete directory that an interrupted run of an earlier release has built.</summary>

@@ -198,7 +198,7 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
             async Task<DataDivergence> ReadAsync(ExportDirectory files)
             {
                 var read = await new DivergenceReader(time, QueryTimeout).ReadAsync(
-                    [(new("primary"), primary), (new("rejoined"), own)],
+                    [(new("primary"), primary), (new("loser"), own)],
                     files,
                     cancellation
                 );
