@@ -141,7 +141,6 @@ internal sealed class WalBench(LabCluster lab)
                     .WithArguments(["--file", dump, LabPsql.ConnectionOf(source, "postgres")])
                     .ExecuteAsync()
             );
-            var restored = await TimeAsync(() => RunScriptAsync("restored", dump));
             var reader = new DivergenceReader(TimeProvider.System, TimeSpan.FromMinutes(1));
             var written = await TimeAsync(() =>
                 ExportDirectory.WriteAsync(
@@ -149,6 +148,7 @@ internal sealed class WalBench(LabCluster lab)
                     files => reader.ReadAsync([.. lab.Instances.Select(Connect)], files, CancellationToken.None)
                 )
             );
+            var restored = await TimeAsync(() => RunScriptAsync("restored", dump));
             var applied = await TimeAsync(() => RunScriptAsync("postgres", $"{rows}/postgres/merge.{source.Name}.sql"));
             if (await lab.QueryScalarAsync<long>(2, MatchingItems) != 4 * 110_000)
                 throw new InvalidOperationException("The merge is wrong.");

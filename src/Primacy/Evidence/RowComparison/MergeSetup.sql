@@ -39,9 +39,11 @@ SET LOCAL jit = off;
 DISCARD TEMP;
 
 CREATE TEMP TABLE merge_options AS
-SELECT :'dry_run'::bool AS dry_run, :'skip_changed'::bool AS skip_changed, :'trust_functions'::bool AS trust_functions,
+SELECT :'dry_run'::bool AS dry_run, :'skip_changed'::bool AS skip_changed,
        :'definitions_applied'::bool AS definitions_applied, string_to_array(:'add', ',') AS added,
-       string_to_array(:'skip', ',')::int8[] AS skipped;
+       string_to_array(:'skip', ',')::int8[] AS skipped,
+       ARRAY(SELECT oid FROM pg_proc WHERE NOT pg_has_role(proowner, current_user, 'USAGE')
+                AND pronamespace <> 'pg_catalog'::regnamespace AND NOT :'trust_functions'::bool) AS untrusted;
 CREATE TEMP TABLE merge_transactions (g int, id int8, committed timestamptz, changes_definitions bool);
 -- The other side's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
@@ -151,6 +153,9 @@ CREATE FUNCTION pg_temp.check_functions(rel regclass, assigned name[]) RETURNS v
 DECLARE
     functions text;
 BEGIN
+    IF (SELECT untrusted = '{}' FROM merge_options) THEN
+        RETURN;
+    END IF;
     WITH RECURSIVE tables (oid) AS (
         SELECT rel::oid UNION SELECT relid FROM pg_partition_tree(pg_partition_root(rel))
     ), types (oid) AS (
@@ -173,7 +178,7 @@ BEGIN
       FROM parts JOIN pg_depend AS d USING (classid, objid)
       LEFT JOIN pg_operator AS o ON refclassid = 'pg_operator'::regclass AND o.oid = refobjid
       JOIN pg_proc AS p ON p.oid = CASE WHEN refclassid = 'pg_proc'::regclass THEN refobjid ELSE oprcode::oid END
-     WHERE NOT pg_has_role(proowner, current_user, 'USAGE') AND NOT (SELECT trust_functions FROM merge_options);
+     WHERE p.oid IN (SELECT unnest(untrusted) FROM merge_options);
     IF functions IS NOT NULL THEN
         RAISE '% uses functions of another role, which would run with your rights: %', rel, functions
               USING HINT = 'Review them, and repeat with -v trust_functions=1.';

@@ -138,8 +138,10 @@ BEGIN
         PERFORM pg_temp.hold(format('%s WHERE "#change" IN (''i'', ''u'') AND %I IS NOT NULL', groups, col),
                              format('the column %s.%I does not exist', t.name, col));
     END LOOP;
-    t.added := ARRAY(SELECT DISTINCT name FROM merge_sums WHERE rel = ANY (t.ancestors) AND name = ANY (t.columns));
-    UPDATE merge_tables SET added = t.added WHERE staged = t.staged;
+    IF (SELECT added <> '{}' FROM merge_options) THEN
+        t.added := ARRAY(SELECT DISTINCT name FROM merge_sums WHERE rel = ANY (t.ancestors) AND name = ANY (t.columns));
+        UPDATE merge_tables SET added = t.added WHERE staged = t.staged;
+    END IF;
     FOR col IN EXECUTE format('SELECT DISTINCT jsonb_object_keys("#fork") FROM %I WHERE "#fork" <> ''{}''', t.staged)
     LOOP
         PERFORM pg_temp.hold(format('%s WHERE "#fork" ? %L', groups, col),
@@ -233,7 +235,8 @@ CREATE FUNCTION pg_temp.follow_keys() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     f record;
     changed int8;
-    is_done bool := NOT EXISTS (SELECT FROM merge_keys);
+    parents regclass[];
+    next regclass[] := ARRAY(SELECT unnest(ancestors) FROM merge_tables WHERE root IN (SELECT root FROM merge_keys));
 BEGIN
     FOR f IN SELECT DISTINCT staged, root, col FROM merge_tables JOIN merge_keys USING (root) LOOP
         EXECUTE format('WITH changed AS (UPDATE %1$I AS n SET %2$I = k.new FROM merge_keys AS k '
@@ -241,11 +244,12 @@ BEGIN
                        'INSERT INTO merge_renumbered TABLE changed ON CONFLICT DO NOTHING', f.staged, f.col)
           USING f.root, f.col;
     END LOOP;
-    WHILE NOT is_done LOOP
-        is_done := true;
+    WHILE next <> '{}' LOOP
+        parents := next;
+        next := '{}';
         ANALYZE merge_renumbered;
-        FOR f IN SELECT k.*, staged FROM merge_foreign_keys AS k JOIN merge_tables ON child = ANY (ancestors)
-                  WHERE k.oid IN (SELECT fk FROM merge_links AS l JOIN merge_renumbered ON r = l.parent) LOOP
+        FOR f IN SELECT k.*, staged, ancestors FROM merge_foreign_keys AS k JOIN merge_tables ON child = ANY (ancestors)
+                  WHERE parent = ANY (parents) LOOP
             EXECUTE format('WITH changed AS (UPDATE %I AS n SET %s FROM merge_links AS l JOIN merge_renumbered AS m '
                            'ON m.r = l.parent JOIN %s AS a ON a.r = l.parent WHERE l.fk = $1 AND l.child = n."#row" '
                            'AND n."#change" IN (''i'', ''u'') AND NOT (SELECT %s FROM (SELECT %s) AS b) '
@@ -255,7 +259,9 @@ BEGIN
                            pg_temp.changes(f.parent, f.parent_columns, '{i,u}'),
                            pg_temp.matches(f.conpfeqop, f.collations), pg_temp.list('n.%I AS "#%s"', f.child_columns))
                INTO changed USING f.oid;
-            is_done := is_done AND changed = 0;
+            IF changed > 0 THEN
+                next := next || f.ancestors;
+            END IF;
         END LOOP;
     END LOOP;
 END $$;

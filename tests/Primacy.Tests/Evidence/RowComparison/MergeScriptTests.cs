@@ -124,6 +124,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
                 await File.ReadAllTextAsync(server.LogFile, Cancellation),
                 StringComparison.Ordinal
             );
+        var trusted = await Lab.TryMergeAsync(Database, "trust_functions=1 skip_changed=1");
+        Assert.Contains("it was called", trusted.StandardError, StringComparison.Ordinal);
     }
 
     [Fact]
