@@ -52,6 +52,9 @@ static class ChildProcess
                 Primacy.Tests.Repair.Branches.BranchRecorderProcess.Run(argument);
                 Environment.Exit(0);
                 break;
+            case nameof(Primacy.Tests.Hosting.OpenFilesProcess):
+                RunInBackground(Primacy.Tests.Hosting.OpenFilesProcess.Run);
+                break;
             case nameof(Primacy.Tests.Repair.RepairProcess):
                 RunInBackground(() => Primacy.Tests.Repair.RepairProcess.Run(argument));
                 break;

@@ -20,7 +20,7 @@ internal static partial class OpenFiles
     public static bool IsForServers(nint descriptor) => descriptor < Limit / 4 * 3;
 
     /// <summary>Raises the soft limit to the hard one, and returns the limit that applies.</summary>
-    public static long Raise()
+    static long Raise()
     {
         ulong[] limits = [int.MaxValue, int.MaxValue];
         var isRaised = GetLimits(Resource, limits) == 0 && SetLimits(Resource, [limits[1], limits[1]]) == 0;

@@ -185,7 +185,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             if (!_journal.File.IsAbandoned)
                 restore();
         }
-        catch (Exception fault) when (fault is JournalException or IOException or UnauthorizedAccessException)
+        catch (Exception fault)
         {
             LogJournalFault(Logger<WatchHost>(), fault.Message);
         }

@@ -69,7 +69,7 @@ internal sealed partial class JournalWriter(
             (_newest, _written) = (state, state.LastKnown);
             return state;
         }
-        catch (JournalException fault)
+        catch (Exception fault)
         {
             LogUnreadable(cluster, fault.Message);
             return AsJournaled(_newest ?? ClusterState.Initial);
@@ -122,7 +122,8 @@ internal sealed partial class JournalWriter(
                 LogRecovered(cluster);
             (_written, _view, _writtenAt, _waiting, Error) = (state.LastKnown, step.View, time.GetUtcNow(), [], null);
         }
-        catch (JournalException fault)
+        // Also a defect in the journal, which would fail again with every event.
+        catch (Exception fault)
         {
             if (Error is null)
                 LogFailed(cluster, fault.Message);
