@@ -112,6 +112,8 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
         await ConfigureAsync(1, "ALTER SYSTEM SET synchronous_standby_names = 'gone'");
         await using var command = new NpgsqlCommand("CREATE TEMP TABLE waits (x int)", client) { CommandTimeout = 0 };
         var commit = command.ExecuteNonQueryAsync(Cancellation);
+        const string Waiting = "SELECT count(*)::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+        await Eventually.Holds(async () => await Servers.QueryAsync(1, Waiting) is "1", "the commit waits");
 
         Verdict? verdict = null;
         await Eventually.Holds(
