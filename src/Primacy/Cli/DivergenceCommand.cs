@@ -41,7 +41,8 @@ internal static class DivergenceCommand
     static readonly Option<string?> Export = new("--export")
     {
         Description =
-            "Write the changed rows to this new directory, which only you can read. Requires CONNINFO or --config.",
+            "Write the changed rows to this new directory, which only you can read. A service adds the rows and WAL "
+            + "that it has saved, and requires the right to approve.",
         HelpName = "DIR",
     };
 
@@ -111,11 +112,6 @@ internal static class DivergenceCommand
             result.AddError("--config requires the name of a cluster, and cannot be combined with a CONNINFO");
         if (result.GetValue(At) is not null && (isConnection || hasFile))
             result.AddError("--at requires a service, and cannot be combined with a CONNINFO or --config");
-        if (result.GetValue(Export) is not null && !isConnection && !hasFile)
-            result.AddError(
-                "--export requires --config FILE, or a CONNINFO such as 'host=db1,db2 user=primacy' instead of the "
-                    + "name, because a service does not return rows"
-            );
         if (result.GetValue(SharedOptions.Timeout) is not null && !isConnection && !hasFile)
             result.AddError("--timeout requires a CONNINFO or --config, because a service has its own");
         if (result.GetValue(Export) is "")
@@ -141,18 +137,23 @@ internal static class DivergenceCommand
 
     static DivergenceSource FindSource(ParseResult arguments)
     {
-        if (arguments.GetValue(Export) is not null)
-            return DivergenceSource.Export;
         if (arguments.GetValue(At) is not null)
             return DivergenceSource.Record;
         var hasServers =
             arguments.GetValue(Config) is not null || IsConnectionString(arguments.GetRequiredValue(Cluster));
-        return hasServers ? DivergenceSource.Servers : DivergenceSource.Service;
+        return !hasServers ? DivergenceSource.Service
+            : arguments.GetValue(Export) is null ? DivergenceSource.Servers
+            : DivergenceSource.Export;
     }
 
     static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
     {
         var source = FindSource(arguments);
+        string[]? fetched = [];
+        if (source is not DivergenceSource.Export && arguments.GetValue(Export) is { } path)
+            fetched = await ExportDownload.RunAsync(arguments, arguments.GetRequiredValue(Cluster), path, cancellation);
+        if (fetched is null)
+            return ExitCodes.Failed;
         var report = source is DivergenceSource.Servers or DivergenceSource.Export
             ? await ReadServersAsync(arguments, services, cancellation)
             : await RequestAsync(arguments, cancellation);
@@ -162,11 +163,16 @@ internal static class DivergenceCommand
             arguments,
             report,
             json => json.RowComparisonReport,
-            (screen, _) => DivergenceOutput.Write(screen, report, source)
+            (screen, _) =>
+                DivergenceOutput.Write(
+                    screen,
+                    report,
+                    fetched.Length > 0 && source is DivergenceSource.Service ? DivergenceSource.Export : source
+                )
         );
         if (!report.Complete)
             return ExitCodes.Incomplete;
-        return report.Sides.Count == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;
+        return report.Sides.Count + fetched.Length == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;
     }
 
     static Task<RowComparisonReport?> RequestAsync(ParseResult arguments, CancellationToken cancellation)

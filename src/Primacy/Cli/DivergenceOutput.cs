@@ -92,11 +92,7 @@ internal static class DivergenceOutput
     static string[] ExportAdvice(DivergenceSource source, string command) =>
         source switch
         {
-            DivergenceSource.Service =>
-            [
-                $"{command} --config FILE --export DIR",
-                "or: primacy divergence 'host=HOST1,HOST2 user=USER' --export DIR",
-            ],
+            DivergenceSource.Service => [$"{command} --export DIR"],
             DivergenceSource.Servers => ["repeat this command with --export DIR"],
             _ => [],
         };

@@ -80,7 +80,8 @@ internal static class ServiceClient
         CancellationToken cancellation
     ) => SendAsync(arguments, request, (body, stop) => new StreamReader(body).ReadToEndAsync(stop), cancellation);
 
-    static async Task<T?> SendAsync<T>(
+    /// <summary>Returns what is read from the response; null after printing an error.</summary>
+    public static async Task<T?> SendAsync<T>(
         ParseResult arguments,
         ServiceRequest request,
         Func<Stream, CancellationToken, Task<T>> read,
@@ -95,7 +96,7 @@ internal static class ServiceClient
         try
         {
             using var message = request.ToMessage(service);
-            using var response = await client.SendAsync(message, cancellation);
+            using var response = await client.SendAsync(message, request.Completion, cancellation);
             if (response.StatusCode == HttpStatusCode.OK)
             {
                 await using var body = await response.Content.ReadAsStreamAsync(cancellation);
@@ -270,6 +271,9 @@ internal sealed record ServiceRequest(HttpMethod Method, string Path)
 
     /// <summary>Time limit for the response.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>The part of the response that is buffered, and that the time limit covers.</summary>
+    public HttpCompletionOption Completion { get; init; } = HttpCompletionOption.ResponseContentRead;
 
     /// <summary>Receives the errors instead of standard error.</summary>
     public TextWriter? Errors { get; init; }

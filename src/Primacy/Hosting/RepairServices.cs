@@ -67,6 +67,8 @@ internal static class RepairServices
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
         services.AddSingleton<RecordedRowExport>();
         services.AddLoop<RecordedRowExport>((export, stop) => export.RunAsync(stop));
+        var state = Path.GetDirectoryName(rows)!;
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
         services.AddSingleton<SplitRecorder>();
         services.AddLoop<SplitRecorder>((recorder, stop) => recorder.RunAsync(stop));
     }

@@ -79,6 +79,7 @@ internal static class WebServices
         services.AddSingleton<Forms>();
         services.AddSingleton<ClusterRoutes>();
         services.AddSingleton<DivergenceRoutes>();
+        services.AddSingleton<ExportRoutes>();
         services.AddSingleton<PlanRoutes>();
         services.AddSingleton<RepairControlRoutes>();
         services.AddSingleton<IncidentRoutes>();

@@ -102,7 +102,6 @@ public sealed class DivergenceCommandTests : IDisposable
 
     [Theory]
     [InlineData("name of a new directory", "orders", "-c", "x", "--export", "")]
-    [InlineData("--export requires --config FILE, or a CONNINFO", "orders", "--export", "rows")]
     [InlineData("cannot be combined with a CONNINFO", "host=db1,db2", "-c", "x")]
     [InlineData("--add requires --export", "host=db1,db2", "--add", "accounts.balance")]
     [InlineData("got 'balance'", "host=db1,db2", "--export", "rows", "--add", "balance")]

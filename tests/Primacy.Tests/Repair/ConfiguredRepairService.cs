@@ -104,9 +104,11 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         );
     }
 
-    public Task<CliRun> PlanAsync(params string[] arguments) =>
+    public Task<CliRun> PlanAsync(params string[] arguments) => CommandAsync("plan", arguments);
+
+    public Task<CliRun> CommandAsync(string command, params string[] arguments) =>
         CliRun.Of([
-            "plan",
+            command,
             "orders",
             "--server",
             $"{_host!.Address}",

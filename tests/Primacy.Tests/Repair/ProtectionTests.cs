@@ -45,6 +45,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
         await service.PageShowsAsync("/metrics", "code=\"over-limit\"");
         await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
+        await AssertDownloadAsync(service);
 
         await Lab.KillAsync(2, Cancellation);
         await service.PlanShowsAsync("Lift the fence: primacy plan orders --reopen");
@@ -58,6 +59,22 @@ public sealed class ProtectionTests : IAsyncLifetime
         await LabPolling.UntilAsync(async () =>
             await Lab.QueryScalarAsync<string>(2, "SHOW synchronous_standby_names", Cancellation) == ""
         );
+    }
+
+    static async Task AssertDownloadAsync(ConfiguredRepairService service)
+    {
+        using var laptop = new TemporaryDirectory();
+
+        var run = await service.CommandAsync("divergence", "--export", laptop["export"]);
+
+        Assert.True(run.Exit == 0, run.ToString());
+        foreach (var kind in new[] { "current", "rows" })
+            Assert.Contains(
+                Directory.GetFiles(laptop[$"export/{kind}"], "public.sold.node-1.jsonl", SearchOption.AllDirectories),
+                file => File.ReadAllText(file).Contains("stranded", StringComparison.Ordinal)
+            );
+        Assert.NotEmpty(Directory.GetFiles(laptop["export/splits"], "0000000*", SearchOption.AllDirectories));
+        Assert.Matches("\"actor\":\"anna\"[^}]*\"repair.export\"", await service.GetAsync("/api/v1/audit"));
     }
 
     [Fact]

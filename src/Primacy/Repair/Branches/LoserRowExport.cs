@@ -94,7 +94,7 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
             var result = await SplitRowExport.WriteAsync(
                 path,
                 (files, stop) => reader.ReadAsync([(keep.Instance, keeps), (loser.Instance, losers)], files, stop),
-                EnsureSpace,
+                () => EnsureSpace(Path.GetDirectoryName(root)!),
                 time,
                 cancellation
             );
@@ -117,15 +117,15 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
         }
     }
 
-    void EnsureSpace()
+    public static void EnsureSpace(string stateDirectory)
     {
-        if ((ulong)new DriveInfo(Path.GetDirectoryName(root)!).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes)
+        if ((ulong)new DriveInfo(stateDirectory).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes)
             throw new BranchStorageException(
-                $"The rest of the disk of {root} is reserved for the journal and for WAL."
+                $"The rest of the disk of {stateDirectory} is reserved for the journal and for WAL."
             );
     }
 
-    static void TryDelete(string path)
+    public static void TryDelete(string path)
     {
         try
         {

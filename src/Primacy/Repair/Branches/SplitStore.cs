@@ -50,7 +50,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options)
     {
         var (used, free) = BranchStorageException.Wrap(
             Root,
-            () => (Measure() + bytes, new DriveInfo(stateDirectory).AvailableFreeSpace - bytes)
+            () => (Measure(Root) + bytes, new DriveInfo(stateDirectory).AvailableFreeSpace - bytes)
         );
         if (used > options.BytesMax)
             throw new BranchStorageException(
@@ -112,12 +112,13 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options)
         }
     }
 
-    static string[] List(string directory) => Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
+    public static string[] List(string directory) =>
+        Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
 
-    long Measure() =>
-        Directory.Exists(Root)
+    public static long Measure(string directory) =>
+        Directory.Exists(directory)
             ? new FileSystemEnumerable<long>(
-                Root,
+                directory,
                 (ref entry) => entry.IsDirectory ? 0 : entry.Length,
                 new EnumerationOptions { RecurseSubdirectories = true }
             ).Sum()

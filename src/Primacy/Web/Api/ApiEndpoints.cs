@@ -11,6 +11,7 @@ internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
         .. ClusterRoutes.All,
         .. FailoverRoutes.All,
         .. DivergenceRoutes.All,
+        .. ExportRoutes.All,
         .. PlanRoutes.All,
         .. RepairControlRoutes.All,
         .. IncidentRoutes.All,

@@ -25,6 +25,9 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
     /// <summary>The type of the response body; null for plain text.</summary>
     public JsonTypeInfo? Response { get; private init; }
 
+    /// <summary>The type of a response that is not JSON.</summary>
+    public string ContentType { get; init; } = "text/plain";
+
     /// <summary>The rule for the user; null if the operation needs no user.</summary>
     public AccessRule? Access { get; private init; }
 

@@ -76,7 +76,7 @@ internal static class OpenApiDocument
                 ["description"] = "Done.",
                 ["content"] = operation.Response is { } answer
                     ? Content(Json, shapes.ReferenceTo(answer))
-                    : Content("text/plain", new JsonObject { ["type"] = "string" }),
+                    : Content(operation.ContentType, new JsonObject { ["type"] = "string" }),
             },
         };
         foreach (var status in operation.ErrorStatuses.Order())

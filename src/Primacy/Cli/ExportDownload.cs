@@ -1,0 +1,76 @@
+using System.CommandLine;
+using System.Formats.Tar;
+using System.IO.Compression;
+using Primacy.Files;
+
+namespace Primacy.Cli;
+
+/// <summary>Fetches the saved rows and WAL of a cluster from a service.</summary>
+internal static class ExportDownload
+{
+    /// <summary>The service exports the rows of a current split before it answers.</summary>
+    static readonly TimeSpan Timeout = TimeSpan.FromMinutes(30);
+
+    /// <summary>Returns the directories that were fetched; null after printing an error.</summary>
+    /// <exception cref="IOException">The directory exists or cannot be written, or the download was cut off.</exception>
+    public static async Task<string[]?> RunAsync(
+        ParseResult arguments,
+        string cluster,
+        string path,
+        CancellationToken cancellation
+    )
+    {
+        var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        var partial = $"{target}.partial";
+        if (new[] { target, partial }.FirstOrDefault(Path.Exists) is { } existing)
+            throw new IOException($"'{existing}' already exists. Name a new directory.");
+        var request = new ServiceRequest(HttpMethod.Post, $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/export")
+        {
+            Timeout = Timeout,
+            Completion = HttpCompletionOption.ResponseHeadersRead,
+        };
+        PrivateDirectory.Create(partial);
+        try
+        {
+            if (await ServiceClient.SendAsync(arguments, request, ExtractAsync, cancellation) is not { } fetched)
+                return null;
+            if (fetched.Length > 0)
+                Directory.Move(partial, target);
+            foreach (
+                var line in fetched
+                    .Select(name => $"fetched {Path.Combine(target, name)}")
+                    .DefaultIfEmpty($"no rows or WAL of {cluster} are saved")
+            )
+                arguments.InvocationConfiguration.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(line)}");
+            return fetched;
+        }
+        finally
+        {
+            if (Directory.Exists(partial))
+                Directory.Delete(partial, recursive: true);
+        }
+
+        async Task<string[]> ExtractAsync(Stream body, CancellationToken stop)
+        {
+            try
+            {
+                await using var archive = new GZipStream(body, CompressionMode.Decompress, leaveOpen: true);
+                await TarFile.ExtractToDirectoryAsync(archive, partial, overwriteFiles: false, stop);
+                // Only the end of the response shows that the service has not aborted it.
+                await body.CopyToAsync(Stream.Null, stop);
+            }
+            catch (InvalidDataException fault)
+            {
+                throw new IOException("the response is not an export of Primacy: check --url", fault);
+            }
+            return
+            [
+                .. Directory
+                    .GetDirectories(partial)
+                    .SelectMany(kind => Path.GetFileName(kind) is "current" ? [kind] : Directory.GetDirectories(kind))
+                    .Select(one => Path.GetRelativePath(partial, one))
+                    .Order(StringComparer.Ordinal),
+            ];
+        }
+    }
+}

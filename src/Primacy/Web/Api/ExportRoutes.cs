@@ -1,0 +1,46 @@
+using Primacy.Monitoring;
+using Primacy.Repair;
+using Primacy.Repair.Branches;
+using Primacy.Web.Access;
+
+namespace Primacy.Web.Api;
+
+/// <summary>The download of saved rows and WAL.</summary>
+internal sealed class ExportRoutes(ClusterLookup clusters, SnapshotFeed feed, SavedData saved, RepairLog log)
+{
+    const string ContentType = "application/gzip";
+
+    public static IReadOnlyList<ApiOperation> All { get; } =
+    [
+        new ApiOperation(
+            "POST",
+            "/api/v1/clusters/{name}/export",
+            "downloadExport",
+            "Download the saved rows and WAL of a cluster, and the rows of a current split, as a tar archive."
+        )
+        {
+            ContentType = ContentType,
+        }
+            .Requires(Permission.Approve)
+            .Takes(ApiParameter.Cluster)
+            .Fails(404, 503)
+            .Responds((ExportRoutes routes, ApiRequest request) => routes.DownloadAsync(request)),
+    ];
+
+    async Task<IResult> DownloadAsync(ApiRequest request)
+    {
+        var snapshot = feed.Newest.GetValueOrDefault(request.Cluster) ?? throw clusters.NotFound(request.Cluster);
+        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL.") { Actor = request.Actor });
+        var response = request.Context.Response;
+        response.ContentType = ContentType;
+        try
+        {
+            await saved.WriteAsync(snapshot, response.Body, request.Aborted);
+        }
+        catch (Exception fault) when (fault is BranchStorageException or IOException && !response.HasStarted)
+        {
+            throw new RequestException(503, $"The rows cannot be exported: {fault.Message}");
+        }
+        return TypedResults.Empty;
+    }
+}

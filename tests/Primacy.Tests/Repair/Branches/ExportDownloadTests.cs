@@ -1,0 +1,108 @@
+using Primacy.Configuration;
+using Primacy.Hosting;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Configuration;
+using Xunit;
+
+namespace Primacy.Tests.Repair.Branches;
+
+/// <summary><c>primacy divergence --export</c> with a service whose servers are gone.</summary>
+public sealed class ExportDownloadTests : IAsyncLifetime
+{
+    readonly TemporaryDirectory _directory = new();
+    WatchHost _host = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        Write("approve", "a-token-that-may-approve");
+        Write("mute", "a-token-that-may-only-mute");
+        Write(
+            "primacy.yaml",
+            """
+            listen: 127.0.0.1:0
+            state: state
+            web: { tokens: [{ name: anna, file: approve }, { name: bert, file: mute, may: mute }] }
+            clusters: [{ name: orders, host: 127.0.0.1, port: 1 }]
+            """
+        );
+        var settings = new CommandLineSettings { ConfigFile = _directory["primacy.yaml"] };
+        var loaded = new ConfigurationSource(settings, TestEnvironment.Nothing).Load();
+        _host = await WatchHost.StartAsync(
+            ((LoadedConfiguration.Valid)loaded).Options,
+            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
+            _ => { },
+            TestContext.Current.CancellationToken
+        );
+        await Eventually.Holds(() => _host.Feed.Newest.ContainsKey("orders"), "the cluster is checked");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _host.DisposeAsync();
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public async Task Download_HasTheFinishedDirectoriesOfItsClusterOnly()
+    {
+        string[] files = ["branches/db1-1/manifest.json", $"rows/db1-T/shop/{new string('x', 200)}.sql"];
+        foreach (var file in files.Append("rows/db1-U.partial/shop/cut.sql"))
+            Write($"state/{file.Insert(file.IndexOf('/'), "/orders")}", file);
+        Write("state/rows/stock/db1-T/shop/other.sql", "of another cluster");
+
+        var run = await DownloadAsync("approve");
+
+        Assert.Contains($"fetched {_directory["export/rows/db1-T"]}", run.Error, StringComparison.Ordinal);
+        var fetched = Directory.GetFiles(_directory["export"], "*", SearchOption.AllDirectories).Order().ToArray();
+        Assert.Equal(files.Select(file => _directory[$"export/{file}"]), fetched);
+        Assert.Equal(files, fetched.Select(File.ReadAllText));
+        Assert.True(
+            OperatingSystem.IsWindows()
+                || File.GetUnixFileMode(_directory["export"]) == Primacy.Files.PrivateDirectory.Mode
+        );
+        Assert.Contains("already exists", (await DownloadAsync("approve")).Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("mute", "approve")]
+    [InlineData("approve", "no rows or WAL of orders are saved")]
+    public async Task Download_DeniedOrEmpty_LeavesNoDirectory(string token, string message)
+    {
+        var run = await DownloadAsync(token);
+
+        Assert.NotEqual(0, run.Exit);
+        Assert.Contains(message, run.Error, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetDirectories(_directory.Path, "export*"));
+    }
+
+    [Fact]
+    public async Task SavedData_LargerThanTheFreeSpace_IsReported()
+    {
+        var saved = new Primacy.Repair.Branches.SavedData(_directory["state"], null!, null!, TimeProvider.System);
+        Assert.Null(saved.FindShortage());
+
+        Write("state/branches/orders/db1-1/sparse", "");
+        await using (var file = File.OpenWrite(_directory["state/branches/orders/db1-1/sparse"]))
+            file.SetLength(2 * new DriveInfo(_directory.Path).TotalSize);
+
+        Assert.Contains("primacy divergence CLUSTER --export DIR", saved.FindShortage(), StringComparison.Ordinal);
+    }
+
+    Task<CliRun> DownloadAsync(string token) =>
+        CliRun.Of([
+            "divergence",
+            "orders",
+            "--export",
+            _directory["export"],
+            "--url",
+            $"{_host.Address}",
+            "--token-file",
+            _directory[token],
+        ]);
+
+    void Write(string name, string text)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(_directory[name])!);
+        File.WriteAllText(_directory[name], text);
+    }
+}
