@@ -84,10 +84,12 @@ internal static class ClusterStateMachine
         ClusterPolicy policy
     )
     {
+        var isEarly = observations.IsStarting || policy.Incidents.IsInstalling;
+        var assessment = isEarly ? WithoutEarlyFindings(step) : step.Assessment;
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,
-            observations.IsStarting ? WithoutEarlyFindings(step) : step.Assessment,
+            RestartLoop.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime),
             step.State.LastPolledAt,
             now,
             policy.Incidents

@@ -71,6 +71,9 @@ internal static class PrimarySelection
     /// <summary>A comparison ends after 30 seconds at the latest; then the WAL counts as unreadable.</summary>
     static readonly TimeSpan ComparisonMax = TimeSpan.FromSeconds(35);
 
+    /// <summary>Time in which pgpool serves clients again after the restart of a server, if it does at all.</summary>
+    static readonly TimeSpan RouterMax = TimeSpan.FromSeconds(30);
+
     /// <summary>Comparisons are repeated every second.</summary>
     static readonly TimeSpan ComparisonAgeMax = TimeSpan.FromSeconds(5);
 
@@ -97,7 +100,7 @@ internal static class PrimarySelection
     ) =>
         ByReturn(view, candidates, divergences, votes)
         ?? AwaitComparison(view, candidates, divergences)
-        ?? ByNothingLost(view, candidates, divergences, votes)
+        ?? AwaitRouter(ByNothingLost(view, candidates, divergences, votes), view, candidates, divergences)
         ?? ByMajority(view, candidates, divergences, votes)
         ?? ExplainUndecidable(view, candidates, divergences, votes);
 
@@ -142,6 +145,32 @@ internal static class PrimarySelection
                 Basis = RecommendationBasis.Pending,
             }
             : null;
+
+    /// <summary>
+    /// While clients have committed nowhere, a router that cannot be moved decides with their next commit. To recommend
+    /// another primary than it uses would be taken back within seconds.
+    /// </summary>
+    static PrimaryRecommendation? AwaitRouter(
+        PrimaryRecommendation? lossless,
+        ClusterView view,
+        IReadOnlyList<Member> candidates,
+        EquatableArray<Divergence> divergences
+    ) =>
+        lossless is PrimaryRecommendation.Keep { Instance: var keep }
+        && divergences.All(pair => IsNothingLostSoFar(pair, pair.Older) && IsNothingLostSoFar(pair, pair.Newer))
+        && view.At - ManagerVotes.Since(candidates) < RouterMax
+        && view.Evidence.ManagerReports.FirstOrDefault(report =>
+            report is { IsRouter: true, CanBeMoved: false }
+            && !(report.IsFresh(view.At) && view.IsNamedPrimary(report, keep))
+        )
+            is { } router
+            ? new PrimaryRecommendation.Undecidable(
+                $"no client has committed on any side, and the next commit through {router.Manager} decides"
+            )
+            {
+                Basis = RecommendationBasis.Pending,
+            }
+            : lossless;
 
     static PrimaryRecommendation.Undecidable? AwaitComparison(
         ClusterView view,

@@ -24,7 +24,11 @@ internal static class SplitDescription
 
     /// <summary>Describes the divergence, as the end of the summary's first sentence.</summary>
     public static string Outcome(EquatableArray<Divergence> divergences) =>
-        divergences.OrderByDescending(d => d.State).ThenByDescending(d => d.IsExact).First() switch
+        divergences
+            .OrderByDescending(d => d.State)
+            .ThenByDescending(d => d.IsExact)
+            .ThenByDescending(d => d.OlderWrote?.ClientCommits + d.NewerWrote?.ClientCommits)
+            .First() switch
         {
             { OlderWrote: { } older, NewerWrote: { } newer } counted =>
                 $"since the fork at {counted.Fork} {counted.Older} has {HumanReadable.ClientCommits(older.ClientCommits)}, "

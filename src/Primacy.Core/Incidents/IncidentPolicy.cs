@@ -17,6 +17,12 @@ internal sealed record IncidentPolicy
     /// </summary>
     public TimeSpan MaxGap { get; init; } = TimeSpan.FromSeconds(2.5);
 
+    /// <summary>Time in which a primary that is down is expected to be started again, as a container is.</summary>
+    public TimeSpan RestartTime { get; init; }
+
+    /// <summary>True until the members have started for the first time. Until then, only conflicts are incidents.</summary>
+    public bool IsInstalling { get; init; }
+
     /// <summary>Configured durations that replace the defaults of <see cref="For"/>.</summary>
     public EquatableArray<VerdictDuration> ForOverrides { get; init; }
 

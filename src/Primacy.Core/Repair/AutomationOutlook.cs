@@ -43,7 +43,11 @@ internal static class AutomationOutlook
                                 ? $", a new one only if clients stay on the other for {HumanReadable.Elapsed(options.RouterTime)}."
                                 : "."
                         )
-                        + " If a standby follows it, an operator has to complete the repair."
+                        + (
+                            context.Managers.InPods
+                                ? rejoin
+                                : " If a standby follows it, an operator has to complete the repair."
+                        )
             ),
             Outlook(
                 "writes-on-both",

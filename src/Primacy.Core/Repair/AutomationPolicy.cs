@@ -25,9 +25,29 @@ internal static class AutomationPolicy
         Func<RepairCase, AvailableActions?> findActions
     )
     {
-        if (context.Mode is RepairMode.Protect && ProtectionPolicy.Decide(context, view, assessment) is { } fencing)
+        if (
+            context.Mode is not RepairMode.Protect
+            || ProtectionPolicy.Decide(context, view, assessment) is not { } fencing
+        )
+            return DecidePlan(context, view, assessment, incidents, findActions);
+        if (!context.Managers.InPods || !fencing.IsOnlyAboutRouter)
             return fencing;
-        var found = RepairCaseFinder.Find(view, assessment, incidents);
+        // A pgpool in a pod leaves the loser only when that is replaced, so the fence has to be part of such a plan.
+        var whole = DecidePlan(context, view, assessment, incidents, findActions);
+        return whole is { Plan.Rejoins: true } or { IsWaiting: true }
+            ? whole
+            : new(null, [.. fencing.Objections, .. whole.Objections]);
+    }
+
+    static AutomationDecision DecidePlan(
+        AutomationContext context,
+        ClusterView view,
+        Assessment assessment,
+        EquatableArray<Incident> incidents,
+        Func<RepairCase, AvailableActions?> findActions
+    )
+    {
+        var found = RepairCaseFinder.Find(view, assessment, incidents, inPods: context.Managers.InPods);
         if (found is not RepairCaseResult.Open { Case: var repairCase })
             return Decline(((RepairCaseResult.Refused)found).Refusals);
         EquatableArray<Objection> objections =
@@ -147,7 +167,9 @@ internal static class AutomationPolicy
         var comparison = view.WalComparisonOf(view[loser]!, view[repairCase.Keep.Instance]!);
         var isRecent = comparison is not null && (view.At - comparison.At).Duration() <= CountAgeMax;
         var fencesOverLimit =
-            context.Mode is RepairMode.Protect ? !repairCase.LoserSide.IsFenced : options.FencesOverLimit;
+            context.Mode is RepairMode.Protect
+                ? !repairCase.LoserSide.IsFenced && !context.Managers.InPods
+                : options.FencesOverLimit;
         if (repairCase.LoserSide.ClientCommits is not { } lost || !(isRecent || repairCase.LoserSide.NothingLost))
             yield return new(ObjectionCodes.NotCounted, $"The transactions of {loser} are not counted.")
             {
@@ -168,12 +190,14 @@ internal static class AutomationPolicy
         var protects = context.Mode is RepairMode.Protect;
         if (protects)
             actions = actions with { Rejoins = [.. actions.Rejoins.Where(way => !way.IsManagersOwn)] };
+        var selected = SelectedActions.From(actions, lost == 0);
+        var blocksFirst = repairCase.Pods is not null && selected.Fences is [{ Effect: FenceEffect.BlocksWrites }, ..];
         var rejoins =
             context.Mode is not RepairMode.Fence
             && lost <= limit
             // Without a fence that leaves the server running, its rows cannot be saved first.
-            && (!protects || lost == 0 || repairCase.LoserSide.IsFenced)
-            && SelectedActions.From(actions, lost == 0).Rejoin is not null;
+            && (!protects || lost == 0 || repairCase.LoserSide.IsFenced || blocksFirst)
+            && selected.Rejoin is not null;
         if (protects && !rejoins && repairCase.LoserSide.IsFenced)
             return new(null, [NoRejoin(repairCase, actions)]);
         var result = Planner.Plan(repairCase, rejoins ? actions : OnlyFence(actions));
@@ -185,7 +209,7 @@ internal static class AutomationPolicy
     static Objection NoRejoin(RepairCase repairCase, AvailableActions actions)
     {
         var loser = repairCase.Loser.Instance;
-        var reasons = actions.Rejoins.Select(way => way.Availability).OfType<ActionAvailability.Impossible>();
+        var reasons = actions.RejoinRequirements.OfType<ActionAvailability.Impossible>();
         return repairCase.IsUnderPatroni
             ? new(ObjectionCodes.LeftToManager, $"Patroni rejoins {loser} as soon as it runs there.")
             : new(
@@ -216,6 +240,8 @@ internal sealed record AutomationDecision(RepairPlan? Plan, EquatableArray<Objec
 
     /// <summary>True if all objections are expected to pass without an operator.</summary>
     public bool IsWaiting => Objections.Count > 0 && Objections.All(one => one.IsTransient);
+
+    public bool IsOnlyAboutRouter => Objections.Count > 0 && Objections.All(one => one.Code is ObjectionCodes.Router);
 
     /// <summary>The facts that must stay the same before automation acts or declines.</summary>
     public EquatableArray<string> Basis =>

@@ -8,8 +8,32 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>Ways to make the fenced server a standby, the preferred one first.</summary>
     public EquatableArray<AvailableRejoin> Rejoins { get; init; }
 
+    /// <summary>The availability of each way to rejoin, or of the fence that it continues if only that is missing.</summary>
+    public IEnumerable<ActionAvailability> RejoinRequirements =>
+        from way in Rejoins
+        let fence = Fences.FirstOrDefault(one => one.Name == way.Fence)
+        select way.Availability is ActionAvailability.Possible && fence is not null
+            ? fence.Availability
+            : way.Availability;
+
     /// <summary>Making the router send writes to the primary to keep.</summary>
     public ActionAvailability Router { get; init; } = ActionAvailability.NotApplicable;
+
+    /// <summary>The reason why a restart is not offered again; null if none has failed.</summary>
+    public ActionAvailability.Impossible? LastFailure { get; private init; }
+
+    /// <summary>Leaves out the fences that restart the server, after it has returned from one as a primary.</summary>
+    public AvailableActions WithoutRestart(ActionAvailability.Impossible failure) =>
+        this with
+        {
+            LastFailure = failure,
+            Fences =
+            [
+                .. Fences.Select(one =>
+                    one.Effect is FenceEffect.RestartsServer ? one with { Availability = failure } : one
+                ),
+            ],
+        };
 }
 
 /// <summary>Effect of a fence.</summary>
@@ -34,6 +58,9 @@ internal sealed record AvailableRejoin(string Name, string? Fence, ActionAvailab
 {
     /// <summary>True if it keeps no copy of the old data, and so may only be used if clients lose nothing.</summary>
     public bool IsLosslessOnly { get; init; }
+
+    /// <summary>True if its fence also replaces the pods that side with the loser.</summary>
+    public bool ReplacesPods { get; init; }
 
     /// <summary>True if the HA manager rejoins the server by itself, as soon as it runs there.</summary>
     public bool IsManagersOwn { get; init; }

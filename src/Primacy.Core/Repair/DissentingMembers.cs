@@ -10,8 +10,41 @@ namespace Primacy.Repair;
 /// </summary>
 internal static class DissentingMembers
 {
-    public static IEnumerable<Refusal> Objections(ClusterView view, Verdict split, Member keep, Member loser) =>
-        Followers(view, split, keep).Concat(Managers(view, keep, loser));
+    /// <param name="replaced">The members whose pods are replaced, like those of pgpool; null if no pods are.</param>
+    public static IEnumerable<Refusal> Objections(
+        ClusterView view,
+        Verdict split,
+        Member keep,
+        Member loser,
+        LosingPods? replaced = null
+    ) => Followers(view, split, keep, replaced).Concat(Managers(view, keep, loser, replaced));
+
+    /// <summary>
+    /// Finds the members whose pods have to be replaced with the loser's. None has data that only it has: a standby on
+    /// a third timeline is left out, like a further primary with client work.
+    /// </summary>
+    public static LosingPods FindPods(ClusterView view, Verdict split, Member keep, Member loser)
+    {
+        var members = view
+            .Primaries.Where(one => one != keep && one != loser && LosesNothing(split, keep.Id, one.Id))
+            .Concat(view.Standbys.Where(SidesWithLoser));
+        var pods = new LosingPods([.. members.Select(one => RepairCaseFinder.TargetOnAnyTimeline(view, one))], []);
+        var remaining = Objections(view, split, keep, loser, pods);
+        return pods with { Objections = [.. Objections(view, split, keep, loser).Except(remaining)] };
+
+        bool SidesWithLoser(Member standby) =>
+            view.FollowersOf(loser).Contains(standby)
+            || (
+                (standby.KnownTimeline == keep.KnownTimeline || standby.KnownTimeline == loser.KnownTimeline)
+                && !(standby.State!.Timeline == keep.KnownTimeline && view.FollowersOf(keep).Contains(standby))
+            );
+    }
+
+    /// <summary>Checks that no counted client transaction of a primary is missing on the one to keep.</summary>
+    public static bool LosesNothing(Verdict split, InstanceId keep, InstanceId other) =>
+        split.Divergences.Any(pair =>
+            RepairCaseFinder.IsPairOf(pair, keep, other) && PrimarySelection.IsNothingLostSoFar(pair, other)
+        );
 
     /// <summary>Returns the routers that answer and do not send writes to a member.</summary>
     public static IEnumerable<ManagerReport> RoutersElsewhere(ClusterView view, InstanceId primary) =>
@@ -20,20 +53,22 @@ internal static class DissentingMembers
         );
 
     /// <summary>Checks members that follow another primary, also those that have no vote yet.</summary>
-    static IEnumerable<Refusal> Followers(ClusterView view, Verdict split, Member keep) =>
+    static IEnumerable<Refusal> Followers(ClusterView view, Verdict split, Member keep, LosingPods? replaced) =>
         from primary in split.Primaries
         where primary != keep.Id
         from follower in view.FollowersOf(view[primary]!)
+        where replaced?.Contains(follower.Id) is not true
         select new Refusal(
             RefusalCode.MembersDisagree,
             $"{follower.Id} {VoteCounting.DescribeFollower(view, follower, primary)}, which is not {keep.Id}, the primary to keep.",
             $"Make {follower.Id} follow {keep.Id} through its HA manager, or stop it, and request a new plan."
         );
 
-    static IEnumerable<Refusal> Managers(ClusterView view, Member keep, Member loser) =>
+    static IEnumerable<Refusal> Managers(ClusterView view, Member keep, Member loser, LosingPods? replaced) =>
         from report in view.Evidence.ManagerReports
         // The losing primary's copy of a repmgr table is part of its branch and always names itself.
         where report.IsFresh(view.At) && report.Source != loser.Id.Name && !report.CanBeMoved
+        where replaced is null || !(report.IsRouter || replaced.Contains(new(report.Source)))
         from reported in report.Members
         let how = Contradicts(view, reported, keep)
         where how is not null

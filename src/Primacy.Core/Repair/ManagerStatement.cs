@@ -8,6 +8,11 @@ namespace Primacy.Repair;
 /// <param name="Reports">The number of reports that their polls provide.</param>
 internal readonly record struct ManagerStatement(bool IsGiven, HaManagers Listed, int Reports = 0)
 {
+    /// <summary>
+    /// True if the members are pods that take their role from their partners when they start, behind pods of pgpool.
+    /// </summary>
+    public bool InPods { get; init; }
+
     public static HaManagers FindEvident(ClusterView view) =>
         view.Members.Aggregate(HaManagers.None, (all, member) => all | (member.State?.Managers ?? HaManagers.None));
 

@@ -23,8 +23,19 @@ internal static class PlanValidator
         // An approved decision stays valid until the evidence names another primary.
         var isHeld =
             approvedCase.IsOperatorDecision
-            || assessment.Split is { Recommendation: PrimaryRecommendation.Undecidable };
-        var found = RepairCaseFinder.Find(view, assessment, incidents, isHeld ? keep.Name : null);
+            || assessment.Split is { Recommendation: PrimaryRecommendation.Undecidable }
+            // Commits just before the fence are exported and limited. To stop for them would leave pgpool on a fenced server.
+            || (
+                plan is { NeedsRows: true, Case.Pods: not null }
+                && view[approvedCase.Loser.Instance]?.State?.IsFenced is true
+            );
+        var found = RepairCaseFinder.Find(
+            view,
+            assessment,
+            incidents,
+            isHeld ? keep.Name : null,
+            approvedCase.Pods is not null
+        );
         return found switch
         {
             RepairCaseResult.Refused refused => [.. refused.Refusals.Select(refusal => refusal.Reason)],
@@ -36,6 +47,23 @@ internal static class PlanValidator
             ],
             _ => throw new System.Diagnostics.UnreachableException(),
         };
+    }
+
+    /// <summary>Returns the plan with the members that side with the loser now. It gains no primary.</summary>
+    public static RepairPlan WithCurrentPods(RepairPlan plan, ClusterView view, Assessment assessment)
+    {
+        var approved = plan.Case;
+        if (
+            approved.Pods is null
+            || assessment.Split is not { } split
+            || view[approved.Keep.Instance] is not { State: not null } keep
+            || view[approved.Loser.Instance] is not { State: not null } loser
+        )
+            return plan;
+        var members = DissentingMembers
+            .FindPods(view, split, keep, loser)
+            .Members.Where(one => !split.Primaries.Contains(one.Instance) || approved.Pods.Contains(one.Instance));
+        return plan with { Case = approved with { Pods = approved.Pods with { Members = [.. members] } } };
     }
 
     /// <summary>Returns why the data of the fenced server must not be replaced now; null if it may.</summary>
@@ -93,18 +121,28 @@ internal static class PlanValidator
             missing.AddRange(FindCommitObstacles(view, view[keep]!));
         foreach (var other in view.Primaries.Concat(view.UnreachablePrimaries))
         {
-            if (other.Id != keep && !plan.Case.Others.Any(approvedCase => approvedCase.Instance == other.Id))
+            if (other.Id != keep && !plan.Case.Remaining.Any(approvedCase => approvedCase.Instance == other.Id))
                 missing.Add($"{other.Id} {(other.State is null ? "may still be" : "is still")} a primary.");
         }
-        if (view[loser] is not { State: { Role: ServerRole.Standby, Upstream.IsStreaming: true } } standby)
-            missing.Add($"{loser} does not stream.");
-        else if (view.Replication.RootOf(standby)?.Id != keep)
-            missing.Add($"{loser} does not stream from {keep}.");
+        foreach (var name in (plan.Case.Pods?.Members ?? []).Select(one => one.Instance).Prepend(loser))
+        {
+            if (view[name] is not { State: { Role: ServerRole.Standby, Upstream.IsStreaming: true } } standby)
+                missing.Add($"{name} does not stream.");
+            else if (view.Replication.RootOf(standby)?.Id != keep)
+                missing.Add($"{name} does not stream from {keep}.");
+        }
         if (
             assessment.Of(VerdictCode.StandbyOnLosingBranch) is Detection.Present { Verdict: var diverged }
             && diverged.Subjects.Contains(loser)
         )
             missing.Add(diverged.Summary);
+        // Pods of pgpool are restarted when nothing else is missing.
+        if (plan.Case.Pods is null && view[keep]?.State is { Role: ServerRole.Primary })
+            missing.AddRange(
+                DissentingMembers
+                    .RoutersElsewhere(view, keep)
+                    .Select(router => $"{router.DisplayName} does not send writes to {keep}.")
+            );
         return [.. missing];
     }
 
@@ -121,7 +159,7 @@ internal static class PlanValidator
         return hasWon ? $"{loser} is now the only primary, in place of {keep}." : null;
     }
 
-    /// <summary>Returns why a client could not commit on a primary by its usual route, one sentence each.</summary>
+    /// <summary>Returns why a client could not commit on a primary, one sentence each.</summary>
     static IEnumerable<string> FindCommitObstacles(ClusterView view, Member primary)
     {
         var state = primary.State!;
@@ -135,8 +173,6 @@ internal static class PlanValidator
             && synchronous < SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required
         )
             yield return $"Commits on {primary.Id} would wait for synchronous standbys.";
-        foreach (var router in DissentingMembers.RoutersElsewhere(view, primary.Id))
-            yield return $"{router.DisplayName} does not send writes to {primary.Id}.";
     }
 
     /// <summary>

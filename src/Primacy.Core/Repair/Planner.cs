@@ -11,6 +11,26 @@ internal static class Planner
     {
         var (fences, rejoin) = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         List<Refusal> refusals = [];
+        if (repairCase.Pods is { Objections: var dissent } && rejoin is not { ReplacesPods: true })
+        {
+            repairCase = repairCase with
+            {
+                Pods = null,
+                Warnings = [.. repairCase.Warnings, .. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
+            };
+            var deletion = actions.Fences.FirstOrDefault(one => one.Effect is FenceEffect.RestartsServer)?.Availability;
+            if (!repairCase.IsOperatorDecision)
+                refusals.AddRange(
+                    dissent.Select(one =>
+                        deletion is ActionAvailability.Impossible no
+                            ? one with
+                            {
+                                Remedy = $"{no.Reason} {no.Remedy}",
+                            }
+                            : one
+                    )
+                );
+        }
         if (actions.BranchRecording is not ActionAvailability.Possible)
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
@@ -34,8 +54,8 @@ internal static class Planner
             {
                 Case = repairCase,
                 Steps = steps,
-                Loss = [.. PlanDescription.Loss(repairCase)],
-                RemainingWork = [.. PlanDescription.RemainingWork(repairCase, fences, rejoin)],
+                Loss = [.. PlanDescription.Loss(repairCase), .. PlanDescription.Replaced(repairCase)],
+                RemainingWork = [.. PlanDescription.RemainingWork(repairCase, fences, rejoin, actions.LastFailure)],
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. PlanDescription.Basis(repairCase, steps)],
             }
@@ -128,8 +148,13 @@ internal static class PlanStepBuilder
             PlanStepKind.Verify,
             null,
             "The recording is complete.",
-            $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it.",
-            repairCase.Others.Count == 0
+            $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it."
+                + (
+                    repairCase.Pods is null
+                        ? ""
+                        : " Deletes the pod of each pgpool that does not send writes there by then."
+                ),
+            !repairCase.Remaining.Any()
                 ? $"{keep} is the only primary, and {loser} streams from it."
                 : $"{loser} streams from {keep}; the other primaries require separate plans."
         );
@@ -149,7 +174,9 @@ internal static class PlanStepBuilder
                     : $"{keep} accepts writes.",
                 availability.Precondition
             ),
-            availability.Description,
+            repairCase.Pods is not null && fence.Effect is FenceEffect.RestartsServer
+                ? $"{availability.Description} Deletes the pods that side with it at the same time, once DNS has {keep}."
+                : availability.Description,
             fence.Effect is FenceEffect.BlocksWrites
                 ? $"Writes on {loser} fail, and it assigns no new transaction IDs."
                 : $"{loser} has stopped. Its role after a restart depends on what starts it."
@@ -198,6 +225,11 @@ internal static class PlanDescription
         yield return "It is recorded before any server is stopped, but not restored automatically.";
     }
 
+    /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>
+    public static IEnumerable<string> Replaced(RepairCase repairCase) =>
+        from member in repairCase.Pods?.Members ?? []
+        select $"{member.Instance} does not stream from {repairCase.Keep.Instance}, and is replaced too. It has no client transaction of its own.";
+
     /// <summary>
     /// Lists the manual work in the order in which it has to be done: a rejoin discards the rows that only the loser
     /// has.
@@ -205,7 +237,8 @@ internal static class PlanDescription
     public static IEnumerable<string> RemainingWork(
         RepairCase repairCase,
         EquatableArray<AvailableFence> fences,
-        AvailableRejoin? rejoin
+        AvailableRejoin? rejoin,
+        ActionAvailability.Impossible? lastFailure
     )
     {
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
@@ -217,7 +250,9 @@ internal static class PlanDescription
                 : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }
-        if (rejoin is null && stops)
+        if (rejoin is null && lastFailure is not null)
+            yield return $"{lastFailure.Reason} {lastFailure.Remedy}";
+        else if (rejoin is null && stops)
             yield return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
         else if (rejoin is null && repairCase.IsUnderPatroni)
             yield return $"Start or resume Patroni on {loser}, which rewinds it and makes it a standby of {keep.Instance}.";
@@ -227,7 +262,7 @@ internal static class PlanDescription
                 + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
                 + $"its changes, and makes it a standby of {keep.Instance}.";
         }
-        foreach (var other in repairCase.Others)
+        foreach (var other in repairCase.Remaining)
             yield return $"{other.Instance} is a primary too: request another plan for it.";
     }
 

@@ -33,20 +33,18 @@ internal static class ProtectionPolicy
     )
     {
         var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
-        if (IsUrgent(view, split, loser))
+        if (IsUrgent(view, split, loser) || IsStalled(context, view, split))
             yield break;
-        var hasWork = split.Split!.Sides.Any(side => side.Instance == keep.Instance && side.ClientCommits > 0);
         if (!keep.LosesNothing)
             yield return AutomationPolicy.Inconclusive(loser);
-        else if (!hasWork)
-            yield return new(
-                ObjectionCodes.NoClientWork,
-                "No client has committed on either side, so waiting loses nothing."
-            )
-            {
-                IsTransient = !RouterWait.IsOver(view, split, context.Options),
-            };
-        else if (!context.HasRouterStayed && IsNew(view, keep.Instance, loser))
+        else if (!HasWork(split, keep.Instance))
+            yield return AwaitClients(context, view, split);
+        // A pgpool in a pod that has gone to a fenced loser stays there until the repair ends.
+        else if (
+            !context.HasRouterStayed
+            && IsNew(view, keep.Instance, loser)
+            && !(context.Managers.InPods && view[loser]!.State!.IsFenced)
+        )
             yield return AwaitRouter(context, keep.Instance, loser);
     }
 
@@ -83,13 +81,41 @@ internal static class ProtectionPolicy
             .. AutomationPolicy.CheckManagers(context, view, assessment),
             .. CheckEvidence(context, view, split, loser.Instance),
             .. CheckKept(view, view[keep.Instance]!, loser.Instance),
-            .. CheckRouters(view, split, keep.Instance, loser.Instance),
         ];
+        var inPods = context.Managers.InPods;
+        EquatableArray<Objection> routers = [.. CheckRouters(view, split, keep.Instance, loser.Instance, inPods)];
         if (objections.Count > 0)
-            return new(null, objections);
+            return new(null, inPods ? objections : [.. objections, .. routers]);
+        // The next commit through pgpool may make the loser the primary to keep.
+        if (inPods && routers.Count > 0 && !HasWork(split, keep.Instance) && !IsStalled(context, view, split))
+            return new(null, [AwaitClients(context, view, split)]);
+        if (routers.Count > 0)
+            return new(null, routers);
         var kept = RepairCaseFinder.Target(view, view[keep.Instance]!)!;
         return new(null, []) { Fence = new(loser, kept, SplitDescription.Recommendation(keep), isUrgent) };
     }
+
+    /// <summary>Checks for a split in which no client has committed, and none can, as no pgpool in a pod answers.</summary>
+    static bool IsStalled(AutomationContext context, ClusterView view, Verdict split) =>
+        context.Managers.InPods
+        && split.Recommendation is PrimaryRecommendation.Keep { LosesNothing: true } keep
+        && !HasWork(split, keep.Instance)
+        && view.Evidence.ManagerReports.Where(report => report.IsRouter).ToArray() is [_, ..] routers
+        && routers.All(report => report.Error is not null);
+
+    static bool HasWork(Verdict split, InstanceId primary) =>
+        split.Split!.Sides.Any(side => side.Instance == primary && side.ClientCommits > 0);
+
+    /// <summary>A pgpool in a pod gets little time while clients commit, but may need the usual time to fail over.</summary>
+    static Objection AwaitClients(AutomationContext context, ClusterView view, Verdict split) =>
+        new(ObjectionCodes.NoClientWork, "No client has committed on either side, so waiting loses nothing.")
+        {
+            IsTransient = !RouterWait.IsOver(
+                view,
+                split,
+                context.Managers.InPods ? RepairOptions.Default : context.Options
+            ),
+        };
 
     /// <summary>Checks for a primary that a quorum has passed over, or one that has returned and loses.</summary>
     static bool IsUrgent(ClusterView view, Verdict split, InstanceId loser)
@@ -121,8 +147,17 @@ internal static class ProtectionPolicy
     /// A fence on the side that clients are sent to is an outage, unless the router is moved. Services and operators
     /// follow a quorum by themselves. The copies of repmgr's table route nothing.
     /// </summary>
-    static IEnumerable<Objection> CheckRouters(ClusterView view, Verdict split, InstanceId keep, InstanceId loser)
+    static IEnumerable<Objection> CheckRouters(
+        ClusterView view,
+        Verdict split,
+        InstanceId keep,
+        InstanceId loser,
+        bool inPods
+    )
     {
+        var remedy = inPods
+            ? "It is only moved by a plan that replaces that pod."
+            : "To let Primacy move it, set 'pcp' under 'managers'.";
         foreach (
             var report in view.Evidence.ManagerReports.Where(one => !one.CanBeMoved && view[new(one.Source)] is null)
         )
@@ -131,7 +166,7 @@ internal static class ProtectionPolicy
             if (report.IsRouter && (usesLoser || !report.IsFresh(view.At)))
                 yield return new(
                     ObjectionCodes.Router,
-                    $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. To let Primacy move it, set 'pcp' under 'managers'."
+                    $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. {remedy}"
                 );
             else if (usesLoser && !AutomationPolicy.HasQuorum(split, keep))
                 yield return new(ObjectionCodes.Router, $"{report.DisplayName} names {loser} as the primary.");

@@ -13,8 +13,11 @@ internal sealed record RepairCase
 
     public required RepairTarget Loser { get; init; }
 
-    /// <summary>Further primaries to stop. Each one requires a separate plan.</summary>
+    /// <summary>Further primaries to stop.</summary>
     public EquatableArray<RepairTarget> Others { get; init; }
+
+    /// <summary>The further primaries that are not replaced with the loser.</summary>
+    public IEnumerable<RepairTarget> Remaining => Others.Where(other => Pods?.Contains(other.Instance) is not true);
 
     /// <summary>The exact fork point, where the losing primary's branch starts.</summary>
     public required Lsn Fork { get; init; }
@@ -30,6 +33,9 @@ internal sealed record RepairCase
     /// </summary>
     public EquatableArray<string> Warnings { get; init; }
 
+    /// <summary>The pods that are replaced with the loser's; null unless the cluster is repaired in that way.</summary>
+    public LosingPods? Pods { get; init; }
+
     /// <summary>True if a router that Primacy may move does not send writes to the primary to keep.</summary>
     public bool NeedsRouterMove { get; init; }
 
@@ -43,6 +49,17 @@ internal sealed record RepairCase
 
     /// <summary>The side of the losing primary, with the data that exists only there.</summary>
     public required SplitSide LoserSide { get; init; }
+}
+
+/// <summary>
+/// The members that side with a losing primary. One that stayed would promote itself, or make the loser start as a
+/// primary again.
+/// </summary>
+/// <param name="Members">Standbys that do not stream from the kept primary, and primaries without client work.</param>
+/// <param name="Objections">The objections of these members and of pgpool, which end with their pods.</param>
+internal sealed record LosingPods(EquatableArray<RepairTarget> Members, EquatableArray<Refusal> Objections)
+{
+    public bool Contains(InstanceId instance) => Members.Any(one => one.Instance == instance);
 }
 
 /// <summary>The result of looking for a split that can be repaired.</summary>

@@ -11,11 +11,13 @@ internal static class RepairCaseFinder
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(5);
 
     /// <param name="keep">The primary that the operator wants to keep; null to use the recommendation.</param>
+    /// <param name="inPods">See <see cref="ManagerStatement.InPods"/>.</param>
     public static RepairCaseResult Find(
         ClusterView view,
         Assessment assessment,
         EquatableArray<Incident> incidents,
-        string? keep = null
+        string? keep = null,
+        bool inPods = false
     )
     {
         if (assessment.Split is not { } split)
@@ -31,21 +33,31 @@ internal static class RepairCaseFinder
             );
         }
         var (decision, refusal) = KeepDecision.Make(view, split, keep);
-        return decision is null ? Refused(refusal!) : Find(view, split, incidents, decision);
+        return decision is null ? Refused(refusal!) : Find(view, split, incidents, decision, inPods);
     }
 
     static RepairCaseResult Find(
         ClusterView view,
         Verdict split,
         EquatableArray<Incident> incidents,
-        KeepDecision decision
+        KeepDecision decision,
+        bool inPods
     )
     {
         var kept = view[decision.Keep]!;
-        Member[] others = [.. split.Primaries.Where(name => name != kept.Id).Select(name => view[name]!)];
+        // Only the loser's branch is saved, and the primaries without client work are replaced with it.
+        Member[] others =
+        [
+            .. from name in split.Primaries
+            where name != kept.Id
+            orderby inPods && DissentingMembers.LosesNothing(split, kept.Id, name)
+            select view[name]!,
+        ];
         var loser = others[0];
+        var pods = inPods ? DissentingMembers.FindPods(view, split, kept, loser) : null;
+        var dissent = DissentingMembers.Objections(view, split, kept, loser, pods).ToArray();
         var pair = split.Divergences.FirstOrDefault(d => IsPairOf(d, kept.Id, loser.Id));
-        var objections = Objections(view, split, decision).ToEquatableArray();
+        var objections = Objections(view, kept, loser, decision.IsOperatorDecision ? [] : dissent).ToEquatableArray();
         if (
             Target(view, kept) is not { } keep
             || Target(view, loser) is not { } target
@@ -64,9 +76,8 @@ internal static class RepairCaseFinder
                 Fork = fork,
                 Decision = decision.Reason,
                 IsOperatorDecision = decision.IsOperatorDecision,
-                Warnings = decision.IsOperatorDecision
-                    ? [.. DissentingMembers.Objections(view, split, kept, loser).Select(o => $"{o.Reason} {o.Remedy}")]
-                    : [],
+                Warnings = [.. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
+                Pods = pods,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
@@ -78,10 +89,8 @@ internal static class RepairCaseFinder
     /// <summary>
     /// Returns all objections to stopping the other primary. An operator can overrule members and HA managers.
     /// </summary>
-    static IEnumerable<Refusal> Objections(ClusterView view, Verdict split, KeepDecision decision)
+    static IEnumerable<Refusal> Objections(ClusterView view, Member kept, Member loser, Refusal[] dissent)
     {
-        var kept = view[decision.Keep]!;
-        var loser = view[split.Primaries.First(name => name != kept.Id)]!;
         if (kept.State!.IsFenced)
             yield return new(
                 RefusalCode.LastPrimary,
@@ -98,9 +107,7 @@ internal static class RepairCaseFinder
                 "Stop it by other means, such as cutting its power, and request a new plan."
             );
         }
-        if (decision.IsOperatorDecision)
-            yield break;
-        foreach (var refusal in DissentingMembers.Objections(view, split, kept, loser))
+        foreach (var refusal in dissent)
             yield return refusal with
             {
                 Remedy = $"{refusal.Remedy} To overrule it: --keep {kept.Id}.",
@@ -126,7 +133,7 @@ internal static class RepairCaseFinder
         return new(view.Cluster, member.Id, instance.Host, instance.Port, state.System, timeline, state.StartedAt);
     }
 
-    static bool IsPairOf(Divergence pair, InstanceId one, InstanceId other) =>
+    public static bool IsPairOf(Divergence pair, InstanceId one, InstanceId other) =>
         (pair.Older == one && pair.Newer == other) || (pair.Older == other && pair.Newer == one);
 
     static string Sentence(Vote vote) =>

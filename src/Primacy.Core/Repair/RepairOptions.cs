@@ -16,6 +16,9 @@ internal sealed record RepairOptions
     /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>
     public TimeSpan RouterTime { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>True if <see cref="RouterTime"/> is configured, and not a default.</summary>
+    public bool HasRouterTime { get; init; }
+
     /// <summary>Tables that software writes by itself on every primary. Their changes decide nothing.</summary>
     public EquatableArray<TablePattern> Bookkeeping { get; init; }
 

@@ -27,7 +27,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
             : Missing("fence", usable.Fences.Select(one => one.Availability), "stopCommand");
         var rejoin = SelectedActions.From(actions, isLossless: true).Rejoin is { } way
             ? new("rejoin", true, $"By {way.Name}{(way.IsLosslessOnly ? ", if clients lose nothing" : "")}.")
-            : Missing("rejoin", actions.Rejoins.Select(one => one.Availability), "rejoinCommand");
+            : Missing("rejoin", actions.RejoinRequirements, "rejoinCommand");
         yield return rejoin with
         {
             IsOptional = mode is not RepairMode.Rejoin,

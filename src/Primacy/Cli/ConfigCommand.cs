@@ -86,6 +86,11 @@ internal static class ConfigCommand
                 + $"{HumanReadable.Count(instances, "instance")}"
         );
         var screen = new ConsoleOutput(arguments.InvocationConfiguration.Output);
+        if (options.Kubernetes is not null && arguments.GetValue(Connect))
+            screen.Line(
+                "Clusters in Kubernetes are not checked here. List them with 'primacy discover', and check each with "
+                    + "'primacy plan CLUSTER --readiness'."
+            );
         return
             !arguments.GetValue(Connect)
             || await RepairReadinessOutput.CheckAsync(screen, options, services.Time, cancellation)

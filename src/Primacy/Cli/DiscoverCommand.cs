@@ -38,6 +38,9 @@ internal static class DiscoverCommand
         HelpName = "TIME",
     };
 
+    /// <summary>The configuration in a pod of the chart, whose role may be limited to the namespaces in it.</summary>
+    const string ChartFile = "/etc/primacy/primacy.yaml";
+
     static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(30);
 
     static readonly HelpSection Examples = new(
@@ -109,7 +112,14 @@ internal static class DiscoverCommand
                 output.WriteLine(JsonSerializer.Serialize(report, DiscoveryJson.Default.DiscoveryReport));
             else
                 Write(new ConsoleOutput(output), report);
-            return ExitCodes.Success;
+            if (found.UnreadablePresets.Count == 0)
+                return ExitCodes.Success;
+            error.WriteLine(
+                "primacy: clusters may be missing, because listing pods, Services or StatefulSets is denied in "
+                    + (options.Namespaces.Count == 0 ? "all namespaces" : string.Join(" or ", options.Namespaces))
+                    + ": set --namespace, or --config to the file of the service"
+            );
+            return ExitCodes.Failed;
         }
         catch (KubernetesAccessException fault)
         {
@@ -121,7 +131,8 @@ internal static class DiscoverCommand
     static KubernetesOptions? Options(ParseResult arguments, CliServices services, Problems problems)
     {
         var configured = new KubernetesOptions();
-        if (arguments.GetValue(SharedOptions.Config) is { } file)
+        var inChart = File.Exists(ChartFile) && Environment.GetEnvironmentVariable("POD_NAMESPACE") is not null;
+        if ((arguments.GetValue(SharedOptions.Config) ?? (inChart ? ChartFile : null)) is { } file)
         {
             var loaded = new ConfigurationSource(
                 new CommandLineSettings { ConfigFile = file },

@@ -279,7 +279,10 @@ internal static class PlanOutput
         foreach (var vote in plan.Votes)
             screen.Line($"  {ConsoleOutput.Sanitize(vote)}");
         screen.Section("Data loss", plan.Loss);
-        screen.Section("Changed rows", DivergenceSummary.Describe(report.Divergence));
+        screen.Section(
+            $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
+            DivergenceSummary.Describe(report.Divergence)
+        );
         screen.Line();
         screen.Line("Steps");
         foreach (var (number, step) in plan.Steps.Index())
@@ -309,7 +312,10 @@ internal static class PlanOutput
             screen.Line($"  {refusal.Code}: {ConsoleOutput.Sanitize(refusal.Why)}");
             screen.Line($"     {ConsoleOutput.Sanitize(refusal.Remedy)}");
         }
-        screen.Section("Changed rows", DivergenceSummary.Describe(report.Divergence));
+        screen.Section(
+            $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
+            DivergenceSummary.Describe(report.Divergence)
+        );
     }
 
     static void WriteRun(ConsoleOutput screen, RunReport run)

@@ -15,6 +15,14 @@ internal static class DiscoveredClusterOptions
 {
     const int NameLengthMax = 63;
 
+    /// <summary>The kubelet waits up to five minutes before it restarts a container.</summary>
+    static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(6);
+
+    /// <summary>
+    /// The time for routers that are all known and asked. A longer one only gives pgpool time to send clients to both sides.
+    /// </summary>
+    static readonly TimeSpan PgpoolTime = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// Assigns each cluster the name "namespace.name", with the preset appended if that name is taken. A cluster is
     /// left out if both names are taken.
@@ -50,7 +58,17 @@ internal static class DiscoveredClusterOptions
         IManagerReportFeed reports
     )
     {
+        if (UsesConfiguredLogin(cluster, defaults))
+            cluster = cluster with { Credentials = null };
         var connection = Connection(cluster, defaults);
+        var managers = Managers(cluster, defaults, connection, reports);
+        var repair =
+            managers.Pgpools.Count > 0 && !defaults.RepairOptions.HasRouterTime
+                ? defaults.RepairOptions with
+                {
+                    RouterTime = PgpoolTime,
+                }
+                : defaults.RepairOptions;
         return new ClusterOptions
         {
             Name = name,
@@ -76,21 +94,31 @@ internal static class DiscoveredClusterOptions
             Policy = defaults.Policy with
             {
                 Analysis = defaults.Policy.Analysis with { OtherStandbys = ["*"] },
+                Incidents = defaults.Policy.Incidents with
+                {
+                    RestartTime = RestartTime,
+                    IsInstalling = cluster.IsInstalling,
+                },
             },
             Repair = defaults.Repair,
             // Otherwise every user who can create a pod could have the commands run against it.
-            RepairOptions = IsTrusted(cluster, defaults)
-                ? defaults.RepairOptions
-                : defaults.RepairOptions.WithoutCommands(),
+            RepairOptions = IsTrusted(cluster, defaults) ? repair : repair.WithoutCommands(),
             RepairLogin = defaults.RepairLogin is { } login
                 ? login with
                 {
                     PasswordRefusal = IsTrusted(cluster, defaults) ? null : RefusalFor(cluster),
                 }
                 : null,
-            Managers = Managers(cluster, defaults, connection, reports),
+            Managers = managers,
         };
     }
+
+    /// <summary>A Secret comes first if it has more privileges, but never replaces a login that works by one that fails.</summary>
+    static bool UsesConfiguredLogin(ClusterTarget cluster, DiscoveredClusterDefaults defaults) =>
+        cluster.Credentials is { } secret
+        && defaults.Connection is not { Password: null, PasswordFile: null }
+        && IsTrusted(cluster, defaults)
+        && secret.IsLastResort != cluster.UsesOtherLogin;
 
     /// <summary>
     /// Returns connection settings for discovered servers. Every user who can create a pod can pretend that it belongs
@@ -132,7 +160,10 @@ internal static class DiscoveredClusterOptions
     {
         var hasSecret = cluster.Credentials is not null;
         var database = defaults.QueriesRepmgr ?? hasSecret ? cluster.RepmgrDatabase : null;
-        var pgpools = defaults.QueriesPgpool ?? hasSecret ? cluster.Pgpools : [];
+        var pgpools =
+            defaults.QueriesPgpool ?? (hasSecret || cluster.PgpoolCredentials is not null) ? cluster.Pgpools : [];
+        if (cluster.PgpoolCredentials is { } login)
+            connection = Connection(cluster with { Credentials = login }, defaults);
         return new ManagerOptions
         {
             ReportFeed = reports,

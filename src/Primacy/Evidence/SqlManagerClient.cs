@@ -13,6 +13,8 @@ internal abstract class SqlManagerClient(
     TimeProvider time
 ) : IManagerClient
 {
+    bool _hasAnswered;
+
     protected ReconnectingConnection Connection { get; } = new(settings, timeout, time);
 
     protected ConnectionSettings Settings => settings;
@@ -30,11 +32,17 @@ internal abstract class SqlManagerClient(
         };
         try
         {
-            return await ReadAsync(empty, cancellation);
+            var report = await ReadAsync(empty, cancellation);
+            _hasAnswered = true;
+            return report;
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
-            return empty with { Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}" };
+            return empty with
+            {
+                Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}",
+                HasNeverAnswered = !_hasAnswered,
+            };
         }
     }
 

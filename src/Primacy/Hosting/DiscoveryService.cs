@@ -4,6 +4,7 @@ using Primacy.Evidence;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Discovery;
+using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Topology;
 
@@ -12,6 +13,7 @@ namespace Primacy.Hosting;
 /// <summary>Runs the discovery of clusters in Kubernetes while it is configured.</summary>
 internal sealed partial class DiscoveryService(
     IMembershipStore store,
+    SnapshotFeed feed,
     IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILoggerFactory loggers,
@@ -20,7 +22,10 @@ internal sealed partial class DiscoveryService(
 {
     static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(10);
 
+    static readonly TimeSpan LoginInterval = TimeSpan.FromSeconds(5);
+
     readonly SemaphoreSlim _changed = new(0);
+    readonly Lock _gate = new();
     KubernetesOptions? _options;
     ClusterDiscovery? _discovery;
     KubernetesConnection? _connection;
@@ -34,6 +39,11 @@ internal sealed partial class DiscoveryService(
         && found.Instances.Any(one => one.Name == instance.Name)
             ? new PodName(key.Namespace, instance.Name)
             : null;
+
+    public EquatableArray<PgpoolAddress> FindPgpools(string cluster) =>
+        Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
+            ? Clusters.FirstOrDefault(one => one.Key == key)?.Pgpools ?? []
+            : [];
 
     /// <summary>The discovered clusters; empty until the first result.</summary>
     public EquatableArray<ClusterTarget> Clusters { get; private set; }
@@ -68,9 +78,10 @@ internal sealed partial class DiscoveryService(
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
             var discovery = DiscoverAsync(Volatile.Read(ref _options), stop.Token);
             var change = _changed.WaitAsync(stop.Token);
-            var done = await Task.WhenAny(discovery, change);
+            var logins = SwitchLoginsAsync(stop.Token);
+            var done = await Task.WhenAny(discovery, change, logins);
             await stop.CancelAsync();
-            await Task.WhenAll(discovery, change).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(discovery, change, logins).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             stoppingToken.ThrowIfCancellationRequested();
             // Only the wait for new options may complete; if the discovery has ended, this throws its exception.
             await done;
@@ -110,12 +121,53 @@ internal sealed partial class DiscoveryService(
 
     void ApplyResult(EquatableArray<ClusterTarget> found)
     {
-        if (found == Clusters)
-            return;
-        Clusters = found;
-        var instances = found.Sum(cluster => cluster.Instances.Count);
-        LogDiscovered(found.Count, instances);
-        Changed();
+        lock (_gate)
+        {
+            var switched = Clusters
+                .Where(one => one.UsesOtherLogin)
+                .Select(one => (one.Key, one.Credentials))
+                .ToHashSet();
+            found =
+            [
+                .. found.Select(one => one with { UsesOtherLogin = switched.Contains((one.Key, one.Credentials)) }),
+            ];
+            if (found == Clusters)
+                return;
+            Clusters = found;
+            var instances = found.Sum(cluster => cluster.Instances.Count);
+            LogDiscovered(found.Count, instances);
+            Changed();
+        }
+    }
+
+    /// <summary>Changes between the login of a Secret and the configured one while no member accepts that in use.</summary>
+    async Task SwitchLoginsAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            await Task.Delay(LoginInterval, time, cancellation);
+            var rejected = Volatile
+                .Read(ref _keys)
+                .Where(one =>
+                    feed.Newest.GetValueOrDefault(one.Key)?.View.Members is { } members
+                    && members.All(member => member.State is null)
+                    && members.Any(member => member.Newest?.Failure is ProbeFailure.Authentication)
+                )
+                .Select(one => one.Value)
+                .ToHashSet();
+            lock (_gate)
+            {
+                if (!Clusters.Any(CanSwitch))
+                    continue;
+                Clusters =
+                [
+                    .. Clusters.Select(one => CanSwitch(one) ? one with { UsesOtherLogin = !one.UsesOtherLogin } : one),
+                ];
+                Changed();
+            }
+
+            bool CanSwitch(ClusterTarget cluster) => cluster.Credentials is not null && rejected.Contains(cluster.Key);
+        }
     }
 
     public override void Dispose()

@@ -119,6 +119,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
             {
                 IsLosslessOnly = way.IsLosslessOnly(servers.Loser.Cluster),
                 IsManagersOwn = way.IsManagersOwn,
+                ReplacesPods = way.ReplacesPods,
             };
     }
 
@@ -179,7 +180,9 @@ internal sealed record RepairTools(
     IBranchRecorder? Recorder = null,
     PgpoolRouter? Router = null,
     DivergenceMonitor? Divergences = null,
-    LoserRowExport? Rows = null
+    LoserRowExport? Rows = null,
+    ServerLookup? Lookup = null,
+    SavedData? Saved = null
 )
 {
     public IFence? FindFence(string? name) => Fences.FirstOrDefault(fence => fence.Name == name);

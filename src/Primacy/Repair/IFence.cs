@@ -39,7 +39,11 @@ internal interface IFence
 /// <param name="Loser">The server to stop; any other is left alone.</param>
 /// <param name="Approved">The approved action; the fence refuses if it has changed since.</param>
 /// <param name="Objection">Returns why nothing may be done at the moment.</param>
-internal sealed record FenceRequest(RepairTarget Loser, ActionAvailability.Possible Approved, ObjectionCheck Objection);
+internal sealed record FenceRequest(RepairTarget Loser, ActionAvailability.Possible Approved, ObjectionCheck Objection)
+{
+    /// <summary>The members whose pods are deleted with the loser's.</summary>
+    public EquatableArray<RepairTarget> Companions { get; init; }
+}
 
 /// <summary>Result of fencing.</summary>
 internal abstract record FenceResult

@@ -17,6 +17,9 @@ internal interface IRejoiner
     /// <inheritdoc cref="AvailableRejoin.IsManagersOwn"/>
     bool IsManagersOwn => false;
 
+    /// <inheritdoc cref="AvailableRejoin.ReplacesPods"/>
+    bool ReplacesPods => false;
+
     /// <inheritdoc cref="AvailableRejoin.IsLosslessOnly"/>
     bool IsLosslessOnly(string cluster) => false;
 

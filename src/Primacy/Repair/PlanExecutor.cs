@@ -1,5 +1,7 @@
 using Primacy.Monitoring;
 using Primacy.Repair.Branches;
+using Primacy.Repair.Fencing;
+using Primacy.Repair.Routers;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -18,7 +20,7 @@ internal sealed class PlanExecutor(
     TimeProvider time
 )
 {
-    readonly RepairPlan _plan = approved.Plan;
+    RepairPlan _plan = approved.Plan;
     IBranchRecording? _recording;
     readonly List<IFence> _fences = [];
     Lsn? _stoppedAt;
@@ -219,10 +221,21 @@ internal sealed class PlanExecutor(
     {
         if (tools.FindFence(step.Method) is not { } fence)
             return StepResult.Failed($"The fence '{step.Method}' is no longer available.");
+        if (
+            _plan.Case.Pods is not null
+            && fence.Effect is FenceEffect.RestartsServer
+            && await new KeptPodWait(tools.Lookup!, time).WaitAsync(_plan.Case.Keep, stop) is { } reason
+        )
+            return StepResult.Of(new FenceResult.Refused(reason));
         // A server whose power is cut sends no more WAL, so the recording has to catch up first.
         if (_stoppedAt is not null)
             _recorded = await _recording!.CompleteAsync(_stoppedAt, stop);
-        var request = new FenceRequest(_plan.Case.Loser, step.Availability!, () => FindCurrentObjection(step));
+        if (feed.Newest.GetValueOrDefault(Run.Cluster) is { } snapshot)
+            _plan = PlanValidator.WithCurrentPods(_plan, snapshot.View, snapshot.Assessment);
+        var request = new FenceRequest(_plan.Case.Loser, step.Availability!, () => FindCurrentObjection(step))
+        {
+            Companions = _plan.Case.Pods?.Members ?? [],
+        };
         var result = await fence.FenceAsync(request, stop);
         if (result is FenceResult.Fenced fenced)
         {
@@ -330,7 +343,8 @@ internal sealed class PlanExecutor(
     /// </summary>
     async Task<StepResult> VerifyAsync(CancellationToken stop)
     {
-        var verification = new RepairVerification(_plan, _fences, tools.Router, timeouts, time);
+        var pods = _plan.Case.Pods is null ? null : new PgpoolPods(tools.Lookup!, _plan.Case.Keep, BeforeRouterRestart);
+        var verification = new RepairVerification(_plan, _fences, tools.Router, pods, timeouts, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(approved.Replaced, stop);
         try
         {
@@ -344,6 +358,15 @@ internal sealed class PlanExecutor(
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested) { }
         return StepResult.Failed($"A newer plan was approved. {string.Join(" ", verification.Missing)}");
+    }
+
+    /// <summary>Returns why the pod of a pgpool must not be deleted, or else writes down that it is.</summary>
+    string? BeforeRouterRestart(string intent)
+    {
+        var objection = policy.FindObjection(Run.Cluster) ?? approved.Veto();
+        if (objection is null)
+            log.Write(feed.Newest[Run.Cluster], new("repair.step", intent) { Actor = Run.Actor });
+        return objection;
     }
 
     /// <summary>Waits for the first observation that meets a condition; null if there is none in time.</summary>
@@ -369,7 +392,8 @@ internal sealed class PlanExecutor(
     string RecordingSummary =>
         _recording is null
             ? ""
-            : $" The WAL of {Run.Loser} is in {_recording.Directory}, up to {_recording.FlushedLsn}.";
+            : $" The WAL of {Run.Loser} is in {_recording.Directory}, up to {_recording.FlushedLsn}."
+                + (tools.Saved?.FindShortage() is { } shortage ? $" {shortage}" : "");
 
     void BeginStep(int number)
     {

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Repair.Fencing;
 
 namespace Primacy.Repair;
 
@@ -46,10 +47,10 @@ internal sealed class RepairCoordinator(
     /// Returns the current plan without waiting, for a page; null until the available fences have been checked.
     /// </summary>
     public RepairStatus? GetCachedStatus(ClusterSnapshot snapshot) =>
-        RepairCaseFinder.Find(snapshot.View, snapshot.Assessment, snapshot.Incidents) switch
+        FindCase(snapshot, null) switch
         {
             RepairCaseResult.Open { Case: var repairCase } => actions.GetCached(repairCase) is { } found
-                ? CreateStatus(snapshot, Planner.Plan(repairCase, found))
+                ? CreateStatus(snapshot, Plan(repairCase, found))
                 : null,
             RepairCaseResult.Refused refused => CreateStatus(snapshot, new PlanResult.Refused(refused.Refusals)),
             _ => throw new System.Diagnostics.UnreachableException(),
@@ -119,13 +120,44 @@ internal sealed class RepairCoordinator(
     {
         if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
             return null;
-        var proposal = RepairCaseFinder.Find(snapshot.View, snapshot.Assessment, snapshot.Incidents, keep) switch
+        var proposal = FindCase(snapshot, keep) switch
         {
-            RepairCaseResult.Open open => Planner.Plan(open.Case, await getActions(open.Case, cancellation)),
+            RepairCaseResult.Open open => Plan(open.Case, await getActions(open.Case, cancellation)),
             RepairCaseResult.Refused refused => new PlanResult.Refused(refused.Refusals),
             _ => throw new System.Diagnostics.UnreachableException(),
         };
         return CreateStatus(snapshot, proposal);
+    }
+
+    RepairCaseResult FindCase(ClusterSnapshot snapshot, string? keep) =>
+        RepairCaseFinder.Find(
+            snapshot.View,
+            snapshot.Assessment,
+            snapshot.Incidents,
+            keep,
+            actions.Tools.Lookup?.ManagersOf(snapshot.Cluster).InPods is true
+        );
+
+    /// <summary>Does not offer the deletion of a pod again if the server has returned from it as a primary.</summary>
+    PlanResult Plan(RepairCase repairCase, AvailableActions available)
+    {
+        var (keep, loser) = (repairCase.Keep.Instance.Name, repairCase.Loser.Instance.Name);
+        if (
+            GetLatestRun(repairCase.Loser.Cluster) is { State: RepairRunState.NotVerified } last
+            && (last.Incident, last.Keep, last.Loser) == (repairCase.Incident, keep, loser)
+            && last.Steps.Any(step => step is { Slug: "fence", Method: PodFence.Slug, State: RepairStepState.Done })
+        )
+        {
+            var pods = (repairCase.Pods?.Members ?? []).Prepend(repairCase.Loser).Select(one => one.Instance);
+            available = available.WithoutRestart(
+                new(
+                    $"The pod of {loser} was deleted after {last.StartedAt:HH:mm:ss} UTC, and has started as a primary again.",
+                    $"Make sure that {keep} is ready and can be reached from there, and then run in their namespace: "
+                        + $"kubectl delete pod {string.Join(' ', pods)}"
+                )
+            );
+        }
+        return Planner.Plan(repairCase, available);
     }
 
     EquatableArray<string> Objections(PlanApproval approval) =>

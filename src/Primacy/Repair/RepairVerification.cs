@@ -12,6 +12,7 @@ internal sealed class RepairVerification(
     RepairPlan plan,
     IReadOnlyList<IFence> fences,
     PgpoolRouter? router,
+    PgpoolPods? routerPods,
     RepairTimeouts timeouts,
     TimeProvider time
 )
@@ -29,6 +30,8 @@ internal sealed class RepairVerification(
         if (snapshot.View.At < _since)
             return null;
         Missing = PlanValidator.Missing(plan, snapshot.View, snapshot.Assessment);
+        if (routerPods is not null)
+            Missing = [.. Missing, .. await routerPods.CheckAsync(snapshot.View, Missing.Count == 0, cancellation)];
         if (Missing.Count == 0)
             return StepResult.Done(plan.Steps[^1].Effect + await AttachAsync(snapshot.View, cancellation));
         if (PlanValidator.FindReversal(plan, snapshot.View) is { } reversal)

@@ -1,5 +1,6 @@
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
+using Primacy.Kubernetes.Discovery;
 using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -41,9 +42,12 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
             + (managers.PgAutoFailover is null ? 0 : 1)
             + (managers.Repmgr is null ? 0 : found.Instances.Count);
         // A preset reads its manager through the objects of Kubernetes.
-        return FindPreset(cluster) is null
+        return FindPreset(cluster) is not { } preset
             ? new(managers.IsNone || reports > 0, listed, reports)
-            : new(true, HaManagers.Patroni | HaManagers.Repmgr | HaManagers.PgAutoFailover, reports);
+            : new(true, HaManagers.Patroni | HaManagers.Repmgr | HaManagers.PgAutoFailover, reports)
+            {
+                InPods = preset.RepmgrDatabase is not null,
+            };
     }
 
     /// <summary>Returns the databases without which the HA managers of a server fail.</summary>
@@ -59,6 +63,10 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
         FindCluster(cluster)?.Instances.FirstOrDefault(one => one.Instance.Id == instance);
 
     public PodName? FindPod(RepairTarget target) => discovery?.FindPod(target.Cluster, target.Instance);
+
+    /// <summary>Returns the discovered pods of pgpool, if they are queried.</summary>
+    public EquatableArray<PgpoolAddress> FindPgpools(string cluster) =>
+        FindCluster(cluster) is { Managers.Pgpools.Count: > 0 } ? discovery?.FindPgpools(cluster) ?? [] : [];
 
     /// <summary>
     /// Returns the connection settings of a server; null if it is no longer monitored at its address.
@@ -91,4 +99,6 @@ internal interface IPodDiscovery
 
     /// <summary>Returns the pod of an instance; null if the instance was not discovered in Kubernetes.</summary>
     PodName? FindPod(string cluster, InstanceId instance);
+
+    EquatableArray<PgpoolAddress> FindPgpools(string cluster) => [];
 }

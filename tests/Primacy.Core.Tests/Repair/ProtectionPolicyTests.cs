@@ -87,6 +87,84 @@ public sealed class ProtectionPolicyTests
         );
     }
 
+    [Theory]
+    [InlineData(2, true, "sql pod pod")]
+    [InlineData(1, true, "router over-limit")]
+    [InlineData(2, false, "router partners-disagree")]
+    public void Loser_BehindAPgpoolInAPod_IsFencedOnlyByAPlanThatReplacesIt(int limit, bool mayDelete, string expected)
+    {
+        var cluster = Returned with { Claims = [Pgpool] };
+        var context = Protect with
+        {
+            Managers = Protect.Managers with { InPods = true },
+            Options = new() { MaxLostTransactions = limit },
+        };
+        var actions = LosingPodsTests.Actions(mayDelete ? Yes : new ActionAvailability.Impossible("No.", ""));
+
+        var decision = AutomationPolicy.Decide(
+            context,
+            cluster.View,
+            cluster.Assessment,
+            cluster.Incidents,
+            _ => actions
+        );
+
+        Assert.Null(decision.Fence);
+        var words =
+            decision.Plan?.Steps.Select(step => step.Method).OfType<string>()
+            ?? decision.Objections.Select(one => one.Code);
+        Assert.Equal(expected, string.Join(' ', words));
+        Assert.True(decision.Plan is null or { NeedsRows: true, LossLimit: 2 });
+        Assert.Equal("fence a now", Outcome(Returned, context));
+    }
+
+    [Fact]
+    public void ReturnedPrimary_BehindAPgpoolInAPod_WaitsForTheFirstClientWork_AndNotForOneAfterTheDecision()
+    {
+        var context = Protect with
+        {
+            Managers = Protect.Managers with { InPods = true },
+            Options = new() { MaxLostTransactions = 2 },
+        };
+        var idle = Returned with
+        {
+            Claims = [Pgpool],
+            Comparisons = [Unused.Comparisons[0] with { OneWrote = new(new(0x5000), new(0x5040), 1, 0, null, null) }],
+        };
+        var used = Returned with { Claims = [Pgpool] };
+        var plan = AutomationPolicy
+            .Decide(context, used.View, used.Assessment, used.Incidents, _ => LosingPodsTests.Actions(Yes))
+            .Plan!;
+        var reversed = used with { Comparisons = Unused.Comparisons };
+        var fenced = reversed.With(Fenced(reversed.Members[0]));
+
+        Assert.True(idle.Assessment.Split!.Recommendation!.IsPending);
+        Assert.True(Decide(idle, context).IsWaiting);
+        var later = idle.With(
+            idle.Members[0] with
+            {
+                LastKnown = idle.Members[0].LastKnown! with
+                {
+                    PreviousPostmasterSeenAt = Noon.AddMinutes(-5),
+                    StartObservedAt = Noon.AddMinutes(-2),
+                },
+            },
+            idle.Members[1] with
+            {
+                LastKnown = idle.Members[1].LastKnown! with { RoleSince = Noon.AddMinutes(-3) },
+            }
+        );
+        Assert.Equal("no-client-work", Outcome(later, context));
+        var stalled = later with { Claims = [Pgpool with { Error = "does not answer" }] };
+        Assert.True(
+            AutomationPolicy
+                .Decide(context, stalled.View, stalled.Assessment, stalled.Incidents, _ => LosingPodsTests.Actions(Yes))
+                .Plan?.Rejoins
+        );
+        Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
+        Assert.Empty(PlanValidator.BeforeFence(plan, fenced.View, fenced.Assessment, fenced.Incidents));
+    }
+
     [Fact]
     public void NewPrimary_IsFencedOnlyAfterTheRouterHasStayed()
     {

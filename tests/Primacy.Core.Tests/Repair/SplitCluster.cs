@@ -20,6 +20,8 @@ sealed record SplitCluster
 
     public IncidentPhase Phase { get; init; } = IncidentPhase.Firing;
 
+    public bool InPods { get; init; }
+
     public string Key { get; init; } = Incident;
 
     public ClusterView View =>
@@ -55,7 +57,8 @@ sealed record SplitCluster
             },
         ];
 
-    public RepairCaseResult Find(string? keep = null) => RepairCaseFinder.Find(View, Assessment, Incidents, keep);
+    public RepairCaseResult Find(string? keep = null) =>
+        RepairCaseFinder.Find(View, Assessment, Incidents, keep, InPods);
 
     public RepairCase Case(string? keep = null) => ((RepairCaseResult.Open)Find(keep)).Case;
 

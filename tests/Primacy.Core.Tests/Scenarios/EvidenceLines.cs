@@ -159,6 +159,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["standby-cluster"] => (current.Report with { IsStandbyCluster = true }, current.Age),
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
             ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
+            ["never"] => (current.Report with { Error = "rejects the login", HasNeverAnswered = true }, current.Age),
             ["age", var age] => (current.Report, ScenarioDuration.Parse(age)),
             [var name, var state] => (
                 current.Report with

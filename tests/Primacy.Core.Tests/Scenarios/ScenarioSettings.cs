@@ -46,6 +46,17 @@ sealed record ScenarioSettings
             {
                 Policy = Policy with { Analysis = Policy.Analysis with { IsStandbyCluster = true } },
             },
+            "restart-time" => this with
+            {
+                Policy = Policy with
+                {
+                    Incidents = Policy.Incidents with { RestartTime = ScenarioDuration.Parse(value) },
+                },
+            },
+            "installing" => this with
+            {
+                Policy = Policy with { Incidents = Policy.Incidents with { IsInstalling = true } },
+            },
             "keep-firing" => this with
             {
                 Policy = Policy with

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using k8s;
 using Primacy.Tests.Cli;
 using Xunit;
 
@@ -25,6 +26,24 @@ public sealed class DiscoverCommandTests(ControlPlaneFixture kube)
         Assert.Contains("belongs to the connection pooler", text.Out, StringComparison.Ordinal);
         var cluster = Assert.Single(JsonDocument.Parse(json.Out).RootElement.GetProperty("clusters").EnumerateArray());
         Assert.Equal(2, cluster.GetProperty("instances").GetArrayLength());
+    }
+
+    [Fact]
+    public async Task Discover_WithoutPermission_FailsAndNamesTheDenial()
+    {
+        var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());
+        using var directory = new TemporaryDirectory();
+        await plane.Client.CoreV1.CreateNamespacedServiceAccountAsync(
+            new() { Metadata = new() { Name = "guest" } },
+            ns,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+        var kubeconfig = plane.WriteKubeconfig(directory["kubeconfig"], await plane.CreateTokenAsync(ns, "guest"));
+
+        var run = await CliRun.Of(["discover", "--kubeconfig", kubeconfig]);
+
+        Assert.Equal(1, run.Exit);
+        Assert.Contains("is denied in all namespaces: set --namespace", run.Error, StringComparison.Ordinal);
     }
 
     [Fact]

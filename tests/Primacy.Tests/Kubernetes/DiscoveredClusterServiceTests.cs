@@ -49,10 +49,33 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
         );
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Secret_RejectedByTheServers_GivesWayToTheConfiguredLogin()
+    {
+        var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());
+        using var directory = new TemporaryDirectory();
+        await CreateAsync(plane, ns, "outdated");
+        var file = await ConfigureAsync(plane, ns, directory);
+        await File.AppendAllTextAsync(
+            file,
+            $"\n  password: '{fixture.Lab.Password}'",
+            TestContext.Current.CancellationToken
+        );
+
+        using var watcher = WatchProcess.Start(null, "--config", file);
+        await watcher.ReadyAsync();
+
+        await watcher.HoldsAsync(
+            () => ContainsAsync(watcher, $"/api/v1/clusters/{ns}.orders", "\"healthy\""),
+            "the cluster is healthy"
+        );
+    }
+
     static async Task<bool> ContainsAsync(WatchProcess watcher, string path, string words) =>
         (await watcher.GetAsync(path))?.Contains(words, StringComparison.Ordinal) is true;
 
-    async Task CreateAsync(ControlPlane plane, string ns)
+    async Task CreateAsync(ControlPlane plane, string ns, string? password = null)
     {
         var lab = fixture.Lab;
         for (var i = 0; i < lab.Instances.Count; i++)
@@ -73,7 +96,7 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
                 ["metadata"] = new JsonObject { ["name"] = "orders-primacy" },
                 ["data"] = new JsonObject
                 {
-                    ["password"] = Convert.ToBase64String(Encoding.UTF8.GetBytes(lab.Password)),
+                    ["password"] = Convert.ToBase64String(Encoding.UTF8.GetBytes(password ?? lab.Password)),
                 },
             }
         );

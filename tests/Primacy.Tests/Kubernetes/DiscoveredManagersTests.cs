@@ -34,7 +34,7 @@ public sealed class DiscoveredManagersTests
     {
         var cluster = Assert.Single(ManifestDiscovery.In(OperatorClusters.Bitnami.Manifests).Clusters);
 
-        Assert.Equal([new PgpoolAddress("10.5.0.8", 5432)], cluster.Pgpools);
+        Assert.Equal([("10.5.0.8", 5432)], cluster.Pgpools.Select(pgpool => (pgpool.Address, pgpool.Port)));
     }
 
     [Fact]
@@ -46,6 +46,36 @@ public sealed class DiscoveredManagersTests
         var pgpool = Assert.Single(managers.Pgpools);
         Assert.Equal(("10.5.0.8", 5433, "postgres", "word"), (pgpool.Host, pgpool.Port, pgpool.User, pgpool.Password));
         Assert.Equal([new HostAlias("pg-0.pg.shop.svc", "10.5.0.1")], managers.HostAliases);
+    }
+
+    [Theory]
+    [InlineData(null, false, false, "app")]
+    [InlineData(null, true, true, "app")]
+    [InlineData("own", false, false, "app")]
+    [InlineData("own", false, true, "primacy")]
+    [InlineData("own", true, false, "primacy")]
+    [InlineData("own", true, true, "app")]
+    public void Login_IsThePreferredOneUntilItIsRejected(
+        string? password,
+        bool isLastResort,
+        bool isRejected,
+        string user
+    )
+    {
+        var cluster = Story with
+        {
+            Credentials = new("app", "word") { IsLastResort = isLastResort },
+            UsesOtherLogin = isRejected,
+        };
+        var defaults = Defaults with
+        {
+            Connection = Defaults.Connection with { Password = password },
+            TrustedNamespaces = ["shop"],
+        };
+
+        var options = DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new Nobody());
+
+        Assert.Equal(user, options.Instances[0].Connection.User);
     }
 
     [Fact]

@@ -35,6 +35,7 @@ static class OperatorClusters
             Primary = "hippo-one-abcd-0",
             Others = ["hippo-pgbouncer-7f", "hippo-repo-host-0", "hippo-backup-2x"],
             Writing = "hippo-ha",
+            Secret = "hippo-pguser-postgres",
             Reading = "hippo-replicas",
             Leader = "Endpoints",
             Manifests =

@@ -158,11 +158,26 @@ public sealed class PresetTests
     {
         var example = Of(preset);
 
-        var secret = BuiltInPresets
-            .All.Single(p => p.Name == preset)
-            .GetSecret(example.Cluster, [.. Cluster(example, example.Manifests).StatefulSets.Select(set => set.Name)]);
+        var secret = Cluster(example, example.Manifests).Secrets is [var first, ..] ? first : null;
 
         Assert.Equal(example.Secret, secret?.Name);
+    }
+
+    [Theory]
+    [InlineData("REPMGR_PASSWORD")]
+    [InlineData("postgresql-creds")]
+    public void Bitnami_WithOwnSecretAndUsers_LogsInAsRepmgrAndAsksPgpoolAsTheApplication(string reference)
+    {
+        var set = new Primacy.Kubernetes.Api.StatefulSet(new() { Namespace = "shop", Name = "pg" })
+        {
+            Users = [new("POSTGRES_USER", "test"), new("REPMGR_USERNAME", "manager")],
+            Secrets = [new(reference, "existing")],
+        };
+
+        Assert.Equal(
+            [("existing", "manager", false), ("existing", "test", true)],
+            new BitnamiPreset().GetSecrets("story", [set]).Select(one => (one.Name, one.User, one.IsForPgpool))
+        );
     }
 
     [Fact]

@@ -224,6 +224,21 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         Assert.Equal(obstacle is "nothing" ? RepairStepState.Failed : RepairStepState.Waiting, run.Steps[4].State);
     }
 
+    [Fact]
+    public async Task PodDeletion_AfterWhichTheLoserIsAPrimaryAgain_IsNotOfferedAgain()
+    {
+        (_fence.Name, _fence.Effect) = ("pod", FenceEffect.RestartsServer);
+        _fence.Breach = "Clients can write again.";
+        var run = await WaitForEndAsync(await ApproveAsync());
+        Assert.Equal(RepairRunState.NotVerified, run.State);
+
+        var shown = await _repairs.GetStatusAsync("orders", null, Cancellation);
+
+        var refusal = Assert.Single(Assert.IsType<PlanResult.Refused>(shown!.Proposal).Refusals);
+        Assert.Contains("has started as a primary again", refusal.Reason, StringComparison.Ordinal);
+        Assert.EndsWith($"kubectl delete pod {run.Loser}", refusal.Remedy, StringComparison.Ordinal);
+    }
+
     RepairCoordinator RepairsWith(TimeSpan look)
     {
         var times = new RepairTimeouts
@@ -327,9 +342,9 @@ sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
     /// <summary>Completes the disposal of a slow recording.</summary>
     public TaskCompletionSource Away { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public string Name => "sql";
+    public string Name { get; set; } = "sql";
 
-    public FenceEffect Effect => FenceEffect.BlocksWrites;
+    public FenceEffect Effect { get; set; } = FenceEffect.BlocksWrites;
 
     public string Directory => "branches/orders/db1";
 

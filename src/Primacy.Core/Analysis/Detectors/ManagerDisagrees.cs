@@ -24,7 +24,7 @@ internal static class ManagerDisagrees
         if (disagreements.Length > 0)
             return new Detection.Present(Describe(view, disagreements));
         var stale = view.Evidence.ManagerReports.Where(report => !report.IsFresh(view.At)).ToArray();
-        return stale.Length == 0
+        return stale.Length < view.Evidence.ManagerReports.Count && stale.All(report => report.HasNeverAnswered)
             ? Detection.None
             : new Detection.Undetermined(
                 $"no recent report from {string.Join(", ", stale.Select(c => c.DisplayName))}"

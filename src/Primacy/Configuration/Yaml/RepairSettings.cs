@@ -59,6 +59,7 @@ internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, Repai
             IsShadow = keys.TakeFlag("shadow") ?? defaults.IsShadow,
             VetoTime = keys.TakeDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
             RouterTime = keys.TakeDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
+            HasRouterTime = keys.Has("routerTime") || defaults.HasRouterTime,
             Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,
             MaxLostTransactions =
                 keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,

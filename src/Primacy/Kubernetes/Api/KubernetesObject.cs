@@ -128,6 +128,8 @@ internal sealed record ObjectMeta
     /// <summary>Limited to annotations that record the leader, because others change too often.</summary>
     public EquatableArray<KeyValue> Annotations { get; init; }
 
+    public DateTimeOffset? CreatedAt { get; init; }
+
     /// <summary>The controller that manages the object and recreates it.</summary>
     public ControllerReference? Owner { get; init; }
 
@@ -157,6 +159,9 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
 
     /// <summary>True if the pod is being deleted; its containers may still be running.</summary>
     public bool IsTerminating { get; init; }
+
+    /// <summary>True if the kubelet reports that the pod is not ready, or has not started it yet.</summary>
+    public bool IsNotReady { get; init; }
 
     /// <summary>True if all containers have terminated for good, as in the pod of a finished job.</summary>
     public bool IsCompleted { get; init; }
@@ -202,6 +207,12 @@ internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)
 
     /// <summary>The container ports of the pod template.</summary>
     public EquatableArray<NamedPort> Ports { get; init; }
+
+    /// <summary>The variables of the pod template that name a user.</summary>
+    public EquatableArray<KeyValue> Users { get; init; }
+
+    /// <summary>The Secrets of the pod template, by the name of the variable or volume.</summary>
+    public EquatableArray<KeyValue> Secrets { get; init; }
 
     /// <summary>The names of all declared pods.</summary>
     public IEnumerable<string> PodNames =>

@@ -17,6 +17,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             Labels = Select(metadata.Labels, _ => true),
             Annotations = Select(metadata.Annotations, annotations.Contains),
             Owner = FindController(metadata),
+            CreatedAt = metadata.CreationTimestamp,
         };
         return kind switch
         {
@@ -54,6 +55,9 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                 ? $"{host}.{domain}.{meta.Namespace}.svc"
                 : null,
             IsTerminating = raw.Metadata!.DeletionTimestamp is not null,
+            IsNotReady = raw.Status?.Conditions?.Find(one => one.Type is "Ready") is { } ready
+                ? ready.Status is not "True"
+                : raw.Status?.Phase is "Pending" && raw.Status.PodIp is null,
             IsCompleted = raw.Status?.Phase is "Succeeded" or "Failed",
             Ports = Ports(raw.Spec),
         };
@@ -65,7 +69,23 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             FirstOrdinal = spec?.Ordinals?.Start ?? 0,
             ServiceName = spec?.ServiceName is { Length: > 0 } service ? service : null,
             Ports = Ports(spec?.Template?.Spec),
+            Users = Present(
+                Variables(spec)
+                    .Where(one => one.Name is "POSTGRES_USER" or "REPMGR_USERNAME")
+                    .Select(one => (one.Name, one.Value))
+            ),
+            Secrets = Present(
+                Variables(spec)
+                    .Select(one => (one.Name, one.ValueFrom?.SecretKeyRef?.Name))
+                    .Concat((spec?.Template?.Spec?.Volumes ?? []).Select(one => (one.Name, one.Secret?.SecretName)))
+            ),
         };
+
+    static IEnumerable<RawObject.Variable> Variables(RawObject.SpecPart? set) =>
+        (set?.Template?.Spec?.Containers ?? []).SelectMany(container => container.Env ?? []);
+
+    static EquatableArray<KeyValue> Present(IEnumerable<(string? Key, string? Value)> pairs) =>
+        [.. pairs.Where(pair => pair is (not null, not null)).Select(pair => new KeyValue(pair.Key!, pair.Value!))];
 
     static ControllerReference? FindController(RawMetadata metadata) =>
         metadata.OwnerReferences?.Find(owner => owner.Controller is true) is { Kind: { } kind, Name: { } name }

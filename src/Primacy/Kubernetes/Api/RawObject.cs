@@ -42,6 +42,8 @@ internal sealed record RawObject
 
         public List<Container>? Containers { get; init; }
 
+        public List<Volume>? Volumes { get; init; }
+
         public string? HolderIdentity { get; init; }
 
         public string? RenewTime { get; init; }
@@ -57,6 +59,8 @@ internal sealed record RawObject
 
         public string? Phase { get; init; }
 
+        public List<Condition>? Conditions { get; init; }
+
         public string? CurrentPrimary { get; init; }
 
         public string? TargetPrimary { get; init; }
@@ -68,7 +72,17 @@ internal sealed record RawObject
 
     internal sealed record TemplatePart(SpecPart? Spec);
 
-    internal sealed record Container(List<Port>? Ports);
+    internal sealed record Container(List<Port>? Ports, List<Variable>? Env);
+
+    internal sealed record Variable(string? Name, string? Value, VariableSource? ValueFrom);
+
+    internal sealed record VariableSource(Reference? SecretKeyRef);
+
+    internal sealed record Volume(string? Name, SecretVolume? Secret);
+
+    internal sealed record SecretVolume(string? SecretName);
+
+    internal sealed record Condition(string? Type, string? Status);
 
     internal sealed record Port(string? Name, int? ContainerPort);
 
@@ -94,6 +108,8 @@ internal sealed record RawMetadata
 
     /// <summary>The token for the next page of a list.</summary>
     public string? Continue { get; init; }
+
+    public DateTimeOffset? CreationTimestamp { get; init; }
 
     public string? DeletionTimestamp { get; init; }
 

@@ -71,7 +71,11 @@ internal sealed partial class ResourceWatch(
         }
         catch (HttpRequestException e) when (IsAccessDenied(e.StatusCode))
         {
-            if (!_isAccessDenied)
+            // Few Kubernetes clusters have these operators.
+            var isUsual =
+                e.StatusCode is HttpStatusCode.NotFound
+                && collection.Kind is ObjectKind.CnpgCluster or ObjectKind.EdbCluster;
+            if (!_isAccessDenied && !isUsual)
                 LogAccessDenied(collection.ToString(), Describe(e.StatusCode));
             _isAccessDenied = true;
             cache.DenyAccess();

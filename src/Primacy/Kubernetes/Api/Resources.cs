@@ -48,7 +48,9 @@ internal sealed record PodResource(ResourceMetadata Metadata, PodResource.SpecPa
 {
     internal sealed record SpecPart(int? TerminationGracePeriodSeconds);
 
-    internal sealed record StatusPart(string? PodIP, Address[]? PodIPs);
+    internal sealed record StatusPart(string? PodIP, Address[]? PodIPs, Condition[]? Conditions);
+
+    internal sealed record Condition(string? Type, string? Status, DateTimeOffset? LastTransitionTime);
 
     internal sealed record Address(string Ip);
 }

@@ -53,7 +53,7 @@ internal static class ClusterAssembler
             else if (GetSkipReason(preset, pod) is { } reason)
             {
                 skipped.Add(Skip(preset, pod, reason));
-                if (!pod.IsCompleted && preset.GetPgpoolPort(pod) is not null)
+                if (pod is { IsCompleted: false, IsTerminating: false } && preset.GetPgpoolPort(pod) is not null)
                     cluster.Pgpools.Add(pod);
             }
             else if (assigned.Add((pod.Namespace, pod.Name)))
@@ -122,8 +122,17 @@ internal sealed class ClusterObjects(ClusterKey key)
                 .. from pod in Pgpools
                 where pod.Address is not null
                 orderby pod.Name
-                select new PgpoolAddress(pod.Address!, preset.GetPgpoolPort(pod)!.Value),
+                select new PgpoolAddress(pod.Address!, preset.GetPgpoolPort(pod)!.Value)
+                {
+                    Pod = pod.Name,
+                    IsReady = !pod.IsNotReady,
+                },
             ],
+            Secrets = preset.GetSecrets(key.Name, StatefulSets),
+            CreatedAtIfNotReady =
+                Pods.Count == 0 || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady)
+                    ? Pods.Concat<KubernetesObject>(StatefulSets).Concat(Services).Min(one => one.Meta.CreatedAt)
+                    : null,
             IsDeclared = StatefulSets.Count + Services.Count > 0,
             Reports = [.. new ManagerReportBuilder(preset, this).Build()],
         };

@@ -26,11 +26,15 @@ internal sealed partial class ClusterDiscovery(
     /// <summary>Interval at which expired members are removed.</summary>
     static readonly TimeSpan ReviewInterval = TimeSpan.FromSeconds(10);
 
+    /// <summary>A new cluster that takes longer to become ready needs a person.</summary>
+    static readonly TimeSpan InstallTimeMax = TimeSpan.FromMinutes(5);
+
     readonly ILogger _logger = loggers.CreateLogger<ClusterDiscovery>();
     readonly ChangeSignal _changed = new();
     readonly LeaseRenewalTracker _renewals = new();
     readonly List<ResourceWatch> _watches = [];
-    readonly Dictionary<ClusterKey, SecretReference> _secretReferences = [];
+    readonly Dictionary<ClusterKey, EquatableArray<SecretReference>> _secretReferences = [];
+    readonly HashSet<ClusterKey> _installed = [];
     readonly ObjectReader _reader = new(Annotations(options));
     EquatableArray<ExpectedCluster> _expected;
     ImmutableDictionary<ClusterKey, DatedReport[]> _reports = ImmutableDictionary<ClusterKey, DatedReport[]>.Empty;
@@ -114,8 +118,11 @@ internal sealed partial class ClusterDiscovery(
         Save(known);
         Volatile.Write(ref _result, found);
         Volatile.Write(ref _reports, DateReports(presets, found, now));
-        UpdateSecretReferences(presets, found, known);
-        await secrets.WatchOnlyAsync(_secretReferences.Select(r => (r.Key.Namespace, r.Value.Name)).ToHashSet());
+        UpdateSecretReferences(found, known);
+        _installed.IntersectWith(known.Select(cluster => cluster.Key));
+        await secrets.WatchOnlyAsync(
+            _secretReferences.SelectMany(r => r.Value.Select(one => (r.Key.Namespace, one.Name))).ToHashSet()
+        );
         return
         [
             .. known
@@ -126,17 +133,34 @@ internal sealed partial class ClusterDiscovery(
 
     bool IsWanted(ClusterKey cluster) => !options.Excluded.Contains($"{cluster.Namespace}/{cluster.Name}");
 
-    /// <summary>Adds the credentials; returns null until the cluster's Secret has been read.</summary>
+    /// <summary>Adds the first login that exists; returns null until the cluster's Secrets have been read.</summary>
     ClusterTarget? WithCredentials(ClusterTarget cluster, SecretWatches secrets)
     {
-        if (!_secretReferences.TryGetValue(cluster.Key, out var reference))
-            return cluster;
-        return secrets.IsReady(cluster.Key.Namespace, reference.Name)
-            ? cluster with
-            {
-                Credentials = ReadCredentials(reference, secrets.Find(cluster.Key.Namespace, reference.Name)),
-            }
-            : null;
+        var (ns, references) = (cluster.Key.Namespace, _secretReferences.GetValueOrDefault(cluster.Key));
+        if (!references.All(reference => secrets.IsReady(ns, reference.Name)))
+            return null;
+        return cluster with
+        {
+            Credentials = FindFirst(references),
+            PgpoolCredentials = FindFirst(references.Where(reference => reference.IsForPgpool)),
+        };
+
+        SecretCredentials? FindFirst(IEnumerable<SecretReference> candidates) =>
+            candidates
+                .Select(reference => ReadCredentials(reference, secrets.Find(ns, reference.Name)))
+                .FirstOrDefault(login => login.Password is not null);
+    }
+
+    /// <summary>Checks for a new cluster whose pods have not all been ready yet.</summary>
+    bool IsInstalling(DiscoveredCluster? cluster)
+    {
+        if (cluster is null)
+            return false;
+        if (cluster.CreatedAtIfNotReady is not { } created)
+            _installed.Add(cluster.Key);
+        else if (!_installed.Contains(cluster.Key))
+            return time.GetUtcNow() - created < InstallTimeMax;
+        return false;
     }
 
     EquatableArray<ExpectedCluster> Load()
@@ -198,43 +222,47 @@ internal sealed partial class ClusterDiscovery(
     }
 
     /// <summary>An expected cluster without any remaining objects keeps its last known Secret.</summary>
-    void UpdateSecretReferences(PresetCache[] presets, DiscoveryResult found, EquatableArray<ExpectedCluster> known)
+    void UpdateSecretReferences(DiscoveryResult found, EquatableArray<ExpectedCluster> known)
     {
         if (options.Secret is not { } source)
             return;
         foreach (var cluster in found.Clusters)
         {
-            var preset = Array.Find(presets, preset => preset.Preset.Name == cluster.Key.Preset)!.Preset;
-            if (GetSecret(source, preset, cluster) is { } reference)
-                _secretReferences[cluster.Key] = reference;
+            if (source.Reference is { Name: var name } own)
+                _secretReferences[cluster.Key] =
+                [
+                    own with
+                    {
+                        Name = name.Replace("{cluster}", cluster.Key.Name, StringComparison.Ordinal),
+                    },
+                ];
+            else if (cluster.Secrets.Count > 0)
+                _secretReferences[cluster.Key] = cluster.Secrets;
         }
         var expected = known.Select(cluster => cluster.Key).ToHashSet();
         foreach (var removed in _secretReferences.Keys.Where(key => !expected.Contains(key)).ToArray())
             _secretReferences.Remove(removed);
     }
 
-    static SecretReference? GetSecret(SecretOptions options, IPreset preset, DiscoveredCluster cluster) =>
-        options.Reference is { } reference
-            ? reference with
-            {
-                Name = reference.Name.Replace("{cluster}", cluster.Key.Name, StringComparison.Ordinal),
-            }
-            : preset.GetSecret(cluster.Key.Name, [.. cluster.StatefulSets.Select(set => set.Name)]);
-
     static SecretCredentials ReadCredentials(SecretReference reference, KubernetesSecret? secret) =>
         new(
             (reference.UserKey is { } key ? secret?.Value(key) : null) ?? reference.User,
             reference.PasswordKeys.Select(key => secret?.Value(key)).FirstOrDefault(value => value is not null)
-        );
+        )
+        {
+            IsLastResort = reference.IsLastResort,
+        };
 
-    static ClusterTarget CreateTarget(ExpectedCluster cluster, PresetCache[] presets, DiscoveryResult found)
+    ClusterTarget CreateTarget(ExpectedCluster cluster, PresetCache[] presets, DiscoveryResult found)
     {
         var preset = Array.Find(presets, preset => preset.Preset.Name == cluster.Key.Preset)?.Preset;
+        var current = found.Clusters.FirstOrDefault(discovered => discovered.Key == cluster.Key);
         return new(cluster.Key, cluster.Instances)
         {
             PatroniPort = preset?.PatroniPort,
             RepmgrDatabase = preset?.RepmgrDatabase,
-            Pgpools = found.Clusters.FirstOrDefault(discovered => discovered.Key == cluster.Key)?.Pgpools ?? [],
+            Pgpools = current?.Pgpools ?? [],
+            IsInstalling = IsInstalling(current),
         };
     }
 
@@ -274,6 +302,15 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
     /// <summary>Credentials from a Secret; null if they are configured elsewhere.</summary>
     public SecretCredentials? Credentials { get; init; }
 
+    /// <summary>The login that pgpool knows; null if it is the same as for the instances.</summary>
+    public SecretCredentials? PgpoolCredentials { get; init; }
+
+    /// <summary>True if the servers have rejected the preferred one of the Secret's and the configured login.</summary>
+    public bool UsesOtherLogin { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.IsInstalling"/>
+    public bool IsInstalling { get; init; }
+
     /// <summary>The port of Patroni's REST API; null if it is not available.</summary>
     public int? PatroniPort { get; init; }
 
@@ -287,5 +324,8 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 /// <summary>Credentials read from a Secret. The password is never printed.</summary>
 internal sealed record SecretCredentials(string? User, string? Password)
 {
+    /// <inheritdoc cref="SecretReference.IsLastResort"/>
+    public bool IsLastResort { get; init; }
+
     public override string ToString() => $"user={User}";
 }

@@ -17,6 +17,12 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 
+    /// <summary>The logins of its operator, the best one first.</summary>
+    public EquatableArray<SecretReference> Secrets { get; init; }
+
+    /// <summary>The creation of its oldest object, if a pod is not ready; otherwise null.</summary>
+    public DateTimeOffset? CreatedAtIfNotReady { get; init; }
+
     /// <summary>Roles reported by Kubernetes and by the HA manager.</summary>
     public EquatableArray<UndatedReport> Reports { get; init; }
 
@@ -80,4 +86,10 @@ internal static class PodNames
 }
 
 /// <summary>The address of a pgpool, which reports its own view of the primary.</summary>
-internal sealed record PgpoolAddress(string Address, int Port);
+internal sealed record PgpoolAddress(string Address, int Port)
+{
+    public string Pod { get; init; } = "";
+
+    /// <summary>True if its Service sends clients there.</summary>
+    public bool IsReady { get; init; }
+}

@@ -52,11 +52,26 @@ internal sealed class BitnamiPreset : IPreset
     public bool HasInstances(StatefulSet set) =>
         set.Meta.Label(Component) == "postgresql" && set.Meta.Label("role") != "witness";
 
-    /// <summary>The Secret has the same name as the StatefulSet. Older versions of the chart used other keys.</summary>
-    public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
-        statefulSets is [var statefulSet]
-            ? new(statefulSet, null, ["postgres-password", "password", "postgresql-password"]) { User = "postgres" }
-            : null;
+    /// <summary>
+    /// repmgr's role is a superuser in every release, while postgres may have no password. pgpool only knows the role of
+    /// the application. Older versions of the chart use other keys, and variables instead of a volume.
+    /// </summary>
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets)
+    {
+        if (statefulSets is not [var set])
+            return [];
+        var name =
+            KeyValue.Find(set.Secrets, "REPMGR_PASSWORD") ?? KeyValue.Find(set.Secrets, "postgresql-creds") ?? set.Name;
+        return
+        [
+            new(name, null, ["repmgr-password"]) { User = KeyValue.Find(set.Users, "REPMGR_USERNAME") ?? "repmgr" },
+            new(name, null, ["password", "postgresql-password"])
+            {
+                User = KeyValue.Find(set.Users, "POSTGRES_USER") ?? "postgres",
+                IsForPgpool = true,
+            },
+        ];
+    }
 
     static bool IsOfChart(ObjectMeta meta) =>
         meta.Label("app.kubernetes.io/name") == Chart

@@ -60,6 +60,9 @@ internal sealed class CloudNativePgPreset(string name, string manager, string pr
     public bool IsStandbyCluster(KubernetesObject item) => item is CnpgCluster { IsReplicaCluster: true };
 
     /// <summary>Exists only if enableSuperuserAccess is set, which is not the default.</summary>
-    public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
-        new($"{cluster}-superuser", "username", ["password"]);
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) =>
+        [
+            new($"{cluster}-superuser", "username", ["password"]),
+            new($"{cluster}-app", "username", ["password"]) { IsLastResort = true },
+        ];
 }

@@ -4,8 +4,7 @@ namespace Primacy.Kubernetes.Presets;
 
 /// <summary>
 /// Crunchy Data's PGO from version 5, and Percona's operator, which is based on it. Each instance is a StatefulSet with
-/// one pod that runs Patroni. There is no Secret to use: the exporter's role may only connect from within the pod. See
-/// https://access.crunchydata.com/documentation/postgres-operator/latest.
+/// one pod that runs Patroni. See https://access.crunchydata.com/documentation/postgres-operator/latest.
 /// </summary>
 internal sealed class CrunchyPreset : IPatroniPreset
 {
@@ -34,4 +33,14 @@ internal sealed class CrunchyPreset : IPatroniPreset
     /// Patroni records the leader in the Endpoints of this Service; the "-primary" Service only refers to its address.
     /// </summary>
     public bool IsPrimaryService(string service, string cluster) => service == $"{cluster}-ha";
+
+    /// <summary>
+    /// The superuser has a Secret if the manifest lists it; without a list, one user is named after the cluster. The
+    /// exporter's role may only connect from within the pod.
+    /// </summary>
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) =>
+        [
+            new($"{cluster}-pguser-postgres", "user", ["password"]) { IsLastResort = true },
+            new($"{cluster}-pguser-{cluster}", "user", ["password"]) { IsLastResort = true },
+        ];
 }

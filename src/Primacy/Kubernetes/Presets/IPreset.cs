@@ -68,11 +68,8 @@ internal interface IPreset
     /// </summary>
     bool IsStandbyCluster(KubernetesObject item) => false;
 
-    /// <summary>
-    /// Returns the Secret in which the operator stores credentials for its instances; null if it creates none.
-    /// </summary>
-    /// <param name="statefulSets">The names of its StatefulSets.</param>
-    SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) => null;
+    /// <summary>Returns the logins that the operator may have stored for its instances, the best one first.</summary>
+    EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) => [];
 }
 
 /// <summary>Selects the objects of one kind to watch.</summary>

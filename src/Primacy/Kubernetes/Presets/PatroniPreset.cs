@@ -42,6 +42,19 @@ internal sealed class PatroniPreset : IPatroniPreset
         var isMember = pod.Meta.Label("application") == "patroni" || pod.Meta.Owner?.Kind == "StatefulSet";
         return isMember ? null : "has no role label and does not belong to a StatefulSet";
     }
+
+    /// <summary>The Secret of the variable by which Patroni gets the password, with the key of its examples.</summary>
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) =>
+        statefulSets is [var set] && KeyValue.Find(set.Secrets, "PATRONI_SUPERUSER_PASSWORD") is { } name
+            ?
+            [
+                new(name, null, ["superuser-password", "PATRONI_SUPERUSER_PASSWORD"])
+                {
+                    User = "postgres",
+                    IsLastResort = true,
+                },
+            ]
+            : [];
 }
 
 /// <summary>

@@ -32,6 +32,6 @@ internal sealed class StackGresPreset : IPatroniPreset
     public int GetPort(ObjectMeta meta, EquatableArray<NamedPort> ports) =>
         PostgresPorts.Named(ports, "pgreplication", "pgport") ?? PortDefault;
 
-    public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
-        new(cluster, "superuser-username", ["superuser-password"]) { User = "postgres" };
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) =>
+        [new(cluster, "superuser-username", ["superuser-password"]) { User = "postgres" }];
 }

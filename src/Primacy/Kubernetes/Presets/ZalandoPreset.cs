@@ -35,6 +35,6 @@ internal sealed class ZalandoPreset : IPatroniPreset
 
     public bool HasInstances(StatefulSet set) => set.Meta.Label("application") == "spilo";
 
-    public SecretReference? GetSecret(string cluster, IReadOnlyList<string> statefulSets) =>
-        new($"postgres.{cluster}.credentials.postgresql.acid.zalan.do", "username", ["password"]);
+    public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) =>
+        [new($"postgres.{cluster}.credentials.postgresql.acid.zalan.do", "username", ["password"])];
 }

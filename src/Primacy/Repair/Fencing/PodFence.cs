@@ -82,12 +82,35 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
             var found = await api.FindAsync(cancellation);
             if (DescribeDeletion(loser, pod, found) != request.Approved)
                 return new FenceResult.Refused($"The approved plan is out of date: the pod {pod} {Describe(found)}.");
+            List<(PodName Name, string Uid)> companions = [];
+            foreach (var member in request.Companions)
+            {
+                var name = pod with { Name = member.Instance.Name };
+                var other = await new PodClient(connection, name).FindAsync(cancellation);
+                if (DescribeDeletion(member, name, other) is null || other!.Metadata.OwnerReferences is null)
+                    return new FenceResult.Refused($"The pod {name} cannot be replaced with it: it {Describe(other)}.");
+                companions.Add((name, other.Metadata.Uid!));
+            }
             if (await _server.FindObstacleAsync(request, settings, cancellation) is { } obstacle)
                 return obstacle;
             isRequested = true;
-            return await RequestDeletionAsync(api, found!.Metadata.Uid!, cancellation) is { } rejection
-                ? new FenceResult.Refused(rejection)
-                : await VerifyStoppedAsync(loser, settings, pod, api, found, cancellation);
+            // The loser is last, because a standby that outlived it would promote itself.
+            List<PodName> deleted = [];
+            foreach (var (name, uid) in companions.Append((pod, found!.Metadata.Uid!)))
+            {
+                if (await RequestDeletionAsync(new(connection, name), uid, cancellation) is { } rejection)
+                    return deleted.Count == 0
+                        ? new FenceResult.Refused(rejection)
+                        : new FenceResult.Unknown($"{rejection} Already deleted: {string.Join(", ", deleted)}.");
+                deleted.Add(name);
+            }
+            var result = await VerifyStoppedAsync(loser, settings, pod, api, found, cancellation);
+            return result is FenceResult.Fenced fenced && companions.Count > 0
+                ? fenced with
+                {
+                    Evidence = $"{fenced.Evidence} Deleted with it: {string.Join(", ", deleted[..^1])}.",
+                }
+                : result;
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
         {

@@ -33,7 +33,7 @@ internal sealed class RepairReadinessCheck(
     /// <param name="runsCommands">False to repeat the last results of the configured commands instead.</param>
     public async Task<RepairReadiness> RunAsync(ClusterView view, bool runsCommands, CancellationToken cancellation)
     {
-        var routing = CheckRouterAsync(view.Cluster, cancellation);
+        var routing = CheckRouterAsync(view, cancellation);
         var members = await Task.WhenAll(
             view.Members.Select(one => CheckAsync(view, one, routing, runsCommands, cancellation))
         );
@@ -83,6 +83,9 @@ internal sealed class RepairReadinessCheck(
                 .. CheckManager(view, mode),
                 .. await settings,
                 .. host,
+                .. actions.Tools.Saved?.FindShortage() is { } shortage
+                    ? [new("space", false, shortage)]
+                    : (RepairRequirement[])[],
                 .. mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
                     ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
                     : (RepairRequirement[])[],
@@ -114,13 +117,18 @@ internal sealed class RepairReadinessCheck(
             ? [new("manager", false, objection.Reason)]
             : [];
 
-    async Task<RepairRequirement[]> CheckRouterAsync(string name, CancellationToken cancellation)
+    async Task<RepairRequirement[]> CheckRouterAsync(ClusterView view, CancellationToken cancellation)
     {
+        var name = view.Cluster;
         if (lookup.FindCluster(name) is not { Managers.Pgpools.Count: > 0 } cluster)
             return [];
         // Only discovered clusters have a feed, and they have no setting for pcp.
         if (cluster.Managers is { Pcp: null, ReportFeed: not null })
-            return [Advice("router", "Primacy does not move a discovered pgpool. After a repair, restart its pods.")];
+            return
+                view.Evidence.ManagerReports.FirstOrDefault(one => one is { IsRouter: true, Error: not null })
+                    is { } silent
+                ? [Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.")]
+                : [new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.")];
         var obstacle = await router.FindObstacleAsync(name, cancellation);
         return
         [

@@ -20,6 +20,8 @@ internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRej
 
     public bool IsPassive => true;
 
+    public bool ReplacesPods => true;
+
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         RepairTarget keep,

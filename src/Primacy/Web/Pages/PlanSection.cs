@@ -26,6 +26,8 @@ internal sealed record PlanSection
     /// <summary>The rows that each side has changed, a sentence for each table.</summary>
     public IReadOnlyList<string> ChangedRows { get; init; } = [];
 
+    public DateTimeOffset? RowsCountedAt { get; init; }
+
     public IReadOnlyList<PlanStepReport> Steps { get; init; } = [];
 
     public IReadOnlyList<string> Remains { get; init; } = [];
@@ -70,6 +72,7 @@ internal sealed record PlanSection
         Of(shown, cluster, primaries, last) with
         {
             ChangedRows = [.. DivergenceSummary.Describe(divergence).Select(Cut)],
+            RowsCountedAt = divergence?.At,
         };
 
     static PlanSection Of(RepairStatus? shown, string cluster, IReadOnlyList<string> primaries, RepairRun? last)

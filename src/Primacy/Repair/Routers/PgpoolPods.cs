@@ -1,0 +1,77 @@
+using Primacy.Kubernetes.Api;
+using Primacy.Kubernetes.Discovery;
+using Primacy.Repair.Fencing;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Routers;
+
+/// <summary>
+/// Waits at the end of a repair until clients reach the kept primary through the discovered pgpools, and deletes the
+/// pods of those that do not follow. Their pcp port is closed to other pods, but a new pgpool searches for the primary.
+/// </summary>
+/// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
+internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<string, string?> beforeDeletion)
+{
+    /// <summary>pgpool rejects clients until DNS has the new pods, which a restart does not speed up.</summary>
+    static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(45);
+
+    /// <summary>A pod that is being replaced is missing for a moment.</summary>
+    readonly int _expected = Math.Min(1, lookup.FindPgpools(keep.Cluster).Count);
+
+    readonly HashSet<string> _deleted = [];
+    int _deletionsMax;
+    DateTimeOffset? _wholeSince;
+
+    /// <summary>Returns what is still missing, one sentence each.</summary>
+    /// <param name="isWhole">
+    /// True if the servers are repaired. Until then, a new pgpool would choose the loser or wait for it.
+    /// </param>
+    public async Task<List<string>> CheckAsync(ClusterView view, bool isWhole, CancellationToken cancellation)
+    {
+        _wholeSince = isWhole ? _wholeSince ?? view.At : null;
+        if (!isWhole)
+            return [];
+        var pgpools = lookup.FindPgpools(keep.Cluster);
+        _deletionsMax = Math.Max(_deletionsMax, pgpools.Count);
+        List<string> missing = pgpools.Count < _expected ? ["No pod of pgpool is running."] : [];
+        foreach (var pgpool in pgpools)
+        {
+            var report = view.Evidence.ManagerReports.FirstOrDefault(one =>
+                one.Source == $"{pgpool.Address}:{pgpool.Port}" && one.At > _wholeSince
+            );
+            var answers = report?.IsFresh(view.At) is true;
+            if (answers && view.IsNamedPrimary(report!, keep.Instance))
+            {
+                if (!pgpool.IsReady)
+                    missing.Add($"The pod {pgpool.Pod} is not ready.");
+                continue;
+            }
+            var reason = $"pgpool in {pgpool.Pod} {report?.Error ?? $"does not send writes to {keep.Instance}"}.";
+            missing.Add(reason);
+            if ((answers || view.At - _wholeSince > SilenceMax) && _deleted.Count < _deletionsMax)
+                missing.AddRange(await DeleteAsync(pgpool, reason, cancellation) is { } error ? [error] : []);
+        }
+        return missing;
+    }
+
+    /// <summary>Deletes a pod once. Returns why that was not done, or has failed.</summary>
+    async Task<string?> DeleteAsync(PgpoolAddress pgpool, string reason, CancellationToken cancellation)
+    {
+        if (_deleted.Contains(pgpool.Pod) || lookup.Kubernetes is not { } api || lookup.FindPod(keep) is not { } member)
+            return null;
+        var client = new PodClient(api, member with { Name = pgpool.Pod });
+        try
+        {
+            if (await client.FindAsync(cancellation) is not { Metadata: { OwnerReferences: not null, Uid: { } uid } })
+                return "It has no controller that would create it again.";
+            if (beforeDeletion($"Deleting the pod {pgpool.Pod}: {reason}") is { } objection)
+                return objection;
+            _deleted.Add(pgpool.Pod);
+            return await client.DeleteAsync(uid, cancellation);
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && PodFence.IsExpected(fault))
+        {
+            return $"The request to the Kubernetes API failed: {fault.Message}.";
+        }
+    }
+}
