@@ -31,6 +31,8 @@ events:
   enabled: true
 
 repair:
+  mode: ''
+  maxLostTransactions: 100
   enabled: false
   cloudNativePg: false
 

@@ -64,6 +64,8 @@ public sealed class ChartTests
     [InlineData("persistence: { size: large }", "size")]
     [InlineData("{ repair: { enabled: true }, persistence: { enabled: false } }", "repair.enabled needs persistence")]
     [InlineData("repair: { enabled: true }", "repair.enabled needs discovery.namespaces")]
+    [InlineData("repair: { mode: protect }", "repair.mode needs discovery.namespaces")]
+    [InlineData("repair: { mode: always }", "mode")]
     [InlineData("service: { type: Headless }", "type")]
     [InlineData("prometheusRule: { runbookBase: docs }", "runbookBase")]
     public async Task An_invalid_value_is_named_in_the_error(string values, string name)
@@ -93,6 +95,28 @@ public sealed class ChartTests
 
         Assert.DoesNotContain("password in config.defaults", notes, StringComparison.Ordinal);
         Assert.Contains("config.kubernetes.passwordFile", notes, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("{}", true, true)]
+    [InlineData("{ notify: [{ webhook: 'http://alerts.example/' }] }", false, true)]
+    [InlineData("{ web: { tokens: [{ name: anna, variable: TOKEN }] } }", true, false)]
+    public async Task Protect_WaitsForAVetoOnlyWithAReceiver_AndGetsATokenOnlyWithoutUsers(
+        string config,
+        bool isImmediate,
+        bool hasToken
+    )
+    {
+        Helm.Need();
+        var objects = await Helm.TemplateAsync(
+            $"{{ repair: {{ mode: protect }}, discovery: {{ namespaces: [shop] }}, config: {config} }}"
+        );
+        var text = objects.Only("ConfigMap").At("data/primacy.yaml").ToString();
+
+        Assert.Contains("mode: protect", text, StringComparison.Ordinal);
+        Assert.Equal(isImmediate, text.Contains("vetoTime: 0s", StringComparison.Ordinal));
+        Assert.Equal(hasToken, text.Contains("approver/token", StringComparison.Ordinal));
+        Assert.Equal(hasToken, objects.Any(one => one["kind"].ToString() == "Secret"));
     }
 
     [Fact]

@@ -131,6 +131,12 @@ public sealed class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDispos
         await StartAsync();
         var values = $"{{ replicas: 3, repair: {{ enabled: true }}, discovery: {{ namespaces: [{_ns}] }} }}";
         await InstallAsync(values);
+        var token = await KubectlAsync("", "get", "secret", "primacy-approver", "--output=jsonpath={.data.token}");
+        await InstallAsync(values);
+        Assert.Equal(
+            token,
+            await KubectlAsync("", "get", "secret", "primacy-approver", "--output=jsonpath={.data.token}")
+        );
         await Rights.GrantedAsync(["create coordination.k8s.io/leases", "delete /pods", "patch /events"]);
 
         Assert.Equal(

@@ -58,6 +58,23 @@ subjects:
 {{- if gt (int .Values.replicas) 1 -}}true{{- end -}}
 {{- end -}}
 
+{{- /* The value that allows repairs; empty if none does. */ -}}
+{{- define "primacy.repairs" -}}
+{{- if .Values.repair.mode -}}repair.mode{{- else if .Values.repair.enabled -}}repair.enabled{{- end -}}
+{{- end -}}
+
+{{- define "primacy.notifies" -}}
+{{- if or .Values.config.notify .Values.config.receivers .Values.existingConfigMap -}}true{{- end -}}
+{{- end -}}
+
+{{- /* The Secret with the token that the chart generates, if repairs are allowed and no user could approve them. */ -}}
+{{- define "primacy.tokenSecret" -}}
+{{- $web := .Values.config.web | default dict -}}
+{{- if and (include "primacy.repairs" .) (not (or $web.tokens $web.proxy .Values.webConfig.secret .Values.existingConfigMap)) -}}
+{{- include "primacy.fullname" . }}-approver
+{{- end -}}
+{{- end -}}
+
 {{- /* Settings of the chart, overridden by those of the user. */ -}}
 {{- define "primacy.config" -}}
 {{- $kubernetes := dict -}}
@@ -68,6 +85,14 @@ subjects:
 {{- if .Values.discovery.readSecrets -}}
 {{- $_ := set $kubernetes "secret" "preset" -}}
 {{- end -}}
+{{- with .Values.repair.mode -}}
+{{- $repair := dict "mode" . "maxLostTransactions" (int64 $.Values.repair.maxLostTransactions) -}}
+{{- /* The time for a veto starts when a receiver has the announcement, so it would never end. */ -}}
+{{- if not (include "primacy.notifies" $) -}}
+{{- $_ := set $repair "vetoTime" "0s" -}}
+{{- end -}}
+{{- $_ := set $kubernetes "repair" $repair -}}
+{{- end -}}
 {{- if not .Values.events.enabled -}}
 {{- $_ := set $kubernetes "events" false -}}
 {{- end -}}
@@ -77,6 +102,9 @@ subjects:
 {{- $_ := set $ours "splits" (dict "maxMiB" 256) -}}
 {{- if .Values.discovery.enabled -}}
 {{- $_ := set $ours "kubernetes" (ternary $kubernetes true (gt (len $kubernetes) 0)) -}}
+{{- end -}}
+{{- if include "primacy.tokenSecret" . -}}
+{{- $_ := set $ours "web" (dict "tokens" (list (dict "name" "admin" "file" "approver/token"))) -}}
 {{- end -}}
 {{- if include "primacy.leads" . -}}
 {{- $lease := dict "lease" (include "primacy.fullname" .) "namespace" .Release.Namespace -}}

@@ -28,7 +28,7 @@
   resources: [events]
   verbs: [create, patch]
 {{- end }}
-{{- if .Values.repair.enabled }}
+{{- if include "primacy.repairs" . }}
 - apiGroups: ['']
   resources: [pods]
   verbs: [delete]

@@ -1,6 +1,6 @@
 {{- /* Contains only the permissions of enabled features. */ -}}
-{{- if and .Values.repair.enabled .Values.discovery.enabled (not .Values.discovery.namespaces) }}
-{{- fail "repair.enabled needs discovery.namespaces: otherwise Primacy could delete every pod of the Kubernetes cluster. Add --set 'discovery.namespaces={NAME,NAME}'" }}
+{{- if and (include "primacy.repairs" .) .Values.discovery.enabled (not .Values.discovery.namespaces) }}
+{{- fail (printf "%s needs discovery.namespaces: otherwise Primacy could delete every pod of the Kubernetes cluster. Add --set 'discovery.namespaces={NAME,NAME}'" (include "primacy.repairs" .)) }}
 {{- end }}
 {{- if .Values.rbac.create }}
 {{- $root := . }}

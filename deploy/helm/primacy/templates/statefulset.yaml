@@ -1,5 +1,8 @@
-{{- if and .Values.repair.enabled (not .Values.persistence.enabled) }}
-{{- fail "repair.enabled needs persistence.enabled: the volume contains the recorded writes of stopped primaries, which would otherwise be lost with the pod" }}
+{{- if and .Values.repair.mode (or .Values.existingConfigMap (not .Values.discovery.enabled)) }}
+{{- fail "repair.mode applies to discovered clusters, and not with existingConfigMap: set 'repair' in the configuration instead" }}
+{{- end }}
+{{- if and (include "primacy.repairs" .) (not .Values.persistence.enabled) }}
+{{- fail (printf "%s needs persistence.enabled: the volume contains the recorded writes of stopped primaries, which would otherwise be lost with the pod" (include "primacy.repairs" .)) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -85,6 +88,11 @@ spec:
             # The diagnostics socket of the .NET runtime requires a writable directory.
             - name: DOTNET_EnableDiagnostics
               value: '0'
+            {{- if include "primacy.tokenSecret" . }}
+            # For commands that run in the pod.
+            - name: PRIMACY_TOKEN_FILE
+              value: /etc/primacy/approver/token
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -133,6 +141,11 @@ spec:
               mountPath: /etc/primacy/web
               readOnly: true
             {{- end }}
+            {{- if include "primacy.tokenSecret" . }}
+            - name: approver
+              mountPath: /etc/primacy/approver
+              readOnly: true
+            {{- end }}
             {{- range .Values.secrets }}
             - name: secret-{{ . }}
               mountPath: /etc/primacy/secrets/{{ . }}
@@ -154,6 +167,10 @@ spec:
         {{- if .Values.webConfig.secret }}
         - name: web
           secret: { secretName: {{ .Values.webConfig.secret }}, defaultMode: 0440 }
+        {{- end }}
+        {{- with include "primacy.tokenSecret" . }}
+        - name: approver
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
         {{- end }}
         {{- range .Values.secrets }}
         - name: secret-{{ . }}
