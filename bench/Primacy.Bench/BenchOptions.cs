@@ -38,7 +38,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
                 Compares the costs of a default scrape: one Primacy, or a postgres_exporter for each instance.
             bench/switchovers [--rounds 50] [--manager patroni|repmgr|by-hand]
                 Performs planned switchovers and counts notifications. There must be none.
-            bench/kubernetes-story [--rounds 5]
+            bench/kubernetes-story [--kills 20] [--partitions 10] [--returns 0]
                 Measures the detection and the repair of a pod that returns as a second primary.
             bench/wal [parser|report|merge]
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.

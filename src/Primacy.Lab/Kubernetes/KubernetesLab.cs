@@ -50,9 +50,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
 
     string NamespacePath => $"api/v1/namespaces/{Release.Namespace}";
 
-    /// <summary>The data directory of a pod, which outlives the pod.</summary>
-    public string DataOf(string pod) => Path.Combine(VolumeOf(pod), "data");
-
     public string LogOf(string pod) => Path.Combine(VolumeOf(pod), "postgresql.log");
 
     /// <summary>Writes a Primacy configuration that monitors this cluster and permits repairs.</summary>

@@ -1,0 +1,97 @@
+# Three replicas with repmgr behind pgpool, with the names, labels and probe timing of Bitnami's chart postgresql-ha, and
+# an application. Apply it in the namespace shop.
+apiVersion: v1
+kind: List
+items:
+  - apiVersion: v1
+    kind: Secret
+    metadata: { name: orders-postgresql-ha-postgresql }
+    stringData:
+      postgresql-password: of-the-application
+      repmgr-password: of-repmgr
+      postgresql-postgres-password: never-set
+  - apiVersion: v1
+    kind: Service
+    metadata:
+      name: orders-postgresql-ha-postgresql-headless
+      labels: &database
+        app.kubernetes.io/name: postgresql-ha
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/component: postgresql
+    spec: { clusterIP: None, selector: *database, ports: [{ name: postgresql, port: 5432 }] }
+  - apiVersion: v1
+    kind: Service
+    metadata:
+      name: orders-postgresql-ha-pgpool
+      labels: &pgpool
+        app.kubernetes.io/name: postgresql-ha
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/component: pgpool
+    spec: { selector: *pgpool, ports: [{ name: postgresql, port: 5432 }] }
+  - apiVersion: apps/v1
+    kind: StatefulSet
+    metadata: { name: orders-postgresql-ha-postgresql, labels: *database }
+    spec:
+      replicas: 3
+      podManagementPolicy: Parallel
+      serviceName: orders-postgresql-ha-postgresql-headless
+      selector: { matchLabels: *database }
+      template:
+        metadata: { labels: *database }
+        spec:
+          securityContext: { fsGroup: 1001 }
+          containers:
+            - name: postgresql
+              image: localhost/postgresql-ha:local
+              command: [/database, start]
+              lifecycle: { preStop: { exec: { command: [/database, stop] } } }
+              env: &logins
+                - { name: POSTGRES_USER, value: test }
+                - name: POSTGRES_PASSWORD
+                  valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: postgresql-password } }
+                - { name: REPMGR_USERNAME, value: repmgr }
+                - name: REPMGR_PASSWORD
+                  valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: repmgr-password } }
+              ports: [{ name: postgresql, containerPort: 5432 }]
+              livenessProbe:
+                { exec: &answers { command: [pg_isready, -h, /tmp] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
+              readinessProbe: { exec: *answers, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
+              volumeMounts: [{ name: data, mountPath: /volume }]
+      volumeClaimTemplates:
+        - metadata: { name: data }
+          spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 8Gi } } }
+  - apiVersion: apps/v1
+    kind: Deployment
+    metadata: { name: orders-postgresql-ha-pgpool, labels: *pgpool }
+    spec:
+      selector: { matchLabels: *pgpool }
+      template:
+        metadata: { labels: *pgpool }
+        spec:
+          containers:
+            - name: pgpool
+              image: localhost/postgresql-ha:local
+              command: [/pgpool, start]
+              env: *logins
+              ports: [{ name: postgresql, containerPort: 5432 }]
+              livenessProbe: { exec: { command: [/pgpool, check] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 5 }
+              readinessProbe:
+                exec: { command: [sh, -c, 'PGPASSWORD=$POSTGRES_PASSWORD psql -h /tmp -U test postgres -c "SELECT 1"'] }
+                initialDelaySeconds: 5
+                periodSeconds: 5
+                timeoutSeconds: 5
+                failureThreshold: 5
+  - apiVersion: v1
+    kind: Pod
+    metadata: { name: application }
+    spec:
+      terminationGracePeriodSeconds: 0
+      # The node has its own /var/log.
+      volumes: [{ name: log, hostPath: { path: /var/log/application, type: DirectoryOrCreate } }]
+      containers:
+        - name: application
+          image: localhost/postgresql-ha:local
+          command: [/application]
+          env: *logins
+          securityContext: { runAsUser: 0 }
+          volumeMounts: [{ name: log, mountPath: /log }]

@@ -1,0 +1,274 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+
+namespace Primacy.Peers.Kubernetes;
+
+/// <summary>
+/// The release in <c>eng/node/postgresql-ha</c> and Primacy's chart with <c>protect</c>, on a real node. It is split,
+/// left alone, and then judged by the application's log and by the servers.
+/// </summary>
+/// <param name="program">The path of the built program.</param>
+internal sealed class ProtectedRelease(KubernetesNode node, string program)
+{
+    public const string Cluster = "shop.orders";
+
+    const string Split = "multiple-primaries is firing";
+    const string Write = "INSERT INTO orders SELECT min(id) - 1000 FROM orders";
+
+    static readonly string[] Pods = [.. Enumerable.Range(0, 3).Select(n => $"orders-postgresql-ha-postgresql-{n}")];
+    static readonly TimeSpan Deadline = TimeSpan.FromMinutes(6);
+    static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
+
+    readonly HashSet<long> _exported = [];
+    string _url = "";
+
+    static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
+
+    string TokenFile => Path.Combine(node.Directory, "token");
+
+    /// <summary>Installs Primacy as the guide does, and the database while Primacy watches.</summary>
+    public async Task InstallAsync()
+    {
+        await Task.WhenAll(
+            node.RunAsync("eng/node/image", "primacy", Path.GetDirectoryName(program)!),
+            node.RunAsync("eng/node/image", "postgresql-ha"),
+            node.RunAsync("kubectl", "create", "namespace", "shop")
+        );
+        await node.RunAsync([
+            .. "helm install primacy deploy/helm/primacy --namespace primacy --create-namespace --set".Split(' '),
+            "image.repository=localhost/primacy,image.tag=local,"
+                + "discovery.namespaces={shop},discovery.readSecrets=true,repair.mode=protect",
+        ]);
+        await KubectlAsync("apply", "--filename", "eng/node/postgresql-ha/release.yaml");
+        await File.WriteAllTextAsync(
+            TokenFile,
+            await ReadAsync("secret/primacy-approver", ".data.token | base64decode")
+        );
+        _url = $"http://{await ReadAsync("service/primacy", ".spec.clusterIP")}:9432";
+        await WaitUntilWholeAsync();
+
+        Task<string> ReadAsync(string name, string field) =>
+            node.RunAsync("kubectl", "--namespace", "primacy", "get", name, $"--output=go-template={{{{{field}}}}}");
+    }
+
+    /// <summary>Runs a command of Primacy outside of its pod, as on a laptop.</summary>
+    public Task<string> PrimacyAsync(params string[] arguments) =>
+        node.RunAsync([program, .. arguments, "--url", _url, "--token-file", TokenFile]);
+
+    /// <summary>
+    /// Ends process 1 of the primary's container. Its successor chooses its role at once, and starts after a time.
+    /// </summary>
+    /// <returns>The result; null if that has not split the cluster.</returns>
+    public async Task<ReleaseRound?> KillAsync(TimeSpan startTime)
+    {
+        var start = await BeginAsync();
+        await KillAndHoldAsync(await FindPrimaryAsync());
+        await Task.Delay(startTime, TimeProvider.System);
+        ReleaseHold();
+        var released = Now;
+        await UntilAsync(() => Find(Split, start) is not null || Now - released > TimeSpan.FromSeconds(30), "a split");
+        if (Find(Split, start) is not null)
+            return await JudgeAsync(start);
+        // After a failover that is quicker than its health check, pgpool goes on using the former primary.
+        await KubectlAsync("delete", "pod", "--selector", "app.kubernetes.io/component=pgpool");
+        await WaitUntilWholeAsync();
+        return null;
+    }
+
+    /// <summary>Cuts the primary off from its standbys until their pods are replaced. pgpool still reaches all.</summary>
+    /// <param name="isSilent">True to drop packets, so that the servers notice it only after their timeouts.</param>
+    public async Task<ReleaseRound> PartitionAsync(bool isSilent)
+    {
+        var start = await BeginAsync();
+        await CutAsync(await FindPrimaryAsync(), isSilent);
+        var round = await JudgeAsync(start);
+        await node.RunAsync("nft", "delete table ip split");
+        return round;
+    }
+
+    /// <summary>
+    /// Lets the primary acknowledge rows that no standby gets, and return after its successor has served a client.
+    /// pgpool has not failed over by then.
+    /// </summary>
+    public async Task<ReleaseRound> ReturnAsync()
+    {
+        var start = await BeginAsync();
+        var former = await FindPrimaryAsync();
+        var senders = await SqlAsync(former, "SELECT pid FROM pg_stat_replication");
+        await KubectlAsync(["exec", former, "--", "kill", "-STOP", .. senders.Split('\n')]);
+        var frozen = Now;
+        await UntilAsync(() => Commits().Any(one => one.At > frozen), "a commit that no standby gets");
+        await KillAndHoldAsync(former);
+        // However late the next container asks its partners, it does not learn of the successor.
+        await CutAsync(former, isSilent: false);
+        await UntilAsync(() => Find("took over from", start) is not null, "a failover");
+        await UntilAsync(
+            async () =>
+                (await TrySqlAsync(Pods.First(pod => pod != former), Write)).IsSuccess
+                || (await TrySqlAsync(Pods.Last(pod => pod != former), Write)).IsSuccess,
+            "a commit on a successor"
+        );
+        ReleaseHold();
+        await UntilAsync(() => Find(Split, start) is not null, "a split");
+        await node.RunAsync("nft", "delete table ip split");
+        return await JudgeAsync(start);
+    }
+
+    /// <summary>Returns the lines of Primacy's log since a time.</summary>
+    public IEnumerable<(DateTimeOffset At, string Text)> Log(DateTimeOffset since = default) =>
+        from pod in Directory.GetDirectories(node.LogPath("pods"), "primacy_*")
+        from file in Directory.GetFiles(pod, "*.log", SearchOption.AllDirectories)
+        from line in ReadLines(file)
+        let fields = line.Split(' ', 4)
+        let at = DateTimeOffset.Parse(fields[0], CultureInfo.InvariantCulture)
+        where at >= since
+        select (at, fields[3].Replace("orders-postgresql-ha-postgresql-", "pg", StringComparison.Ordinal));
+
+    /// <summary>Automation makes one repair an hour, so it is re-armed between two splits.</summary>
+    async Task<DateTimeOffset> BeginAsync()
+    {
+        if (Find("repair.end", default) is not null)
+        {
+            await WaitUntilWholeAsync();
+            await PrimacyAsync("plan", Cluster, "--rearm", "--reason", "the next round");
+        }
+        return Now;
+    }
+
+    async Task WaitUntilWholeAsync()
+    {
+        var since = Now;
+        await UntilAsync(() => Commits().Any(one => one.At > since && one.Standbys == 2), "a commit with two standbys");
+        await KubectlAsync("wait", "--for", "condition=Ready", "pod", "--all", "--timeout", "5m");
+        await UntilAsync(
+            async () =>
+                await node.TryRunAsync("busybox", "wget", "-qO-", $"{_url}/api/v1/clusters/{Cluster}")
+                    is { IsSuccess: true } page
+                && JsonNode.Parse(page.StandardOutput)!["verdict"]?.ToString() == "healthy",
+            "Primacy shows a healthy cluster"
+        );
+    }
+
+    async Task<ReleaseRound> JudgeAsync(DateTimeOffset start)
+    {
+        await UntilAsync(() => Find("repair.end", start) is not null, "the end of a repair");
+        var (split, ended) = (Find(Split, start)!.Value, Find("repair.end", start)!.Value);
+        if (Find("verify, is done", start) is null)
+            throw Failure("The repair was not verified.");
+        await UntilAsync(() => Commits().Any(one => one.At > ended && one.Standbys == 2), "a commit after the repair");
+        var commits = Commits();
+        var stopped = Find("fence (pod), is done", start);
+        var rows = (await SqlAsync(await FindPrimaryAsync(), "TABLE orders")).Split('\n').Select(Number);
+        long[] missing = [.. commits.Select(one => one.Id).Except(rows).Except(_exported)];
+        if (missing.Length > 0)
+            await FetchExportAsync();
+        DateTimeOffset[] times = [start, .. commits.Select(one => one.At).Where(at => at > start)];
+        return new(
+            commits.First(one => one.At > stopped && one.Standbys == 2).At - split,
+            times.Zip(times.Skip(1), (before, after) => after - before).Max(),
+            missing.Length,
+            missing.Except(_exported).Count()
+        );
+    }
+
+    async Task FetchExportAsync()
+    {
+        var directory = Path.Combine(node.Directory, "export");
+        await PrimacyAsync("divergence", Cluster, "--export", directory);
+        _exported.UnionWith(
+            from file in Directory.GetFiles(directory, "public.orders.orders-*.jsonl", SearchOption.AllDirectories)
+            // The exports during a split also have the rows of the primary that is kept.
+            where file.StartsWith(Path.Combine(directory, "rows"), StringComparison.Ordinal)
+            from line in File.ReadLines(file)
+            select (long)JsonNode.Parse(line)!["new"]!["id"]!
+        );
+        Directory.Delete(directory, recursive: true);
+    }
+
+    /// <summary>Returns the primary, and fails unless the two others stream.</summary>
+    async Task<string> FindPrimaryAsync()
+    {
+        const string Sql =
+            "SELECT CASE WHEN pg_is_in_recovery() THEN (SELECT status FROM pg_stat_wal_receiver) ELSE 'primary' END";
+        var roles = await Task.WhenAll(Pods.Select(pod => SqlAsync(pod, Sql)));
+        return roles.Order(StringComparer.Ordinal).ToArray() is ["primary", "streaming", "streaming"]
+            ? Pods[Array.IndexOf(roles, "primary")]
+            : throw Failure($"The pods are: {string.Join(", ", roles)}.");
+    }
+
+    async Task CutAsync(string primary, bool isSilent)
+    {
+        var addresses = (await KubectlAsync(["get", "pod", .. Pods, "--output=jsonpath={..podIP}"])).Split(' ');
+        var own = addresses[Array.IndexOf(Pods, primary)];
+        var others = $"{{ {string.Join(", ", addresses.Except([own]))} }}";
+        var action = isSilent ? "drop" : "meta l4proto tcp reject with tcp reset";
+        await node.RunAsync(
+            "nft",
+            "add table ip split; add chain ip split cut { type filter hook forward priority -10; }; "
+                + $"add rule ip split cut ip saddr {own} ip daddr {others} {action}; "
+                + $"add rule ip split cut ip daddr {own} ip saddr {others} {action}"
+        );
+    }
+
+    async Task KillAndHoldAsync(string pod)
+    {
+        await KubectlAsync("exec", pod, "--", "touch", "/volume/hold");
+        // The command may end with its container.
+        await node.TryRunAsync("kubectl", "--namespace", "shop", "exec", pod, "--", "kill", "-INT", "1");
+    }
+
+    void ReleaseHold()
+    {
+        foreach (var volume in Directory.GetDirectories(Path.Combine(node.Directory, "state/volumes")))
+            File.Delete(Path.Combine(volume, "hold"));
+    }
+
+    (long Id, long Standbys, DateTimeOffset At)[] Commits() =>
+        [
+            .. from line in ReadLines(node.LogPath("application/commits"))
+            let fields = line.Split(' ')
+            select (Number(fields[0]), Number(fields[1]), DateTimeOffset.FromUnixTimeMilliseconds(Number(fields[2]))),
+        ];
+
+    DateTimeOffset? Find(string text, DateTimeOffset since) =>
+        Log(since)
+            .Where(line => line.Text.Contains(text, StringComparison.Ordinal))
+            .Min(line => (DateTimeOffset?)line.At);
+
+    /// <summary>Leaves out a line that is still being written.</summary>
+    static string[] ReadLines(string file) => File.Exists(file) ? File.ReadAllText(file).Split('\n')[..^1] : [];
+
+    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+
+    Task<string> KubectlAsync(params string[] arguments) =>
+        node.RunAsync(["kubectl", "--namespace", "shop", .. arguments]);
+
+    Task<string> SqlAsync(string pod, string sql) => node.RunAsync(Psql(pod, sql));
+
+    Task<CliWrap.Buffered.BufferedCommandResult> TrySqlAsync(string pod, string sql) =>
+        node.TryRunAsync(Psql(pod, sql));
+
+    static string[] Psql(string pod, string sql) =>
+        ["kubectl", "--namespace", "shop", "exec", pod, "--", "psql", "-h", "/tmp", "-Atc", sql];
+
+    Task UntilAsync(Func<bool> condition, string what) => UntilAsync(() => Task.FromResult(condition()), what);
+
+    async Task UntilAsync(Func<Task<bool>> condition, string what)
+    {
+        for (var end = Now + Deadline; !await condition(); await Task.Delay(Pause, TimeProvider.System))
+        {
+            if (Now > end)
+                throw Failure($"Waited {Deadline.TotalMinutes} min for: {what}.\n{await KubectlAsync("get", "pods")}");
+        }
+    }
+
+    InvalidOperationException Failure(string message) =>
+        new($"{message}\n{string.Join('\n', Log().TakeLast(100).Select(line => line.Text))}");
+}
+
+/// <summary>A split that has ended without a person.</summary>
+/// <param name="Healed">From the alert about the second primary to a commit on a primary with two standbys.</param>
+/// <param name="Outage">The longest time without a commit of the application, from the fault on.</param>
+/// <param name="Missing">Acknowledged rows that are not in the cluster.</param>
+/// <param name="Lost">Those of them that are not in the export either.</param>
+internal sealed record ReleaseRound(TimeSpan Healed, TimeSpan Outage, int Missing, int Lost);
