@@ -4,7 +4,9 @@ using Primacy.Peers.Kubernetes;
 
 namespace Primacy.Bench.KubernetesStory;
 
-/// <summary>Splits a cluster with repmgr and pgpool on a real Kubernetes node, and leaves it to <c>protect</c>.</summary>
+/// <summary>
+/// Splits a cluster with repmgr and pgpool on a real Kubernetes node, and leaves it to <c>protect</c>.
+/// </summary>
 internal static class StoryBench
 {
     const string LogFile = "artifacts/kubernetes-story.log";

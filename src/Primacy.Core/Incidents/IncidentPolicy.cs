@@ -20,7 +20,9 @@ internal sealed record IncidentPolicy
     /// <summary>Time in which a primary that is down is expected to be started again, as a container is.</summary>
     public TimeSpan RestartTime { get; init; }
 
-    /// <summary>True until the members have started for the first time. Until then, only conflicts are incidents.</summary>
+    /// <summary>
+    /// True until the members have started for the first time. Until then, only conflicts are incidents.
+    /// </summary>
     public bool IsInstalling { get; init; }
 
     /// <summary>Configured durations that replace the defaults of <see cref="For"/>.</summary>

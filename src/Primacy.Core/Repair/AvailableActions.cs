@@ -8,7 +8,9 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>Ways to make the fenced server a standby, the preferred one first.</summary>
     public EquatableArray<AvailableRejoin> Rejoins { get; init; }
 
-    /// <summary>The availability of each way to rejoin, or of the fence that it continues if only that is missing.</summary>
+    /// <summary>
+    /// The availability of each way to rejoin, or of the fence that it continues if only that is missing.
+    /// </summary>
     public IEnumerable<ActionAvailability> RejoinRequirements =>
         from way in Rejoins
         let fence = Fences.FirstOrDefault(one => one.Name == way.Fence)

@@ -24,7 +24,7 @@ internal static class PlanValidator
         var isHeld =
             approvedCase.IsOperatorDecision
             || assessment.Split is { Recommendation: PrimaryRecommendation.Undecidable }
-            // Commits just before the fence are exported and limited. To stop for them would leave pgpool on a fenced server.
+            // Last commits are exported and limited. To stop for them would leave pgpool on a fenced server.
             || (
                 plan is { NeedsRows: true, Case.Pods: not null }
                 && view[approvedCase.Loser.Instance]?.State?.IsFenced is true

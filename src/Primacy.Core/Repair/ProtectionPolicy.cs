@@ -95,7 +95,9 @@ internal static class ProtectionPolicy
         return new(null, []) { Fence = new(loser, kept, SplitDescription.Recommendation(keep), isUrgent) };
     }
 
-    /// <summary>Checks for a split in which no client has committed, and none can, as no pgpool in a pod answers.</summary>
+    /// <summary>
+    /// Checks for a split in which no client has committed, and none can, as no pgpool in a pod answers.
+    /// </summary>
     static bool IsStalled(AutomationContext context, ClusterView view, Verdict split) =>
         context.Managers.InPods
         && split.Recommendation is PrimaryRecommendation.Keep { LosesNothing: true } keep
@@ -106,7 +108,9 @@ internal static class ProtectionPolicy
     static bool HasWork(Verdict split, InstanceId primary) =>
         split.Split!.Sides.Any(side => side.Instance == primary && side.ClientCommits > 0);
 
-    /// <summary>A pgpool in a pod gets little time while clients commit, but may need the usual time to fail over.</summary>
+    /// <summary>
+    /// A pgpool in a pod gets little time while clients commit, but may need the usual time to fail over.
+    /// </summary>
     static Objection AwaitClients(AutomationContext context, ClusterView view, Verdict split) =>
         new(ObjectionCodes.NoClientWork, "No client has committed on either side, so waiting loses nothing.")
         {

@@ -50,7 +50,9 @@ internal sealed record ManagerReport
     /// <summary>Its settings for a failover; null if unknown. They are not stored.</summary>
     public FailoverRules? Rules { get; init; }
 
-    /// <summary>True if no request has succeeded so far, so that the manager cannot have contradicted anything.</summary>
+    /// <summary>
+    /// True if no request has succeeded so far, so that the manager cannot have contradicted anything.
+    /// </summary>
     public bool HasNeverAnswered { get; init; }
 
     /// <summary>Servers known to the manager.</summary>

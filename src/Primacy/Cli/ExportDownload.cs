@@ -12,7 +12,7 @@ internal static class ExportDownload
     static readonly TimeSpan Timeout = TimeSpan.FromMinutes(30);
 
     /// <summary>Returns the directories that were fetched; null after printing an error.</summary>
-    /// <exception cref="IOException">The directory exists or cannot be written, or the download was cut off.</exception>
+    /// <exception cref="IOException">The directory exists or cannot be written, or the download fails.</exception>
     public static async Task<string[]?> RunAsync(
         ParseResult arguments,
         string cluster,

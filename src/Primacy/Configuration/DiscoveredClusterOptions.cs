@@ -113,7 +113,9 @@ internal static class DiscoveredClusterOptions
         };
     }
 
-    /// <summary>A Secret comes first if it has more privileges, but never replaces a login that works by one that fails.</summary>
+    /// <summary>
+    /// A Secret comes first if it has more privileges, but never replaces a login that works by one that fails.
+    /// </summary>
     static bool UsesConfiguredLogin(ClusterTarget cluster, DiscoveredClusterDefaults defaults) =>
         cluster.Credentials is { } secret
         && defaults.Connection is not { Password: null, PasswordFile: null }

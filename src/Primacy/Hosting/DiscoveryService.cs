@@ -140,7 +140,9 @@ internal sealed partial class DiscoveryService(
         }
     }
 
-    /// <summary>Changes between the login of a Secret and the configured one while no member accepts that in use.</summary>
+    /// <summary>
+    /// Changes between the login of a Secret and the configured one while no member accepts that in use.
+    /// </summary>
     async Task SwitchLoginsAsync(CancellationToken cancellation)
     {
         while (true)

@@ -52,7 +52,9 @@ internal sealed record SecretReference(string Name, string? UserKey, EquatableAr
     /// <summary>The user name to use if the Secret contains none.</summary>
     public string? User { get; init; }
 
-    /// <summary>True if a configured login is preferred, as to that of an application, which has few privileges.</summary>
+    /// <summary>
+    /// True if a configured login is preferred, as to that of an application, which has few privileges.
+    /// </summary>
     public bool IsLastResort { get; init; }
 
     /// <summary>True if pgpool knows this login.</summary>

@@ -75,7 +75,9 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         return null;
     }
 
-    /// <summary>Cuts the primary off from its standbys until their pods are replaced. pgpool still reaches all.</summary>
+    /// <summary>
+    /// Cuts the primary off from its standbys until their pods are replaced. pgpool still reaches all.
+    /// </summary>
     /// <param name="isSilent">True to drop packets, so that the servers notice it only after their timeouts.</param>
     public async Task<ReleaseRound> PartitionAsync(bool isSilent)
     {

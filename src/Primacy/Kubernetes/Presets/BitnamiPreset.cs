@@ -53,8 +53,8 @@ internal sealed class BitnamiPreset : IPreset
         set.Meta.Label(Component) == "postgresql" && set.Meta.Label("role") != "witness";
 
     /// <summary>
-    /// repmgr's role is a superuser in every release, while postgres may have no password. pgpool only knows the role of
-    /// the application. Older versions of the chart use other keys, and variables instead of a volume.
+    /// repmgr's role is a superuser in every release, while postgres may have no password. pgpool only knows the role
+    /// of the application. Older versions of the chart use other keys, and variables instead of a volume.
     /// </summary>
     public EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets)
     {

@@ -89,7 +89,9 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
         return true;
     }
 
-    /// <summary>Opens all files first: during a split, an export may be deleted for a newer one at any moment.</summary>
+    /// <summary>
+    /// Opens all files first: during a split, an export may be deleted for a newer one at any moment.
+    /// </summary>
     static async Task AddAsync(TarWriter archive, string directory, string name, CancellationToken cancellation)
     {
         List<FileStream> files = [];
