@@ -19,7 +19,7 @@ internal static class DiscoveredClusterOptions
     static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(6);
 
     /// <summary>
-    /// The time for routers that are all known and asked. A longer one only gives pgpool time to send clients to both sides.
+    /// The time for routers that are all known and asked. A longer one lets pgpool send clients to both sides.
     /// </summary>
     static readonly TimeSpan PgpoolTime = TimeSpan.FromSeconds(1);
 

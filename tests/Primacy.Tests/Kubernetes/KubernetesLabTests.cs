@@ -9,7 +9,7 @@ public sealed class KubernetesLabTests(KubernetesLabFixture fixture) : IClassFix
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Each_pod_is_ready_and_its_server_listens_at_the_address_of_the_pod()
+    public async Task Pods_ListenAtTheirAddresses_AndABrokenOneFollowsAfterItsDeletion()
     {
         var lab = await fixture.StartedAsync();
         var addresses = new List<string>();
@@ -22,13 +22,6 @@ public sealed class KubernetesLabTests(KubernetesLabFixture fixture) : IClassFix
 
         Assert.Equal(3, addresses.Distinct().Count());
         Assert.All(addresses, address => Assert.StartsWith("127.", address, StringComparison.Ordinal));
-        await fixture.OnePrimaryAsync();
-    }
-
-    [Fact]
-    public async Task Break_ReturnsASecondPrimary_WhichFollowsAfterItsPodIsDeleted()
-    {
-        var lab = await fixture.StartedAsync();
         await fixture.OnePrimaryAsync();
 
         var former = await lab.BreakAsync(Cancellation);
