@@ -67,7 +67,8 @@ public sealed class ProtectionTests : IAsyncLifetime
 
         var run = await service.CommandAsync("divergence", "--export", laptop["export"]);
 
-        Assert.True(run.Exit == 0, run.ToString());
+        // The report is incomplete, because the third member is stopped.
+        Assert.True(run.Exit == 3, run.ToString());
         foreach (var kind in new[] { "current", "rows" })
             Assert.Contains(
                 Directory.GetFiles(laptop[$"export/{kind}"], "public.sold.node-1.jsonl", SearchOption.AllDirectories),
