@@ -57,6 +57,8 @@ internal static class SuccessorObstacles
                 .OfAll(view)
                 .Where(other => other.Status.IsFollowing && other.Member.Id != successor.Id)
                 .Select(other => other.Member)
+                // A standby only connects to a new source when it has replayed all the WAL that it has.
+                .Where(other => other.State is { ReplayWait: ReplayWait.None, Setup.IsDelayed: false })
                 .Where(other =>
                     view.Replication.UpstreamOf(other)?.Id is not { } source
                     || source == primary.Id

@@ -20,6 +20,7 @@ public sealed class FailoverReadinessTests
     [InlineData("b standby of=a sync-names=b; c standby of=a sync-names=b", "AtRisk b 0 commits-would-wait")]
     [InlineData("b standby of=a sync-names=ANY+2+(a,b,c); c standby of=a", "AtRisk b 0 commits-would-wait")]
     [InlineData("b standby of=a sync-names=ANY+1+(A,B,C); c standby of=a", "Ready b 0")]
+    [InlineData("b standby of=a sync-names=c; c standby of=a waits=delay", "AtRisk b 0 commits-would-wait")]
     [InlineData("b standby of=a sync-names=* local", "Ready b 0")]
     [InlineData("b standby of=a sync-names=* patroni", "Ready b 0")]
     [InlineData("b standby of=a target=recovery_target_name", "NotReady no-candidate")]
