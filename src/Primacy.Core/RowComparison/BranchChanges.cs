@@ -262,7 +262,7 @@ internal sealed class BranchChanges
         if (transaction is null)
             return;
         _committed.Add(transaction, at);
-        Log?.Add(transaction, end);
+        Log?.Add(transaction, end, Fork);
     }
 
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)

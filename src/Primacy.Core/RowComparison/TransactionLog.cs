@@ -28,7 +28,7 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>Notes that the record which ends here deletes a row to insert it into another partition.</summary>
     public void AddMove(Lsn recordEnd) => _moves.Add(recordEnd);
 
-    public void Add(OpenTransaction transaction, in TransactionEnd end)
+    public void Add(OpenTransaction transaction, in TransactionEnd end, Lsn fork)
     {
         if (IsFull |= _transactions.Count == countMax)
         {
@@ -37,7 +37,8 @@ internal sealed class TransactionLog(int countMax)
         }
         var number = _transactions.Count;
         var changesFiles = end.DropsFiles || transaction.Created is { };
-        _transactions.Add(new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles));
+        var isOld = transaction.Rows is [var first, ..] && first.RecordEnd <= fork;
+        _transactions.Add(new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld));
         _earlier.Add(number);
         foreach (ref readonly var change in transaction.Rows)
         {
@@ -79,7 +80,13 @@ internal sealed class TransactionLog(int countMax)
 /// <param name="At">Time of the commit by the server's clock, in microseconds since 2000.</param>
 /// <param name="Database">The OID of its database; 0 if it changed only shared catalogs.</param>
 /// <param name="ChangesFiles">True if it has created or removed a relation's file.</param>
-internal readonly record struct CommittedTransaction(uint Id, long At, uint Database, bool ChangesFiles);
+internal readonly record struct CommittedTransaction(
+    uint Id,
+    long At,
+    uint Database,
+    bool ChangesFiles,
+    bool BeganBeforeFork
+);
 
 /// <summary>The changes of a row since the fork.</summary>
 /// <param name="Transaction">The number of the last transaction that changed it.</param>

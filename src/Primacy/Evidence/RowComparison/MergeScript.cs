@@ -25,6 +25,7 @@ internal sealed class MergeScript(
 
     /// <summary>The reason for each group that cannot be carried, whatever the other side has by then.</summary>
     readonly Dictionary<int, string> _held = [];
+    readonly List<string> _incomplete = [];
     int _tables;
     int _rows;
     bool _isStarted;
@@ -46,6 +47,9 @@ internal sealed class MergeScript(
             _held.TryAdd(from.Log.FindGroup(transaction), reason);
     }
 
+    /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
+    public void HoldReferences(CatalogRelation table) => _incomplete.Add(SqlText.QuoteName(table));
+
     public void WriteLine(string line)
     {
         if (!_isStarted)
@@ -61,6 +65,13 @@ internal sealed class MergeScript(
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
             Hold(file, "changed a table that was dropped, truncated or rewritten");
+        // A transaction that was prepared before the fork can be committed on both sides.
+        var shared = to.Log.Transactions.Where(one => one.BeganBeforeFork).Select(one => one.Id).ToHashSet();
+        foreach (var (number, transaction) in from.Log.Transactions.Index())
+        {
+            if (transaction.Database == database.Oid && shared.Contains(transaction.Id))
+                _held[from.Log.FindGroup(number)] = $"transaction {transaction.Id} was committed on both sides";
+        }
         if (!_isStarted && _held.Count == 0)
             return;
         var defining = database
@@ -80,6 +91,7 @@ internal sealed class MergeScript(
                     )
                 )
         );
+        Copy("merge_incomplete", _incomplete.Select(name => Line(name)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
             "merge_sequences (name, value)",

@@ -41,14 +41,16 @@ DISCARD TEMP;
 CREATE TEMP TABLE merge_options AS
 SELECT :'dry_run'::bool AS dry_run, :'skip_changed'::bool AS skip_changed,
        :'definitions_applied'::bool AS definitions_applied, string_to_array(:'add', ',') AS added,
-       string_to_array(:'skip', ',')::int8[] AS skipped,
+       string_to_array(:'skip', ',')::int8[] AS skipped, :'trust_functions'::bool AS trust_functions,
        ARRAY(SELECT oid FROM pg_proc WHERE NOT pg_has_role(proowner, current_user, 'USAGE')
-                AND pronamespace <> 'pg_catalog'::regnamespace AND NOT :'trust_functions'::bool) AS untrusted;
+                AND pronamespace <> 'pg_catalog'::regnamespace) AS untrusted;
 CREATE TEMP TABLE merge_transactions (g int, id int8, committed timestamptz, changes_definitions bool);
 -- The other side's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- Groups that are not carried. Those that an earlier run has carried have no reason.
 CREATE TEMP TABLE merge_held (g int PRIMARY KEY, reason text);
+-- Tables of which the other side has written rows that are not in this script.
+CREATE TEMP TABLE merge_incomplete (name text);
 CREATE TEMP TABLE merge_tables (
     staged text, name text, rel regclass, root regclass, ancestors regclass[], columns name[], matched name[],
     assigned name[], added name[] DEFAULT '{}',
@@ -148,37 +150,52 @@ BEGIN
     END LOOP;
 END $$;
 
--- Stops if reading or writing a table may call a function of a role that has fewer rights than the present one.
+-- Stops if reading or writing a table may run what a role with fewer rights than the present one has chosen: its own
+-- functions, or others that run queries or have effects.
 CREATE FUNCTION pg_temp.check_functions(rel regclass, assigned name[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     functions text;
+    is_foreign bool := (SELECT NOT pg_has_role(relowner, current_user, 'USAGE') FROM pg_class WHERE oid = rel);
 BEGIN
-    IF (SELECT untrusted = '{}' FROM merge_options) THEN
+    IF (SELECT trust_functions OR untrusted = '{}' AND NOT is_foreign FROM merge_options) THEN
         RETURN;
     END IF;
     WITH RECURSIVE tables (oid) AS (
         SELECT rel::oid UNION SELECT relid FROM pg_partition_tree(pg_partition_root(rel))
-    ), types (oid) AS (
-        SELECT atttypid FROM pg_attribute WHERE attrelid = rel AND attnum > 0 AND assigned IS NOT NULL
-        UNION
-        SELECT unnest(ARRAY[typbasetype, typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid)
-                      || ARRAY(SELECT rngsubtype FROM pg_range WHERE rngtypid = t.oid))
-          FROM types JOIN pg_type AS t USING (oid)
     ), parts (classid, objid) AS (
         SELECT classid, objid FROM pg_depend
          WHERE refclassid = 'pg_class'::regclass AND refobjid = ANY (ARRAY(TABLE tables))
            AND (classid IN ('pg_class'::regclass, 'pg_statistic_ext'::regclass)
                 OR classid = 'pg_constraint'::regclass AND assigned IS NOT NULL)
         UNION SELECT 'pg_class'::regclass, oid FROM tables
-        UNION SELECT tableoid, oid FROM pg_constraint WHERE contypid = ANY (ARRAY(SELECT oid FROM types WHERE oid <> 0))
+        UNION SELECT 'pg_type'::regclass, atttypid FROM pg_attribute
+               WHERE attrelid = rel AND attnum > 0 AND assigned IS NOT NULL
         UNION SELECT d.tableoid, d.oid FROM pg_attrdef AS d JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
                WHERE adrelid = rel AND assigned IS NOT NULL AND (attgenerated <> '' OR attname <> ALL (assigned))
+        -- A cast to a domain runs its constraints.
+        UNION SELECT next.* FROM parts AS p, LATERAL (
+            SELECT refclassid, refobjid FROM pg_depend AS d
+             WHERE (d.classid, d.objid, refclassid) = (p.classid, p.objid, 'pg_type'::regclass) AND objsubid = 0
+            UNION ALL SELECT t.tableoid, atttypid FROM pg_type AS t JOIN pg_attribute ON attrelid = typrelid
+                       WHERE (t.tableoid, t.oid) = (p.classid, p.objid)
+            UNION ALL SELECT tableoid, oid FROM pg_constraint
+                       WHERE p.classid = 'pg_type'::regclass AND contypid = p.objid AND p.objid <> 0) AS next
+    ), called (oid) AS (
+        SELECT CASE WHEN refclassid = 'pg_proc'::regclass THEN refobjid ELSE oprcode::oid END
+          FROM parts JOIN pg_depend USING (classid, objid)
+          LEFT JOIN pg_operator AS o ON refclassid = 'pg_operator'::regclass AND o.oid = refobjid
+         WHERE classid <> 'pg_type'::regclass
+        INTERSECT SELECT unnest(untrusted) FROM merge_options
+        UNION
+        SELECT f.oid FROM parts
+          LEFT JOIN pg_constraint AS c ON (c.tableoid, c.oid) = (classid, objid)
+          LEFT JOIN pg_attrdef AS a ON (a.tableoid, a.oid) = (classid, objid)
+         CROSS JOIN regexp_matches(coalesce(conbin, adbin)::text, 'funcid ([0-9]{1,10}) ', 'g') AS id
+          JOIN pg_proc AS f ON f.oid = id[1]::oid
+         WHERE is_foreign AND (provolatile = 'v' OR proname ~ '_to_xml')
+           AND proname !~ '^(nextval|random|clock_timestamp|gen_random_uuid|uuidv[47]|uuid_generate_v[14])$'
     )
-    SELECT string_agg(DISTINCT p.oid::regprocedure::text, ', ') INTO functions
-      FROM parts JOIN pg_depend AS d USING (classid, objid)
-      LEFT JOIN pg_operator AS o ON refclassid = 'pg_operator'::regclass AND o.oid = refobjid
-      JOIN pg_proc AS p ON p.oid = CASE WHEN refclassid = 'pg_proc'::regclass THEN refobjid ELSE oprcode::oid END
-     WHERE p.oid IN (SELECT unnest(untrusted) FROM merge_options);
+    SELECT string_agg(oid::regprocedure::text, ', ') INTO functions FROM called;
     IF functions IS NOT NULL THEN
         RAISE '% uses functions of another role, which would run with your rights: %', rel, functions
               USING HINT = 'Review them, and repeat with -v trust_functions=1.';

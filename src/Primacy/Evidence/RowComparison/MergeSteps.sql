@@ -435,6 +435,13 @@ BEGIN
         EXECUTE changed USING f.oid;
     END LOOP;
     ANALYZE merge_links;
+    -- The other side may have given such a key to another row than this side.
+    PERFORM pg_temp.hold(
+        'SELECT g FROM ' || pg_temp.changes(child, child_columns, '{i,u}') || ' AS b WHERE num_nulls('
+            || pg_temp.list('b."#%2$s"', child_columns) || ') = 0',
+        format('refers to %s, which was not exported', parent))
+       FROM merge_foreign_keys, merge_incomplete AS i
+      WHERE parent IN (SELECT to_regclass(i.name) UNION SELECT relid FROM pg_partition_ancestors(to_regclass(i.name)));
     PERFORM setval(seq, value) FROM merge_sequences WHERE pg_temp.is_behind(seq, value);
     PERFORM pg_temp.renumber(s) FROM merge_serials AS s;
     PERFORM pg_temp.follow_keys();
@@ -448,8 +455,8 @@ BEGIN
 
     FOR t IN TABLE merge_tables LOOP
         EXECUTE format('UPDATE merge_tables SET (inserted, updated, deleted, merged, renumbered) = (SELECT %s, '
-                       'count("#fork"), count(r) FILTER (WHERE "#change" <> ''o'') FROM %I '
-                       'LEFT JOIN merge_renumbered ON r = "#row") WHERE staged = $1',
+                       'count("#fork"), count(m.r) FILTER (WHERE "#change" <> ''o'') FROM %I '
+                       'LEFT JOIN merge_renumbered AS m ON m.r = "#row") WHERE staged = $1',
                        pg_temp.list('count(*) FILTER (WHERE "#change" = %L)', '{i,u,d}'), t.staged) USING t.staged;
     END LOOP;
     PERFORM pg_temp.write_rows();

@@ -74,8 +74,11 @@ internal sealed class RowExporter : IDisposable
                 : changes.Kind is TableChangeKind.Truncated ? "was truncated"
                 : table.Schema == "pg_catalog" ? "has large objects"
                 : null;
-            if (reason is { } && changes.Relation is { } relation)
-                script?.Hold(relation.File, $"changed {name}, which {reason}");
+            if (reason is null || changes.Relation is not { } relation)
+                continue;
+            script?.Hold(relation.File, $"changed {name}, which {reason}");
+            if (problem is { } && (changes.Inserted + changes.Updated > 0 || !changes.HasPositions))
+                script?.HoldReferences(relation);
         }
     }
 

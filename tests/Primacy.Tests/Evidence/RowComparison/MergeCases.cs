@@ -47,6 +47,23 @@ internal static class MergeCases
                 "(1,95.00) (2,100.00) (3,105.00) (4,0.00)",
                 "both sides changed public.account.balance"
             ),
+            ["columns_named_like_those_of_the_script"] = new(
+                "CREATE TABLE colour (id serial PRIMARY KEY, r int, g int, b int, a int, n int, m int, place int, rel int);"
+                    + "INSERT INTO colour (r) VALUES (1), (2)",
+                "INSERT INTO colour (r) VALUES (3) | UPDATE colour SET g = 1 WHERE r = 1 | DELETE FROM colour WHERE r = 2",
+                "SELECT",
+                "SELECT r, g FROM colour",
+                null,
+                "3 carried, 0 held back"
+            ),
+            ["prepared_before_the_fork"] = new(
+                "CREATE TABLE paid (id serial PRIMARY KEY) | BEGIN; INSERT INTO paid DEFAULT VALUES; PREPARE TRANSACTION 'p'",
+                "COMMIT PREPARED 'p'",
+                "COMMIT PREPARED 'p'",
+                "TABLE paid",
+                "(1)",
+                "was committed on both sides"
+            ),
             ["balances_are_added"] = new(
                 Accounts,
                 Transfer(1, 2, 30),
@@ -263,6 +280,32 @@ internal static class MergeCases
                 "UPDATE t SET j = '[1]' | SET ROLE app | INSERT INTO checked VALUES (1) | "
                     + "INSERT INTO indexed VALUES (1) | INSERT INTO casted VALUES ('{1}')",
                 "SET ROLE app | INSERT INTO indexed VALUES (2) | INSERT INTO casted VALUES ('{2}')"
+            ),
+            ["parent_not_exported"] = (
+                $"""
+                {Shop}; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+                CREATE FUNCTION yes() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN true; END'; RESET ROLE;
+                CREATE INDEX ON customer (name) WHERE public.yes()
+                """,
+                "INSERT INTO customer VALUES (11, 'ann') | INSERT INTO orders (customer, note) VALUES (11, 'ann')",
+                "INSERT INTO customer VALUES (11, 'bob')"
+            ),
+            ["cast_in_check"] = (
+                """
+                GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+                CREATE FUNCTION yes() RETURNS bool LANGUAGE sql AS 'SELECT true';
+                CREATE DOMAIN d AS int CHECK (public.yes()); CREATE TABLE t (x int CHECK (ARRAY[x]::d[] IS NOT NULL))
+                """,
+                "INSERT INTO t VALUES (1)",
+                "SELECT"
+            ),
+            ["query_in_check"] = (
+                """
+                GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+                CREATE TABLE t (x int CHECK (set_config('role', 'app', true) IS NOT NULL))
+                """,
+                "INSERT INTO t VALUES (1)",
+                "SELECT"
             ),
             ["similar_names"] = (
                 """

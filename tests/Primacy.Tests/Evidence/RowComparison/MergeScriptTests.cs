@@ -111,7 +111,9 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         Assert.Equal("", file.StandardError);
         Assert.Equal("[1]", await Lab.RunAsync(Kept, Database, "SELECT j FROM t"));
         Assert.Collection(
-            split.Result.Gaps.Order(StringComparer.Ordinal),
+            split
+                .Result.Gaps.Where(gap => !gap.Contains("customer", StringComparison.Ordinal))
+                .Order(StringComparer.Ordinal),
             gap => Assert.Contains("casted_v_idx were not compared", gap, StringComparison.Ordinal),
             gap =>
                 Assert.Contains("indexed were not compared, because a query could run", gap, StringComparison.Ordinal),
@@ -126,6 +128,27 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
             );
         var trusted = await Lab.TryMergeAsync(Database, "trust_functions=1 skip_changed=1");
         Assert.Contains("it was called", trusted.StandardError, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("cast_in_check", "public.yes()")]
+    [InlineData("query_in_check", "set_config(")]
+    public async Task Merge_CheckOfAnotherRoleRunsCodeIndirectly_Stops(string database, string function)
+    {
+        var refused = await Lab.TryMergeAsync(database, "dry_run=1");
+
+        Assert.Contains($"would run with your rights: {function}", refused.StandardError, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Merge_ParentTableWasNotExported_HoldsItsChildrenBack()
+    {
+        const string Database = "parent_not_exported";
+
+        var output = await Lab.MergeAsync(Database, "trust_functions=1");
+
+        Assert.Contains("refers to public.customer, which was not exported", output, StringComparison.Ordinal);
+        Assert.Equal("(first)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
     }
 
     [Fact]
@@ -186,6 +209,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         public async ValueTask InitializeAsync()
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
+            await DivergenceReaderTests.ConfigureAsync(Lab.Servers, [], Kept, Lost);
             var cases = MergeCases
                 .All.Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))
                 .Concat(MergeCases.Others)
@@ -195,7 +219,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
             foreach (var (database, (fork, _, _)) in cases)
             {
                 await Lab.Servers.RunAsync(Lost, $"CREATE DATABASE {database} {strategy}");
-                await Lab.RunAsync(Lost, database, fork);
+                await Lab.RunAsync(Lost, database, fork.Split(" | "));
             }
             await Lab.Servers.SplitAsync(Kept);
             foreach (var (database, (_, lost, kept)) in cases)
