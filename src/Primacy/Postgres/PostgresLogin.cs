@@ -93,7 +93,11 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
     async Task ExchangeScramAsync(CancellationToken cancellation)
     {
         var offered = Encoding.UTF8.GetString(Data).Split('\0', StringSplitOptions.RemoveEmptyEntries);
-        var scram = new ScramExchange(offered, settings.ChannelBinding, connection.ServerCertificate);
+        var scram = new ScramExchange(offered, settings.ChannelBinding, connection.ServerCertificate)
+        {
+            // PostgreSQL's default, for a server that is not trusted with a weak hash.
+            IterationsMin = settings.Md5Refusal is null ? 1 : 4096,
+        };
         var password = SaslPrep.Prepare(GetPassword());
         FrontendMessages.SaslInitialResponse(connection.Output, scram.Mechanism, scram.ClientFirst);
         await connection.SendAsync();

@@ -41,6 +41,9 @@ internal sealed class ScramExchange
 
     public string Mechanism { get; }
 
+    /// <summary>With fewer iterations, the proof would make it too cheap to guess the password.</summary>
+    public int IterationsMin { get; init; } = 1;
+
     public string ClientFirst => _header + ClientFirstBare;
 
     /// <summary>PostgreSQL takes the user name from the startup message.</summary>
@@ -83,9 +86,11 @@ internal sealed class ScramExchange
             || !int.TryParse(count, NumberStyles.None, CultureInfo.InvariantCulture, out var iterations)
         )
             throw MessageFraming.ProtocolViolation($"its SCRAM message is malformed");
-        return iterations is >= 1 and <= IterationsMax
+        return iterations >= IterationsMin && iterations <= IterationsMax
             ? (nonce, Convert.FromBase64String(salt), iterations)
-            : throw Failure($"scram_iterations must be between 1 and {IterationsMax}, the password has {count}");
+            : throw Failure(
+                $"scram_iterations must be between {IterationsMin} and {IterationsMax}, the password has {count}"
+            );
     }
 
     /// <summary>

@@ -94,6 +94,25 @@ public sealed class PostgresLoginTests
     }
 
     [Fact]
+    public async Task Open_UntrustedServerAsksForFewIterations_GetsNoProof()
+    {
+        await using var server = FakePostgresServer.Start(async session =>
+        {
+            var nonce = (await session.AuthenticateAsync(10, [.. "SCRAM-SHA-256\0\0"u8])).Split(",r=")[1];
+            await session.SendAsync(
+                'R',
+                [0, 0, 0, 11, .. System.Text.Encoding.UTF8.GetBytes($"r={nonce}x,s=c2FsdA==,i=1")]
+            );
+            await session.StaySilentAsync();
+        });
+        await using var probe = ProbeExtensions.Of(ProbeExtensions.Settings(server.Port) with { Md5Refusal = "no" });
+
+        var failure = await probe.ObserveFailureAsync();
+
+        Assert.StartsWith("scram_iterations must be between 4096 and", failure.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Open_ServerAnnouncesHugeError_FailsWithoutReadingIt()
     {
         await using var server = FakePostgresServer.Start(async session =>
