@@ -110,8 +110,7 @@ internal static class GuardCommand
                 return ExitCodes.Success;
             }
             var answers = await AskAsync(local, cluster, arguments, services.Time, cancellation);
-            var primaries = Array.FindAll(answers, one => one.Role is MemberRole.Successor or MemberRole.OtherPrimary);
-            if (!arguments.GetValue(Rejoin) || primaries is not [{ Role: MemberRole.Successor } successor])
+            if (!arguments.GetValue(Rejoin) || SuccessorSearch.FindUndisputed(answers) is not { } successor)
                 return Decide(local, answers, arguments);
             console.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
             return await RejoinCommand.RunAsync(options, successor.Connection, console, services.Time, cancellation);
@@ -149,11 +148,11 @@ internal static class GuardCommand
             // The last round begins after the time, so that its answers are fresh at the start.
             var isLast = time.GetElapsedTime(started) >= wait;
             var answers = await search.AskAsync(members, cancellation);
-            if (
-                isLast
-                || answers is []
-                || answers.Any(one => one.Role is MemberRole.Successor or MemberRole.OtherPrimary)
-            )
+            // A rejoin also waits for the standbys, which change sides after the promotion.
+            var hasSuccessor = arguments.GetValue(Rejoin)
+                ? SuccessorSearch.FindUndisputed(answers) is not null
+                : answers.Any(one => one.Role is MemberRole.Successor);
+            if (isLast || answers is [] || hasSuccessor || answers.Any(one => one.Role is MemberRole.OtherPrimary))
                 return answers;
             if (isFirst)
                 output.Write($"Waiting up to {DurationSyntax.Format(wait)} for the outcome of a failover.");
@@ -166,6 +165,11 @@ internal static class GuardCommand
         var isAlone = answers.All(one => one.Role is MemberRole.Unknown);
         var (code, result) = answers switch
         {
+            _ when answers.Any(one => one.Role is MemberRole.Successor)
+                    && SuccessorSearch.FindUndisputed(answers) is null => (
+                ExitCodes.Superseded,
+                "the server would be a second primary, but not all members support its successor. Decide which one to keep"
+            ),
             _ when answers.Any(one => one.Role is MemberRole.Successor or MemberRole.FollowsSuccessor) => (
                 ExitCodes.Superseded,
                 "the server has a successor and must not start as a primary. Make it a standby: primacy rejoin --no-copy "

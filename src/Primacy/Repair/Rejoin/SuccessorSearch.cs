@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -19,7 +20,8 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
         WITH recovery AS MATERIALIZED (SELECT pg_is_in_recovery() AS standby)
         SELECT system_identifier::text, standby::text, current_setting('synchronous_standby_names'),
                CASE WHEN standby THEN greatest(timeline_id, min_recovery_end_timeline)
-                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text
+                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text,
+               EXISTS (SELECT FROM pg_stat_replication)::text
           FROM recovery, pg_control_system(), pg_control_checkpoint(), pg_control_recovery()
         """;
 
@@ -27,12 +29,37 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
     public async Task<MemberAnswer[]> AskAsync(
         IEnumerable<(string Name, ConnectionSettings Connection)> members,
         CancellationToken cancellation
-    ) =>
-        [
-            .. (
-                await Task.WhenAll(members.Select(one => AskAsync(one.Name, one.Connection, cancellation)))
-            ).OfType<MemberAnswer>(),
-        ];
+    )
+    {
+        var all = await Task.WhenAll(members.Select(one => AskAsync(one.Name, one.Connection, cancellation)));
+        var answers = all.OfType<MemberAnswer>().ToArray();
+        // The standby of a primary that has lost shows no successor.
+        return Array.ConvertAll(
+            answers,
+            one =>
+                one.Role is MemberRole.FollowsSuccessor
+                && answers.Any(other => other.Role is MemberRole.Fenced && other.Timeline == one.Timeline)
+                    ? one with
+                    {
+                        Role = MemberRole.Standby,
+                    }
+                    : one
+        );
+    }
+
+    /// <summary>
+    /// Returns the successor if the standbys agree. One that none of them follows may have been promoted by mistake.
+    /// </summary>
+    public static MemberAnswer? FindUndisputed(MemberAnswer[] answers)
+    {
+        var primaries = Array.FindAll(answers, one => one.Role is MemberRole.Successor or MemberRole.OtherPrimary);
+        if (primaries is not [{ Role: MemberRole.Successor } successor])
+            return null;
+        var standbys = Array.FindAll(answers, one => one.Role is MemberRole.Standby or MemberRole.FollowsSuccessor);
+        // A standby shows a new timeline only after it has written a page.
+        var isFollowed = successor.HasFollowers || standbys.All(one => one.Timeline == successor.Timeline);
+        return isFollowed && standbys.All(one => one.Timeline <= successor.Timeline) ? successor : null;
+    }
 
     async Task<MemberAnswer?> AskAsync(string name, ConnectionSettings member, CancellationToken cancellation)
     {
@@ -43,7 +70,7 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
             var row = await connection.QueryRowAsync(Sql);
             var timeline = uint.Parse(row[3] ?? "", CultureInfo.InvariantCulture);
             var isLater = timeline > control.Timeline.Value;
-            return (row[0] == control.System, row[1] is "true") switch
+            var answer = (row[0] == control.System, row[1] is "true") switch
             {
                 (false, _) => Answer(MemberRole.Unknown, "belongs to another cluster"),
                 (_, true) when isLater => Answer(
@@ -60,6 +87,7 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
                     $"is a primary on timeline {timeline}"
                 ),
             };
+            return answer with { Timeline = timeline, HasFollowers = row[4] is "true" };
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
@@ -72,18 +100,20 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
         MemberAnswer Answer(MemberRole role, string text) => new(member, role, $"{name} {text}");
     }
 
-    /// <summary>A socket can be bound only to an address of this host.</summary>
     static async Task<bool> IsThisHostAsync(ConnectionSettings member, CancellationToken cancellation)
     {
         try
         {
             if (member.IsSocket || await HostAddresses.ResolveAsync(member.Host, cancellation) is not [var address, ..])
                 return member.IsSocket;
-            using var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
-            socket.Bind(new IPEndPoint(address, 0));
-            return true;
+            return IPAddress.IsLoopback(address)
+                || NetworkInterface
+                    .GetAllNetworkInterfaces()
+                    .SelectMany(one => one.GetIPProperties().UnicastAddresses)
+                    .Any(own => own.Address.Equals(address));
         }
-        catch (Exception fault) when (fault is SocketException or OperationCanceledException)
+        catch (Exception fault)
+            when (fault is SocketException or NetworkInformationException or OperationCanceledException)
         {
             return false;
         }
@@ -111,4 +141,9 @@ internal enum MemberRole
 }
 
 /// <param name="Text">The member's name and role, as a sentence without a full stop.</param>
-internal sealed record MemberAnswer(ConnectionSettings Connection, MemberRole Role, string Text);
+internal sealed record MemberAnswer(ConnectionSettings Connection, MemberRole Role, string Text)
+{
+    public uint Timeline { get; init; }
+
+    public bool HasFollowers { get; init; }
+}

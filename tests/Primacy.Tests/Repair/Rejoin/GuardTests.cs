@@ -37,6 +37,11 @@ public sealed class GuardTests
         await lab.PromoteAsync(2, Cancellation);
         await AssertAsync(2, $"{Name(2)} is a primary on timeline 2", waiting);
 
+        // The promotion may be a mistake, as long as the other standby follows the first server.
+        await lab.StartAsync(3, Cancellation);
+        await AssertAsync(2, "not all members support its successor", GuardAsync(1, [1, 2, 3], "--rejoin"));
+        await lab.StopAsync(3, Cancellation);
+
         // A standby shows the successor, too.
         await lab.FollowAsync(3, 2, Cancellation);
         await lab.StartAsync(3, Cancellation);
@@ -54,6 +59,7 @@ public sealed class GuardTests
         await LabPolling.UntilAsync(async () =>
             (await GuardAsync(1, [2])).Out.Contains("fenced", StringComparison.Ordinal)
         );
+        Assert.Equal(0, (await GuardAsync(1, [2, 3])).Exit);
         await server.SqlAsync(2, "ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()");
         await LabPolling.UntilAsync(async () => (await GuardAsync(1, [2])).Exit == 2);
 
