@@ -62,7 +62,12 @@ internal static class PlanValidator
             return plan;
         var members = DissentingMembers
             .FindPods(view, split, keep, loser)
-            .Members.Where(one => !split.Primaries.Contains(one.Instance) || approved.Pods.Contains(one.Instance));
+            .Members.Where(one =>
+                !split.Primaries.Contains(one.Instance)
+                || approved.Pods.Members.Any(former =>
+                    (former.Instance, former.Timeline) == (one.Instance, one.Timeline)
+                )
+            );
         return plan with { Case = approved with { Pods = approved.Pods with { Members = [.. members] } } };
     }
 

@@ -102,6 +102,10 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
                     return deleted.Count == 0
                         ? new FenceResult.Refused(rejection)
                         : new FenceResult.Unknown($"{rejection} Already deleted: {string.Join(", ", deleted)}.");
+                if (name != pod && !await IsEndingAsync(new(connection, name), uid, cancellation))
+                    return new FenceResult.Unknown(
+                        $"The deletion of the pod {name} is not confirmed, so {pod} was not deleted."
+                    );
                 deleted.Add(name);
             }
             var result = await VerifyStoppedAsync(loser, settings, pod, api, found, cancellation);
@@ -137,6 +141,19 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
         catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
         {
             return null;
+        }
+    }
+
+    static async Task<bool> IsEndingAsync(PodClient api, string uid, CancellationToken cancellation)
+    {
+        try
+        {
+            return await api.FindAsync(cancellation) is not { Metadata: { DeletionTimestamp: null } found }
+                || found.Uid != uid;
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
+        {
+            return false;
         }
     }
 

@@ -48,7 +48,9 @@ internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<st
             }
             var reason = $"pgpool in {pgpool.Pod} {report?.Error ?? $"does not send writes to {keep.Instance}"}.";
             missing.Add(reason);
-            if ((answers || view.At - _wholeSince > SilenceMax) && _deleted.Count < _deletionsMax)
+            // A pod that is ready serves clients, and may only reject Primacy.
+            var isDead = !pgpool.IsReady && view.At - _wholeSince > SilenceMax;
+            if ((answers || isDead) && _deleted.Count < _deletionsMax)
                 missing.AddRange(await DeleteAsync(pgpool, reason, cancellation) is { } error ? [error] : []);
         }
         return missing;

@@ -116,6 +116,32 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
     }
 
     [Fact]
+    public async Task Fence_DeletionOfItsStandbyFails_LeavesTheLoser()
+    {
+        await using var fixture = await FenceLab.StartAsync();
+        var order = await FenceLab.OrderAsync(await FenceAsync(fixture), await fixture.GetTargetAsync());
+        await CreatePodAsync(
+            fixture.Loser.Host,
+            "standby",
+            """{ "apiVersion": "test/v1", "kind": "Owner", "name": "a", "uid": "1" }"""
+        );
+        using var failing = KubernetesConnection.Open(
+            new KubernetesOptions { Kubeconfig = _plane.Kubeconfig },
+            new LostDeletionHandler()
+        );
+
+        var outcome = await Deletion(fixture, failing)
+            .FenceAsync(order with { Companions = [order.Loser with { Instance = new("standby") }] }, Cancellation);
+
+        Assert.Contains(
+            "standby is not confirmed",
+            Assert.IsType<FenceResult.Unknown>(outcome).ToString(),
+            StringComparison.Ordinal
+        );
+        Assert.False(await IsTouchedAsync(fixture));
+    }
+
+    [Fact]
     public async Task Fence_CancelledAfterRequest_IsUnknown()
     {
         await using var fixture = await FenceLab.StartAsync();
@@ -194,14 +220,14 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
     /// <summary>
     /// Creates a pod that is assigned to a node, so that it only disappears when the kubelet confirms its end.
     /// </summary>
-    Task CreatePodAsync(string address) =>
+    Task CreatePodAsync(string address, string name = Pod, string owner = "") =>
         _plane.CreateAsync(
             _space,
             JsonNode
                 .Parse(
                     $$"""
                     {
-                      "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "{{Pod}}" },
+                      "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "{{name}}", "ownerReferences": [{{owner}}] },
                       "spec": {
                         "nodeName": "node-a", "terminationGracePeriodSeconds": 20,
                         "containers": [{ "name": "postgres", "image": "postgres" }]
@@ -303,4 +329,18 @@ sealed class LostResponseHandler : DelegatingHandler
         answer.Dispose();
         throw new SocketException((int)SocketError.ConnectionReset);
     }
+}
+
+/// <summary>Loses the first request to delete, before the API server has received it.</summary>
+sealed class LostDeletionHandler : DelegatingHandler
+{
+    int _deletions;
+
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    ) =>
+        request.Method == HttpMethod.Delete && ++_deletions == 1
+            ? throw new SocketException((int)SocketError.ConnectionReset)
+            : base.SendAsync(request, cancellationToken);
 }
