@@ -30,7 +30,8 @@ public sealed class ObjectOwnersTests(ObjectOwnersTests.OwnedDatabase database)
             SET ROLE app; CREATE SCHEMA {schema}; GRANT USAGE ON SCHEMA {schema} TO PUBLIC;
             CREATE VIEW {schema}.{table} AS
             SELECT 1 node_id, '' node_name, '' AS type, true active, '' conninfo, 1 nodeid, '' nodename, '' nodehost,
-                   1 nodeport, '' reportedstate, '' goalstate, 1 health, 'default' formationid, 0 groupid
+                   1 nodeport, '' reportedstate, '' goalstate, 1 health, 'default' formationid, 0 groupid,
+                   100 priority
              WHERE own.mark();
             GRANT SELECT ON {schema}.{table} TO PUBLIC; RESET ROLE
             """
