@@ -22,7 +22,7 @@ internal sealed partial class RecordedRowExport(
 )
 {
     /// <summary>The subdirectory of a recording that gets its rows.</summary>
-    public const string DirectoryName = "rows";
+    const string DirectoryName = "rows";
 
     const int AttemptsMax = 30;
 
@@ -31,9 +31,6 @@ internal sealed partial class RecordedRowExport(
 
     /// <summary>The directories of ended recordings.</summary>
     readonly ConcurrentDictionary<string, (int Attempts, long At)> _waiting = new();
-
-    /// <inheritdoc cref="SplitRowExport.IsEnabled"/>
-    public bool IsEnabled(string cluster) => rows.IsEnabled(cluster);
 
     /// <summary>Adds the directory of a recording that has ended.</summary>
     public void Add(string directory) => _waiting[directory] = (0, time.GetTimestamp());
@@ -86,7 +83,7 @@ internal sealed partial class RecordedRowExport(
             return false;
         if (
             own is not null
-            || !IsEnabled(manifest.Cluster)
+            || !rows.IsEnabled(manifest.Cluster)
             || view.Primaries[0].State!.System.ToString() != manifest.SystemIdentifier
             || lookup.FindInstance(manifest.Cluster, view.Primaries[0].Id) is not { } primary
         )

@@ -14,7 +14,8 @@ internal sealed partial class SplitRecorder(
     ServerLookup lookup,
     RepairPolicy policy,
     SplitStore store,
-    RecordedRowExport rows,
+    SplitRowExport rows,
+    RecordedRowExport recordedRows,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
@@ -33,7 +34,7 @@ internal sealed partial class SplitRecorder(
     /// <summary>Records until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow(), rows.Add));
+        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow(), recordedRows.Add));
         using var timer = new PeriodicTimer(PollInterval, time);
         await using var stopped = stoppingToken.Register(timer.Dispose);
         var expiredAt = time.GetTimestamp();
@@ -110,7 +111,7 @@ internal sealed partial class SplitRecorder(
         }
         CleanUp(() => recording.End(state, why));
         if (recording.Directory is { } directory)
-            rows.Add(directory);
+            recordedRows.Add(directory);
     }
 
     async Task RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
