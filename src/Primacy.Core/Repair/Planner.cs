@@ -152,7 +152,7 @@ internal static class PlanStepBuilder
                 + (
                     repairCase.Pods is null
                         ? ""
-                        : " Deletes the pod of each pgpool that does not send writes there by then."
+                        : " Deletes the pod of each pgpool that still does not send writes there."
                 ),
             !repairCase.Remaining.Any()
                 ? $"{keep} is the only primary, and {loser} streams from it."

@@ -13,7 +13,7 @@ internal static class JournalCopy
     /// <summary>The cluster views take up to 512 MiB, and only pages about the past read them.</summary>
     const string OmittedTable = "look";
 
-    /// <summary>Returns the copy, which is empty if there is no file; null if the file cannot be read.</summary>
+    /// <summary>Returns the copy, which is empty if the file is missing; null if the file cannot be read.</summary>
     public static SqliteConnection? TryCreate(string path)
     {
         var copy = new SqliteConnection("Data Source=file::memory:;Pooling=False");

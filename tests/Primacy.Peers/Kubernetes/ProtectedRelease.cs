@@ -90,7 +90,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
 
     /// <summary>
     /// Lets the primary acknowledge rows that no standby gets, and return after its successor has served a client.
-    /// pgpool has not failed over by then.
+    /// pgpool has not failed over yet.
     /// </summary>
     public async Task<ReleaseRound> ReturnAsync()
     {

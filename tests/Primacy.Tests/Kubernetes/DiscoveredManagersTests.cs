@@ -73,7 +73,7 @@ public sealed class DiscoveredManagersTests
             TrustedNamespaces = ["shop"],
         };
 
-        var options = DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new Nobody());
+        var options = DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new EmptyFeed());
 
         Assert.Equal(user, options.Instances[0].Connection.User);
     }
@@ -120,9 +120,9 @@ public sealed class DiscoveredManagersTests
     }
 
     static ManagerOptions Managers(ClusterTarget cluster, DiscoveredClusterDefaults defaults) =>
-        DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new Nobody()).Managers;
+        DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new EmptyFeed()).Managers;
 
-    internal sealed class Nobody : IManagerReportFeed
+    internal sealed class EmptyFeed : IManagerReportFeed
     {
         public EquatableArray<ManagerReport> GetReports(string cluster) => [];
     }

@@ -166,7 +166,7 @@ public sealed class PasswordDisclosureTests
             "tenant.anything",
             target,
             defaults,
-            new DiscoveredManagersTests.Nobody()
+            new DiscoveredManagersTests.EmptyFeed()
         );
         await using var probe = ProbeExtensions.Of(options.Instances[0].Connection);
         return await probe.ObserveFailureAsync();

@@ -23,7 +23,7 @@ internal sealed class MergeScript(
 
     readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
 
-    /// <summary>The reason for each group that cannot be carried, whatever the other side has by then.</summary>
+    /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
     readonly Dictionary<int, string> _held = [];
     readonly List<string> _incomplete = [];
     int _tables;

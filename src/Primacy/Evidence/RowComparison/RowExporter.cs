@@ -42,8 +42,8 @@ internal sealed class RowExporter : IDisposable
             );
         foreach (var side in sides.Where(side => isProven && side.Log.IsFull))
             _gaps.Add(
-                $"There is no merge script of {side.Name}, because it has committed more than "
-                    + $"{side.Log.Transactions.Count} transactions."
+                $"{side.Name} gets no merge script, because it has committed more than "
+                    + $"{side.Log.Transactions.Count} transactions. Use the files of the tables."
             );
     }
 

@@ -34,7 +34,7 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
     /// Writes all that is saved of a cluster as a compressed tar archive. If servers are diverged, their rows are
     /// exported for it, as the directory "current".
     /// </summary>
-    /// <exception cref="BranchStorageException">There is no room for that export. Nothing was written.</exception>
+    /// <exception cref="BranchStorageException">That export does not fit. Nothing was written.</exception>
     public async Task WriteAsync(ClusterSnapshot snapshot, Stream output, CancellationToken cancellation)
     {
         var current = Path.Combine(stateDirectory, "splits", $".download-{Guid.NewGuid():N}", "rows");
