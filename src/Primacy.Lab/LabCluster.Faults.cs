@@ -40,7 +40,7 @@ internal sealed partial class LabCluster
     public Task StartAsync(int number, CancellationToken cancellationToken = default)
     {
         var server = ServerOf(number);
-        return server.Processes.AreRunning
+        return server.Processes.Postmaster is not null
             ? throw new LabException($"{server.Instance.Name} is already running.")
             : ChangeServerAsync(server, stopped => stopped.StartAsync(cancellationToken), cancellationToken);
     }

@@ -58,7 +58,8 @@ internal sealed class PostgresServer(
     /// <summary>Starts the server and waits until it accepts connections.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        if (!Processes.AreRunning)
+        // Other processes can work in the directory, such as the 'postgres -C' of a readiness check.
+        if (Processes.Postmaster is null)
             RemoveStaleLocks();
         var timeout = StartTimeoutSeconds.ToString(CultureInfo.InvariantCulture);
         var result = await Run(
