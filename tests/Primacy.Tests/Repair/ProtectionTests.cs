@@ -106,7 +106,7 @@ public sealed class ProtectionTests : IAsyncLifetime
 
         await Lab.ExecuteAsync(1, "ALTER DATABASE shop ALLOW_CONNECTIONS false", Cancellation);
 
-        await service.PageShowsAsync("/api/v1/clusters/orders", "writes-blocked");
+        await service.PageShowsAsync("/api/v1/clusters/orders", "\"verdict\":\"writes-blocked\"");
         Assert.False(await service.RoutesAsync("primary/node-1?unknown=last"));
         await service.PlanShowsAsync("The fence of node-1 is lifted.", "--reopen");
         await SellAsync(1, "again");
@@ -146,7 +146,7 @@ public sealed class ProtectionTests : IAsyncLifetime
 
         await Lab.StopAsync(1, Cancellation);
 
-        await service.PageShowsAsync("/api/v1/clusters/orders", "no-primary");
+        await service.PageShowsAsync("/api/v1/clusters/orders", "\"verdict\":\"no-primary\"");
         Assert.True(await service.RoutesAsync("replica/node-2?unknown=last&lag=16 MB"));
         Assert.False(await service.RoutesAsync("replica/node-2"));
     }
