@@ -105,7 +105,7 @@ internal sealed class RepmgrCluster : IManagedCluster
         await ControlAsync(number, "stop", cancellation);
         await CloneAsync(number, from, cancellation);
         await ControlAsync(number, "start", cancellation);
-        await RepmgrAsync(number, ["standby", "register", "--force"], cancellation);
+        await RepmgrAsync(number, ["standby", "register", "--force", "--wait-sync=60"], cancellation);
         await _environment.WaitForStandbysAsync(_ports[from - 1], Members - 1, cancellation);
     }
 
@@ -136,7 +136,7 @@ internal sealed class RepmgrCluster : IManagedCluster
         {
             await CloneAsync(number, 1, cancellation);
             await ControlAsync(number, "start", cancellation);
-            await RepmgrAsync(number, ["standby", "register"], cancellation);
+            await RepmgrAsync(number, ["standby", "register", "--wait-sync=60"], cancellation);
         }
         await _environment.WaitForStandbysAsync(_ports[0], Members - 1, cancellation);
         for (var number = 1; number <= Members; number++)

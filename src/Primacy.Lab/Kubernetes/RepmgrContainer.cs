@@ -127,7 +127,8 @@ internal sealed class RepmgrContainer(
         string[] clone = ["-d", settings.Database, "standby", "clone", "--fast-checkpoint", "--force"];
         await RepmgrAsync([.. source, .. clone], cancellation);
         await StartServerAsync(cancellation);
-        await RepmgrAsync(["standby", "register", "--force"], cancellation);
+        // repmgrd ends at once if the standby has not yet replayed its own registration.
+        await RepmgrAsync(["standby", "register", "--force", "--wait-sync=60"], cancellation);
     }
 
     async Task InitializeAsync(CancellationToken cancellation)
