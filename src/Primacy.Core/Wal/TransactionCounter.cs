@@ -98,6 +98,12 @@ internal sealed class TransactionCounter
             AddClientTransaction(id);
     }
 
+    /// <summary>
+    /// Includes the beginning of a record, which commits nothing. The WAL writer writes whole pages, so the WAL of an
+    /// idle server can end inside a record for a long time.
+    /// </summary>
+    public void ExtendTo(Lsn read) => To = read > To ? read : To;
+
     void AddClientTransaction(uint id)
     {
         _lastClientTransaction = id;

@@ -131,6 +131,8 @@ internal sealed class WalComparer
         {
             while (stream.Reader.Read() == WalReadResult.Record)
                 counter.Add(stream.Reader.Current);
+            if (stream.Reader.Error is null)
+                counter.ExtendTo(stream.Reader.Position);
             return true;
         }
         if (!isAlone || To is not { } end)

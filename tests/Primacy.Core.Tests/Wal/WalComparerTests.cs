@@ -51,6 +51,23 @@ public sealed class WalComparerTests
     }
 
     [Fact]
+    public void Count_WalEndsInsideARecord_ReachesItsEnd()
+    {
+        var (one, other) = (WithBaseline(), WithBaseline());
+        one.Running(20);
+        other.Running(21);
+        var comparer = WalReaderExtensions.Compare(one, other);
+        var written = one.Bytes.Length;
+        one.Add(ResourceManager.LogicalMessage, 0, 7, new byte[WalBuilder.PageBytes]);
+
+        one.Bytes.AsMemory(written..WalBuilder.PageBytes).CopyTo(comparer.One.GetMemory(WalBuilder.PageBytes));
+        comparer.One.Advance(WalBuilder.PageBytes - written);
+        comparer.CountOne();
+
+        Assert.Equal(new Lsn(Start + WalBuilder.PageBytes), comparer.OneSinceFork!.Counts.To);
+    }
+
+    [Fact]
     public void Servers_with_different_first_records_forked_earlier()
     {
         // One server has the end of a long record where the other one has its first record.
