@@ -84,7 +84,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 
     /// <summary>
     /// Checks whether the last undisputed primary keeps its clients while there is no recommendation. A load balancer
-    /// ends all sessions of a server that fails one check, and two members never have a majority.
+    /// ends all sessions of a server that fails one check, and a majority may never come.
     /// </summary>
     static bool StaysInService(ClusterView view, Member established, Verdict? split)
     {
@@ -94,8 +94,9 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             return false;
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
-        // A quorum is about to name the promoted one, and every commit until then would be lost.
-        return view.Members.Count == 2 && ManagerVotes.PendingQuorum(view, view.Primaries) is null;
+        // A quorum or a majority may be about to name the promoted one, and every commit until then would be lost.
+        var mayBeOutvoted = view.Members.Count > 2 && split.Recommendation is not { Basis: RecommendationBasis.Open };
+        return !mayBeOutvoted && ManagerVotes.PendingQuorum(view, view.Primaries) is null;
     }
 
     /// <summary>Checks whether a quorum has since elected a member that Primacy cannot reach.</summary>

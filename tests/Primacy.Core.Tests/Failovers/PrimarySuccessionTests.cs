@@ -86,6 +86,16 @@ public sealed class PrimarySuccessionTests
     }
 
     [Fact]
+    public void Split_NoMajorityAfterTheComparison_KeepsClientsOnTheEstablishedPrimary()
+    {
+        Assert.Equal("a? []", Poll(Promoted, "a primary tl=3 lsn=0/5300", "c standby"));
+
+        var answers = Enumerable.Range(0, 80).Select(_ => Poll()).Distinct();
+
+        Assert.Equal(["a? []", "a []"], answers);
+    }
+
+    [Fact]
     public void UndecidedSplit_OneSideIsStopped_RoutesToTheOther()
     {
         Poll(Promoted, "c refused");
