@@ -40,6 +40,9 @@ internal enum RecommendationBasis
     /// <summary>The evidence is still being collected.</summary>
     Pending,
 
+    /// <summary>The others were fenced for lack of client work, and got some in their last moment.</summary>
+    Fenced,
+
     /// <summary>There is no majority, and the data does not decide.</summary>
     Open,
 

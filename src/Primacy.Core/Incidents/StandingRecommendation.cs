@@ -13,7 +13,7 @@ internal static class StandingRecommendation
     {
         if (assessment.Split is not { } split || Find(open, split, view) is not { } standing)
             return assessment;
-        var recommendation = Select(standing, split.Recommendation!, split, view);
+        var recommendation = HoldAfterFence(standing, split) ?? Select(standing, split.Recommendation!, split, view);
         return recommendation == split.Recommendation ? assessment : assessment.With(recommendation);
     }
 
@@ -30,6 +30,28 @@ internal static class StandingRecommendation
             return isPromotedSince ? null : incident.Verdict.Recommendation;
         }
         return null;
+    }
+
+    /// <summary>
+    /// A commit can reach a primary between its last count and its fence. To recommend that primary then would leave
+    /// the cluster between two repairs. An HA manager can still overrule this.
+    /// </summary>
+    static PrimaryRecommendation.Keep? HoldAfterFence(PrimaryRecommendation standing, Verdict split)
+    {
+        var now = split.Recommendation!;
+        if (
+            standing is not PrimaryRecommendation.Keep { Instance: var kept }
+            || standing.Basis is not (RecommendationBasis.NothingLost or RecommendationBasis.Fenced)
+            || !HasCountedLoss(split, kept)
+            || !split.Split!.Sides.All(side => side.IsFenced == (side.Instance != kept))
+            || now.Basis >= RecommendationBasis.OnlyManaged
+            || (now.Basis is RecommendationBasis.Returned && (now as PrimaryRecommendation.Keep)?.Instance == kept)
+        )
+            return null;
+        return new(kept, "the other side is fenced, and had no client work until a moment before that")
+        {
+            Basis = RecommendationBasis.Fenced,
+        };
     }
 
     static PrimaryRecommendation Select(

@@ -33,7 +33,7 @@ internal static class ProtectionPolicy
     )
     {
         var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
-        if (IsUrgent(view, split, loser) || IsStalled(context, view, split))
+        if (keep.Basis is RecommendationBasis.Fenced || IsUrgent(view, split, loser) || IsStalled(context, view, split))
             yield break;
         if (!keep.LosesNothing)
             yield return AutomationPolicy.Inconclusive(loser);

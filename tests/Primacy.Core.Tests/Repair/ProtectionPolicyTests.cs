@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Failovers;
+using Primacy.Incidents;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Repair.SplitCluster;
@@ -163,6 +164,27 @@ public sealed class ProtectionPolicyTests
         );
         Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
         Assert.Empty(PlanValidator.BeforeFence(plan, fenced.View, fenced.Assessment, fenced.Incidents));
+    }
+
+    [Fact]
+    public void NewPrimary_GetsACommitJustBeforeItsFence_StillLoses()
+    {
+        var context = Protect with { Options = new() { MaxLostTransactions = 100 } };
+        var before = Unused.With(Restarted(Unused.Members[0]));
+        EquatableArray<Incident> open = [before.Incidents[^1] with { Verdict = before.Assessment.Split! }];
+        var fenced = Returned.With(Fenced(Returned.Members[1]));
+
+        var held = Hold(fenced);
+
+        Assert.Equal("a", KeptOf(held));
+        Assert.True(AutomationPolicy.Decide(context, fenced.View, held, open, _ => Actions).Plan?.Rejoins);
+        Assert.Equal("b", KeptOf(Hold(Returned)));
+        Assert.Equal("b", KeptOf(Hold(fenced with { Claims = [Quorum] })));
+
+        Assessment Hold(SplitCluster now) => StandingRecommendation.Apply(now.Assessment, open, now.View);
+
+        static string KeptOf(Assessment assessment) =>
+            ((PrimaryRecommendation.Keep)assessment.Split!.Recommendation!).Instance.Name;
     }
 
     [Fact]
