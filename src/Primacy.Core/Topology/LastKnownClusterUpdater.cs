@@ -194,6 +194,7 @@ internal static class LastKnownClusterUpdater
             Instance = newest.Instance,
             Role = state.Role,
             System = state.System,
+            Major = state.Version / 10_000,
             Timeline = state.Timeline ?? previous?.Timeline,
             Lsn = state.Lsn,
             LsnAdvancedAt = isUnchangedLsn ? previous!.LsnAdvancedAt : newest.At,
@@ -271,10 +272,11 @@ internal static class LastKnownClusterUpdater
         return (votes * 2 > declared && declared > 1) || states.Any(state => IsUpgraded(state, old)) ? system : known;
     }
 
-    /// <summary>pg_upgrade continues on timeline 1, shortly after the end of the old WAL.</summary>
+    /// <summary>pg_upgrade continues with a newer version on timeline 1, shortly after the end of the old WAL.</summary>
     static bool IsUpgraded(ServerState state, LastKnownState[] old) =>
         state is { Role: ServerRole.Primary, Timeline.Value: 1, IsNewlyInitialised: false }
         && old.Length > 0
+        && !old.Any(one => one.Major >= state.Version / 10_000)
         && state.Lsn.BytesSince(old.Max(one => one.Lsn)) is > 0 and < UpgradeBytesMax;
 
     static bool IsReportedByAll(SystemIdentifier system, IReadOnlyCollection<Observation> newest)

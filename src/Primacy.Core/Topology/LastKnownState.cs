@@ -12,6 +12,9 @@ internal sealed record LastKnownState
 
     public required SystemIdentifier System { get; init; }
 
+    /// <summary>The major version of PostgreSQL. A restart forgets it.</summary>
+    public int? Major { get; init; }
+
     /// <summary>The newest known timeline.</summary>
     public TimelineId? Timeline { get; init; }
 

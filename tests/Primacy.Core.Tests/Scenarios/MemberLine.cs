@@ -60,6 +60,8 @@ sealed record MemberLine
 
     public ulong System { get; init; } = OwnSystem;
 
+    public int Major { get; init; } = 18;
+
     public bool IsReadOnly { get; init; }
 
     public bool HasArchive { get; init; }
@@ -213,6 +215,7 @@ sealed record MemberLine
             "target" => this with { Target = value },
             "waits" => this with { ReplayWait = Enum.Parse<ReplayWait>(value, ignoreCase: true) },
             "conninfo" => this with { HasConninfo = true },
+            "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
             "local" => this with { CommitsLocally = true },
             "clock" => this with { Clock = ScenarioDuration.Parse(value) },
             _ => throw new ScenarioException($"{Name}: unknown setting '{key}'."),

@@ -101,7 +101,7 @@ static class ObservationBuilder
             RecoveryEnd = line.RecoveryEnd,
             WasStreaming = line.WasStreaming,
             StartedAt = Started + line.Started,
-            Version = 180004,
+            Version = line.Major * 10_000 + 4,
             Address = line.Address,
             Clients = line.Clients,
             Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
