@@ -32,18 +32,20 @@ internal sealed record FailoverAttribution(Incident Observed, LastKnownState For
     {
         foreach (var report in view.Evidence.ManagerReports)
         {
-            if (report.Promotion is { } promotion && MatchesTime(promotion) && MatchesSuccessor(view, report))
+            if (report.Promotion is { } promotion && MatchesTime(view, promotion) && MatchesSuccessor(view, report))
                 return this with { Cause = Describe(report.Manager, promotion) };
         }
         return this;
     }
 
-    bool MatchesTime(ReportedPromotion promotion) =>
-        promotion.Cause is PromotionCause.ScheduledSwitchover
-            ? promotion.At > Former.RoleSince
-                && promotion.At > Former.SeenAt - ScheduleTolerance
-                && promotion.At < Successor.RoleSince
-            : promotion.At > (Successor.OtherRoleSeenAt ?? Former.SeenAt);
+    bool MatchesTime(ClusterView view, ReportedPromotion promotion)
+    {
+        if (promotion.Cause is not PromotionCause.ScheduledSwitchover)
+            return promotion.At > (Successor.OtherRoleSeenAt ?? Former.SeenAt);
+        // It was due by the clock of the former leader.
+        var due = promotion.At - (view[Former.Instance]?.State?.ClockOffset ?? TimeSpan.Zero);
+        return due > Former.RoleSince && due > Former.SeenAt - ScheduleTolerance && due < Successor.RoleSince;
+    }
 
     bool MatchesSuccessor(ClusterView view, ManagerReport report) =>
         report.Promotion?.Candidate is not { } name
