@@ -32,6 +32,7 @@ internal static class Faults
         new SortedDictionary<string, Func<PromiseCluster, Task>>(StringComparer.Ordinal)
         {
             ["limit-raised"] = RaiseLimitAsync,
+            ["archive-failing"] = FailArchivingAsync,
             ["primary-read-only"] = cluster => cluster.SetAsync(cluster.Primary, "default_transaction_read_only", "on"),
             ["database-read-only"] = cluster =>
                 cluster.RunAsync(cluster.Primary, "ALTER DATABASE postgres SET default_transaction_read_only = on"),
@@ -180,6 +181,15 @@ internal static class Faults
             1,
             $"EXISTS (SELECT FROM pg_stat_replication WHERE (application_name, state) = ('{name}', 'streaming'))"
         );
+    }
+
+    static async Task FailArchivingAsync(PromiseCluster cluster)
+    {
+        await cluster.SetAsync(cluster.Primary, "archive_mode", "on");
+        await cluster.SetAsync(cluster.Primary, "archive_command", "false");
+        await RestartPrimaryAsync(cluster);
+        await cluster.RunAsync(cluster.Primary, "INSERT INTO reports VALUES (1); SELECT pg_switch_wal()");
+        await cluster.UntilAsync(cluster.Primary, "(SELECT failed_count > 0 FROM pg_stat_archiver)");
     }
 
     static async Task RaiseLimitAsync(PromiseCluster cluster)

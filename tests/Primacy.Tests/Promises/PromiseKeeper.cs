@@ -1,6 +1,8 @@
 using System.Text.RegularExpressions;
+using CliWrap.Buffered;
 using Primacy.Analysis;
 using Primacy.Failovers;
+using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Topology;
 using Xunit;
@@ -58,7 +60,8 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
         Note("did: commit");
     }
 
-    async Task<bool> FollowAdviceAsync(ClusterSnapshot snapshot)
+    /// <summary>Returns false if there is no advice to follow.</summary>
+    public async Task<bool> FollowAdviceAsync(ClusterSnapshot snapshot)
     {
         var verdicts = snapshot.Assessment.Findings.Select(one => one.Detection).OfType<Detection.Present>();
         EvidenceItem[] texts =
@@ -104,6 +107,10 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
             await cluster.SetAsync(number, "synchronous_standby_names", "");
         else if (advice.Value is "Turn it off")
             await cluster.SetAsync(number, "default_transaction_read_only", "off");
+        else if (advice.Value.Contains("archive_command", StringComparison.Ordinal))
+            await ArchiveAsync(number);
+        else if (advice.Value is "vacuumdb --all")
+            await EndWraparoundAsync(number);
         else if (advice.Value is "End the query")
             await cluster.RunAsync(
                 number,
@@ -115,6 +122,26 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
             await cluster.Servers.RestartAsync(number);
         if (number != cluster.Primary && !cluster.Unread.Contains(number))
             await SettledAsync(number);
+    }
+
+    /// <summary>Gives a server the working command that the primary has, or one that discards the WAL.</summary>
+    async Task ArchiveAsync(int number)
+    {
+        var command = await cluster.Servers.QueryAsync(cluster.Primary, "SHOW archive_command");
+        await cluster.SetAsync(number, "archive_mode", "on");
+        await cluster.SetAsync(number, "archive_command", command is "false" ? "true" : command);
+    }
+
+    async Task EndWraparoundAsync(int number)
+    {
+        await cluster.Servers.RunAsync(number, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
+        var server = cluster.Lab.Instances[number - 1];
+        await CliWrap
+            .Cli.Wrap(Path.Combine(cluster.Lab.PostgresDirectory, "vacuumdb"))
+            .WithArguments(["--all", "--maintenance-db", LabPsql.ConnectionOf(server, "postgres")])
+            .ExecuteBufferedAsync();
+        // Only autovacuum reaches template0.
+        await cluster.SetAsync(number, "autovacuum_naptime", "1s");
     }
 
     /// <summary>Waits until a standby has replayed what it has, or has paused, ended its recovery or stopped.</summary>
@@ -168,6 +195,7 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
     [GeneratedRegex(
         @"has (?<target>recovery_target\w*) set|set (?<limit>max_\w+) = (?<value>\d+)|SELECT pg_\w+\([^)]*\)"
             + "|(remove it from|change) synchronous_standby_names|Turn it off|End the query"
+            + "|Correct archive_command|Set archive_mode = on and archive_command|vacuumdb --all"
     )]
     private static partial Regex Advice();
 }

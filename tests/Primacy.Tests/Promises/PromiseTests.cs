@@ -143,6 +143,41 @@ public sealed class PromiseTests
     }
 
     [Fact]
+    public async Task FailingArchive_IsMendedByTheAdvice()
+    {
+        await using var cluster = await PromiseCluster.StartAsync(null, 2);
+        await Faults.OfCluster["archive-failing"](cluster);
+        await cluster.ReplayedAsync(2);
+
+        await ExpectAsync(cluster, "*did on node 1: Correct archive_command*did on node 2: Set archive_mode*");
+        await cluster.UntilAsync(2, "current_setting('archive_mode') = 'on'");
+    }
+
+    [Fact]
+    public async Task SlotThatBlocksItsSynchronizedCopy_IsDroppedOnTheStandbyOnly()
+    {
+        await using var cluster = await PromiseCluster.StartAsync(PostgresSource.DownloadedMajor, 2);
+        foreach (var member in cluster.Members)
+        {
+            await cluster.SetAsync(member, "wal_level", "logical");
+            await cluster.Servers.RestartAsync(member);
+        }
+        await cluster.Servers.RunAsync(
+            1,
+            "SELECT pg_create_logical_replication_slot('feed', 'pgoutput', failover => true)"
+        );
+        await cluster.ReplayedAsync(2);
+        var own = cluster.Servers.RunAsync(2, "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')");
+        await Eventually.Holds(
+            async () => await cluster.AskAsync(1, "pg_log_standby_snapshot() IS NOT NULL") is true && own.IsCompleted,
+            "the standby has a slot of its own"
+        );
+        await own;
+
+        await ExpectAsync(cluster, "*[slot-lost*did on node 2: SELECT pg_drop_replication_slot('feed')*");
+    }
+
+    [Fact]
     public async Task SynchronousStandbyNamesCopiedToAll_AreObstacle()
     {
         await using var cluster = await PromiseCluster.StartAsync(null, 3);
@@ -166,8 +201,10 @@ public sealed class PromiseTests
         await cluster.Servers.RunAsync(1, "BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT");
 
         await Faults.WrapAroundAsync(cluster);
-        await BlockedAsync("drop unused replication slots, and run VACUUM in the database postgres");
+        await BlockedAsync("wraparound in postgres. End old and prepared transactions, drop unused replication slots");
         Assert.Null(await cluster.CommitAsync(CommitLimit));
+        await new PromiseKeeper(cluster, CommitLimit).FollowAdviceAsync(await cluster.CheckAsync());
+        await Eventually.Holds(async () => await cluster.CommitAsync(CommitLimit) is { }, "a commit after the advice");
 
         async Task BlockedAsync(string reason)
         {

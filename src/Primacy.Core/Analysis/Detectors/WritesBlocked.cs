@@ -82,8 +82,9 @@ internal static class WritesBlocked
         {
             { IsDiskFull: true } => "its disk is full. Enlarge the volume, or delete logs and unused "
                 + "replication slots, but never files in pg_wal",
-            { WrappedDatabase: { } name } => "it refuses new transaction or multixact IDs to avoid wraparound. End old "
-                + $"and prepared transactions, drop unused replication slots, and run VACUUM in the database {name}",
+            { WrappedDatabase: { } name } =>
+                $"it refuses new transaction or multixact IDs to avoid wraparound in {name}. "
+                    + "End old and prepared transactions, drop unused replication slots, and run vacuumdb --all",
             { ReadOnlyDatabases: { } names } => $"ALTER DATABASE has set default_transaction_read_only in {names}. "
                 + "Find out why before you reset it",
             _ => null,
