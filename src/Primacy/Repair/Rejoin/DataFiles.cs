@@ -75,9 +75,10 @@ internal static partial class DataFiles
     /// <summary>Moves entries durably to another directory, or deletes them if that is null.</summary>
     public static void Move(string from, string? to, IEnumerable<(string Path, long? Bytes)> entries)
     {
-        List<string> directories = [""];
+        var (directories, hasFiles) = (new List<string> { "" }, false);
         foreach (var (path, bytes) in entries)
         {
+            hasFiles |= bytes is not null;
             if (bytes is null)
                 directories.Add(path);
             if (to is not null && bytes is null)
@@ -87,7 +88,10 @@ internal static partial class DataFiles
             else if (bytes is not null)
                 File.Delete(Path.Combine(from, path));
         }
-        foreach (var root in ((string?[])[to, from]).OfType<string>())
+        // Each flush waits for the disk. Nothing was moved to an empty directory, also by an interrupted run.
+        if (to is not null)
+            directories.RemoveAll(path => !Directory.EnumerateFileSystemEntries(Path.Combine(to, path)).Any());
+        foreach (var root in ((string?[])[to, hasFiles || to is null ? from : null]).OfType<string>())
             directories.ForEach(path => DurableFile.SyncDirectory(Path.Combine(root, path)));
     }
 

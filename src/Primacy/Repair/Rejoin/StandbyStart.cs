@@ -45,9 +45,10 @@ internal sealed partial class StandbyStart(
             ["primary_conninfo"] = primary.Conninfo + password,
             ["primary_slot_name"] = slot,
         };
-        foreach (var (name, value) in primary.Limits)
+        var limits = await Task.WhenAll(primary.Limits.Keys.Select(name => local.ReadSettingAsync(name, cancellation)));
+        foreach (var ((name, value), text) in primary.Limits.Zip(limits))
         {
-            var own = int.Parse(await local.ReadSettingAsync(name, cancellation), CultureInfo.InvariantCulture);
+            var own = int.Parse(text, CultureInfo.InvariantCulture);
             if (own >= value)
                 continue;
             report($"A standby needs the primary's {name}, so it is raised from {own} to {value}.");
@@ -109,7 +110,7 @@ internal sealed partial class StandbyStart(
             var current = Array.Find(processes, one => Receiving().IsMatch(one.Title)).Process;
             if (current != receiver)
                 (receiver, receiverAt) = (current, time.GetTimestamp());
-            else if (receiver is not null && await IsFollowingAsync(time.GetElapsedTime(receiverAt), cancellation))
+            if (receiver is not null && await IsFollowingAsync(time.GetElapsedTime(receiverAt), cancellation))
                 return null;
             var replay =
                 Array.Find(processes, one => one.Title.StartsWith("startup", StringComparison.Ordinal)).Title
