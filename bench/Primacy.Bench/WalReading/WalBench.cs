@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using CliWrap;
 using Npgsql;
+using Primacy.Bench.Repairs;
 using Primacy.Evidence.RowComparison;
 using Primacy.Lab;
 using Primacy.Postgres;
@@ -141,21 +142,15 @@ internal sealed class WalBench(LabCluster lab)
                     .WithArguments(["--file", dump, LabPsql.ConnectionOf(source, "postgres")])
                     .ExecuteAsync()
             );
-            var reader = new DivergenceReader(TimeProvider.System, TimeSpan.FromMinutes(1));
-            var written = await TimeAsync(() =>
-                ExportDirectory.WriteAsync(
-                    rows,
-                    files => reader.ReadAsync([.. lab.Instances.Select(Connect)], files, CancellationToken.None)
-                )
-            );
+            var peak = 0L;
+            var written = await TimeAsync(async () => peak = await ExportAsync(directory.FullName, rows));
             var restored = await TimeAsync(() => RunScriptAsync("restored", dump));
             var applied = await TimeAsync(() => RunScriptAsync("postgres", $"{rows}/postgres/merge.{source.Name}.sql"));
             if (await lab.QueryScalarAsync<long>(2, MatchingItems) != 4 * 110_000)
                 throw new InvalidOperationException("The merge is wrong.");
-            using var process = Process.GetCurrentProcess();
             Console.WriteLine(
                 $"500000 rows: pg_dump {dumped:F1} s, restore {restored:F1} s; export {written:F1} s "
-                    + $"({written / (dumped + restored):F1} times both), at most {process.PeakWorkingSet64 >> 20} MiB "
+                    + $"({written / (dumped + restored):F1} times both), at most {peak >> 20} MiB "
                     + $"resident; merge {applied:F1} s ({applied / (dumped + restored):F1} times both)"
             );
         }
@@ -177,6 +172,36 @@ internal sealed class WalBench(LabCluster lab)
             await run();
             return Stopwatch.GetElapsedTime(started).TotalSeconds;
         }
+    }
+
+    /// <summary>Runs the released program, and returns its peak of resident memory.</summary>
+    async Task<long> ExportAsync(string directory, string rows)
+    {
+        var (file, peak) = (Path.Combine(directory, "primacy.yaml"), 0L);
+        var members = lab.Instances.Select(one => $"{{ name: {one.Name}, host: {one.Host}, port: {one.RealPort} }}");
+        await File.WriteAllTextAsync(
+            file,
+            $"clusters: [{{ name: shop, user: {LabCluster.MonitorRole}, instances: [{string.Join(", ", members)}] }}]"
+        );
+        var run = new Command(CampaignService.Executable)
+            .WithArguments(["divergence", "shop", "--config", file, "--export", rows])
+            .WithEnvironmentVariables(variables => variables.Set("PGPASSWORD", lab.Password))
+            .WithValidation(CommandResultValidation.None)
+            .ExecuteAsync();
+        using var process = Process.GetProcessById(run.ProcessId);
+        while (await Task.WhenAny(run.Task, Task.Delay(TimeSpan.FromMilliseconds(50), TimeProvider.System)) != run.Task)
+        {
+            try
+            {
+                process.Refresh();
+                peak = Math.Max(peak, process.PeakWorkingSet64);
+            }
+            catch (InvalidOperationException)
+            {
+                // It has just ended.
+            }
+        }
+        return peak;
     }
 
     async Task SplitAsync(params string[] statements)

@@ -46,17 +46,22 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
 
     public static string PrintBytes(ReadOnlySpan<byte> value) => $"\\x{Convert.ToHexStringLower(value)}";
 
-    public static string? PrintTimestamp(long microseconds, string format = "yyyy-MM-dd HH:mm:ss.FFFFFF+00") =>
+    public static string? PrintTimestamp(long microseconds, string zone = "+00") =>
         microseconds switch
         {
             long.MinValue => "-infinity",
             long.MaxValue => "infinity",
             // The years 1 to 9999.
             < -730_119 * MicrosecondsPerDay or >= 2_921_940 * MicrosecondsPerDay => null,
-            _ => Epoch
-                .AddTicks(microseconds * TimeSpan.TicksPerMicrosecond)
-                .ToString(format, CultureInfo.InvariantCulture),
+            _ => PrintTimestamp(Epoch.AddTicks(microseconds * TimeSpan.TicksPerMicrosecond), zone),
         };
+
+    /// <summary>Every exported row has one, and a custom format takes several times as long.</summary>
+    static string PrintTimestamp(DateTime time, string zone)
+    {
+        var text = time.ToString("O", CultureInfo.InvariantCulture).AsSpan();
+        return string.Concat(text[..10], " ", text[11..26].TrimEnd('0').TrimEnd('.'), zone);
+    }
 
     static string? PrintTime(StoredType type, ReadOnlySpan<byte> value) =>
         type.Output switch
@@ -67,10 +72,10 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
                     int.MinValue => long.MinValue,
                     int.MaxValue => long.MaxValue,
                     var days => Math.Clamp(days, -3_000_000, 3_000_000) * MicrosecondsPerDay,
-                },
-                "yyyy-MM-dd"
-            ),
-            "timestamp_out" => PrintTimestamp(ReadInt64LittleEndian(value), "yyyy-MM-dd HH:mm:ss.FFFFFF"),
+                }
+            )
+                ?.Split(' ')[0],
+            "timestamp_out" => PrintTimestamp(ReadInt64LittleEndian(value), zone: ""),
             "timestamptz_out" => PrintTimestamp(ReadInt64LittleEndian(value)),
             "time_out" => PrintClock(ReadInt64LittleEndian(value)),
             "interval_out" when ReadInt64LittleEndian(value) is not (long.MinValue or long.MaxValue) and var time =>

@@ -43,11 +43,11 @@ internal static class SqlText
         string.Concat(text.Select(letter => char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter));
 
     /// <summary>Returns a literal of positions, which consist of digits and need no escapes.</summary>
-    public static string TidArray(IEnumerable<string> positions)
+    public static string TidArray(IEnumerable<RowPosition> positions)
     {
         var text = new StringBuilder("'{");
-        foreach (var position in positions)
-            text.Append(text.Length > 2 ? ",\"" : "\"").Append(position).Append('"');
+        foreach (var at in positions)
+            text.Append(text.Length > 2 ? ",\"(" : "\"(").Append(at.Block).Append(',').Append(at.Offset).Append(")\"");
         return text.Append("}'::tid[]").ToString();
     }
 }

@@ -108,5 +108,5 @@ internal sealed class ChangeFiles : IDisposable
     }
 
     void WriteJson(RowHistory? history, string change, string?[]? old, string?[]? row) =>
-        _json.WriteLine(RowJson.WriteChange(change, (_target, old), (_source, row), _from.FindTransaction(history)));
+        _json.WriteLine(RowJson.Change(change, (_target, old), (_source, row), _from.FindTransaction(history)));
 }

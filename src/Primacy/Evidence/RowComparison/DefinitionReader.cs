@@ -143,7 +143,7 @@ internal sealed class DefinitionReader(
         IEnumerable<RowPosition?> positions
     )
     {
-        var wanted = positions.OfType<RowPosition>().Select(position => position.ToString()).ToArray();
+        var wanted = positions.OfType<RowPosition>().ToArray();
         var rows = new Dictionary<RowPosition, CatalogRow>();
         if (wanted.Length == 0)
             return rows;

@@ -1,16 +1,36 @@
+using System.Buffers;
+using System.Text.Json;
+
 namespace Primacy.Evidence.RowComparison;
 
 /// <summary>A file of exported rows. Its errors differ from those of the network, which only leave a gap.</summary>
 internal sealed class ExportFile(ExportDirectory directory, string name, string extension) : IDisposable
 {
+    readonly ArrayBufferWriter<byte> _line = new();
     StreamWriter? _writer;
+    Utf8JsonWriter? _json;
 
     /// <summary>Writes a line. The first one creates the file.</summary>
-    public void WriteLine(string line)
+    public void WriteLine(string line) => Write(line, static (writer, text) => writer.WriteLine(text));
+
+    /// <summary>Writes an object on one line, in a file that has no other lines.</summary>
+    public void WriteLine(Action<Utf8JsonWriter> properties)
+    {
+        _line.ResetWrittenCount();
+        (_json ??= new(_line, RowJson.Options)).Reset();
+        _json.WriteStartObject();
+        properties(_json);
+        _json.WriteEndObject();
+        _json.Flush();
+        _line.Write("\n"u8);
+        Write(_line, static (writer, line) => writer.BaseStream.Write(line.WrittenSpan));
+    }
+
+    void Write<T>(T content, Action<StreamWriter, T> write)
     {
         try
         {
-            (_writer ??= directory.CreateFile(name, extension)).WriteLine(line);
+            write(_writer ??= directory.CreateFile(name, extension), content);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -22,6 +42,7 @@ internal sealed class ExportFile(ExportDirectory directory, string name, string 
     {
         try
         {
+            _json?.Dispose();
             _writer?.Dispose();
         }
         catch (IOException e)

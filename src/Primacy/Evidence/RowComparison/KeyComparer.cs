@@ -76,18 +76,17 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
 
     async Task FindAsync(UniqueKey key, ComparedTable table, List<KeyClash> clashes)
     {
-        var sides = await Task.WhenAll(
-            ReadValuesAsync(one, table.One, key).ToListAsync().AsTask(),
-            ReadValuesAsync(other, table.Other, key).ToListAsync().AsTask()
-        );
-        var rows = new Dictionary<string, ChangedRow>(sides[0].Count);
-        foreach (var (text, row) in sides[0])
+        // Only the keys of the side with fewer are kept in memory.
+        var isOneKept = table.One.Inserted + table.One.Updated <= table.Other.Inserted + table.Other.Updated;
+        var (ones, others) = (ReadValuesAsync(one, table.One, key), ReadValuesAsync(other, table.Other, key));
+        var rows = new Dictionary<string, ChangedRow>();
+        await foreach (var (text, row) in isOneKept ? ones : others)
             rows[text] = row;
-        foreach (var (text, row) in sides[1])
+        await foreach (var (text, row) in isOneKept ? others : ones)
         {
             // The same row with the same key on both sides is no clash, even if both have changed it.
-            if (rows.TryGetValue(text, out var first) && (first.Origin is null || first.Origin != row.Origin))
-                clashes.Add(new KeyClash(first.At, row.At));
+            if (rows.TryGetValue(text, out var kept) && (kept.Origin is null || kept.Origin != row.Origin))
+                clashes.Add(isOneKept ? new KeyClash(kept.At, row.At) : new KeyClash(row.At, kept.At));
         }
     }
 
@@ -120,7 +119,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             var rowsByPosition = new Dictionary<RowPosition, ChangedRow>(some.Length);
             foreach (var row in some)
                 rowsByPosition[row.At] = row;
-            var positions = SqlText.TidArray(some.Select(row => row.At.ToString()));
+            var positions = SqlText.TidArray(some.Select(row => row.At));
             await foreach (var row in session.ReadAsync($"{sql} AND ctid = ANY ({positions})"))
                 yield return (row.GetString(1), rowsByPosition[RowPosition.Parse(row.GetString(0))]);
         }

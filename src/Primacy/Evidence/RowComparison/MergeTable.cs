@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json.Nodes;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 
@@ -136,7 +137,9 @@ internal sealed class MergeTable : IDisposable
         var numbers = string.Join(',', changed.Select(index => (index + 1).ToString(CultureInfo.InvariantCulture)));
         var fork = sums is null
             ? null
-            : RowJson.Write(json => sums.ForEach(sum => json.WriteString(sum.Column, sum.Value)));
+            : new JsonObject(sums.Select(sum => KeyValuePair.Create(sum.Column, (JsonNode?)sum.Value))).ToJsonString(
+                new() { Encoder = RowJson.Options.Encoder }
+            );
         var start = _script.NumberRow(history);
         Write($"{start}\to\t{{{numbers}}}\t\\N", old, isNew: false, changed);
         Write($"{start}\tu\t{{{numbers}}}\t{SqlText.CopyValue(fork)}", row, isNew: true, changed);

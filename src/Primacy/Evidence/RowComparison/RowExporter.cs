@@ -9,9 +9,6 @@ namespace Primacy.Evidence.RowComparison;
 /// </summary>
 internal sealed class RowExporter : IDisposable
 {
-    /// <summary>Rows may be large, and are kept in memory until the query has ended.</summary>
-    const int RowsPerQuery = 1_000;
-
     readonly ExportDirectory _directory;
     readonly ExportedSide[] _sides;
 
@@ -162,7 +159,7 @@ internal sealed class RowExporter : IDisposable
                 : changed.Origin is null ? "insert"
                 : "update";
             var history = isComplete ? from.History?.Find(changed.At) : null;
-            file.WriteLine(RowJson.WriteChange(change, default, (from.Rows!, row), from.FindTransaction(history)));
+            file.WriteLine(RowJson.Change(change, default, (from.Rows!, row), from.FindTransaction(history)));
         }
     }
 
@@ -186,15 +183,17 @@ internal sealed class RowExporter : IDisposable
             return;
         using var files = new ChangeFiles(_directory, name, from, to, conflicts.Count, clashes.Count);
         var changes = from.Changes.Rows;
-        foreach (var some in (changes?.DeletedRows ?? []).Where(row => !conflicts.Contains(row)).Chunk(RowsPerQuery))
+        var deleted = (changes?.DeletedRows ?? []).Where(row => !conflicts.Contains(row));
+        var olds = new RowPairReader<RowPosition>(null, to.Rows, origin => (null, origin));
+        await foreach (var (origin, _, old) in olds.ReadAsync(deleted))
         {
-            var olds = await ReadAsync(to, some);
-            foreach (var (origin, old) in olds)
+            if (old is null)
             {
-                files.Delete(from.FindHistory(origin), old);
-                merge?.Delete(from.FindHistory(origin), old);
+                _missing++;
+                continue;
             }
-            _missing += some.Length - olds.Count;
+            files.Delete(from.FindHistory(origin), old);
+            merge?.Delete(from.FindHistory(origin), old);
         }
         var present = changes
             ?.Present.Where(row => row.Origin is { } origin && !conflicts.Contains(origin))
@@ -232,13 +231,13 @@ internal sealed class RowExporter : IDisposable
                 yield return (new ChangedRow(at, null), row, null);
             yield break;
         }
-        foreach (var some in present.Chunk(RowsPerQuery))
+        var reader = new RowPairReader<ChangedRow>(from.Rows, to?.Rows, row => (row.At, row.Origin));
+        await foreach (var (changed, row, old) in reader.ReadAsync(present))
         {
-            var rows = await ReadAsync(from, some.Select(row => row.At));
-            var olds = await ReadAsync(to, some.Select(row => row.Origin).OfType<RowPosition>());
-            _missing += some.Length - rows.Count;
-            foreach (var changed in some.Where(row => rows.ContainsKey(row.At)))
-                yield return (changed, rows[changed.At], Get(olds, changed.Origin));
+            if (row is null)
+                _missing++;
+            else
+                yield return (changed, row, old);
         }
     }
 
@@ -261,41 +260,27 @@ internal sealed class RowExporter : IDisposable
                         (Origin: (RowPosition?)null, One: (RowPosition?)clash.One, Other: (RowPosition?)clash.Other)
                     )
             );
-        foreach (var some in pairs.Chunk(RowsPerQuery))
+        var reader = new RowPairReader<(RowPosition? Origin, RowPosition? One, RowPosition? Other)>(
+            one.Table.Rows,
+            other.Table.Rows,
+            pair => (pair.One, pair.Other)
+        );
+        await foreach (var ((origin, at, otherAt), values, otherValues) in reader.ReadAsync(pairs))
         {
-            var ones = await ReadAsync(one.Table, some.Select(pair => pair.One).OfType<RowPosition>());
-            var others = await ReadAsync(other.Table, some.Select(pair => pair.Other).OfType<RowPosition>());
-            foreach (var (origin, at, otherAt) in some)
-            {
-                var (first, second) = (Describe(one.Table, ones, at), Describe(other.Table, others, otherAt));
-                var fork = origin is { } row ? _fork.Find(row, first, second) : null;
-                file.WriteLine(RowJson.WriteConflict(fork, first, second));
-                if (fork is null)
-                    continue;
-                one.Merge?.Merge(first, second, fork);
-                other.Merge?.Merge(second, first, fork);
+            var (first, second) = (Describe(one.Table, values, at), Describe(other.Table, otherValues, otherAt));
+            var fork = origin is { } row ? _fork.Find(row, first, second) : null;
+            file.WriteLine(RowJson.Conflict(fork, first, second));
+            if (fork is null)
+                continue;
+            one.Merge?.Merge(first, second, fork);
+            other.Merge?.Merge(second, first, fork);
 
-                ConflictingRow Describe(
-                    ExportedTable table,
-                    Dictionary<RowPosition, string?[]> rows,
-                    RowPosition? position
-                )
-                {
-                    _missing += position is { } && Get(rows, position) is null ? 1 : 0;
-                    var history = origin is { } former
-                        ? table.FindHistory(former)
-                        : table.History?.Find(position!.Value);
-                    return new ConflictingRow(table, Get(rows, position), history);
-                }
+            ConflictingRow Describe(ExportedTable table, string?[]? own, RowPosition? position)
+            {
+                _missing += position is { } && own is null ? 1 : 0;
+                var history = origin is { } former ? table.FindHistory(former) : table.History?.Find(position!.Value);
+                return new ConflictingRow(table, own, history);
             }
         }
     }
-
-    static string?[]? Get(Dictionary<RowPosition, string?[]> rows, RowPosition? at) =>
-        at is { } position ? rows.GetValueOrDefault(position) : null;
-
-    static async Task<Dictionary<RowPosition, string?[]>> ReadAsync(
-        ExportedTable? table,
-        IEnumerable<RowPosition> positions
-    ) => table?.Rows is { } source ? await source.ReadAsync(positions) : [];
 }

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Primacy.RowComparison;
@@ -9,29 +8,16 @@ namespace Primacy.Evidence.RowComparison;
 /// <summary>Writes rows as JSON. Numbers and booleans are JSON values, all others PostgreSQL's text.</summary>
 internal static class RowJson
 {
-    static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    public static JsonWriterOptions Options { get; } = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Returns an object on one line.</summary>
-    public static string Write(Action<Utf8JsonWriter> content)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, Options))
-        {
-            json.WriteStartObject();
-            content(json);
-            json.WriteEndObject();
-        }
-        return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
-    }
-
-    /// <summary>Returns a line of the changes of one side.</summary>
-    public static string WriteChange(
+    /// <summary>Returns the properties of a line of the changes of one side.</summary>
+    public static Action<Utf8JsonWriter> Change(
         string change,
         (RowSource Table, string?[]? Values) old,
         (RowSource Table, string?[]? Values) row,
         CommittedTransaction? transaction
     ) =>
-        Write(json =>
+        json =>
         {
             json.WriteString("change", change);
             if (old.Values is { })
@@ -39,12 +25,12 @@ internal static class RowJson
             if (row.Values is { })
                 WriteRow(json, "new", row.Table.Columns, row.Values);
             WriteTransaction(json, transaction);
-        });
+        };
 
-    /// <summary>Returns a line of the conflicts.</summary>
+    /// <summary>Returns the properties of a line of the conflicts.</summary>
     /// <param name="fork">The known values at the fork; null for different rows with the same key.</param>
-    public static string WriteConflict(Dictionary<string, string?>? fork, params ConflictingRow[] sides) =>
-        Write(json =>
+    public static Action<Utf8JsonWriter> Conflict(Dictionary<string, string?>? fork, params ConflictingRow[] sides) =>
+        json =>
         {
             json.WriteString("same", fork is null ? "key" : "row");
             json.WriteStartObject("sides");
@@ -68,7 +54,7 @@ internal static class RowJson
                 json.WriteEndObject();
             }
             json.WriteEndObject();
-        });
+        };
 
     static void WriteTransaction(Utf8JsonWriter json, CommittedTransaction? transaction)
     {
@@ -87,10 +73,10 @@ internal static class RowJson
             return;
         }
         json.WriteStartObject();
-        foreach (var (index, column) in columns.Index())
+        for (var i = 0; i < columns.Count; i++)
         {
-            json.WritePropertyName(column.Name);
-            WriteValue(json, row[index], column.IsNumberOrBoolean);
+            json.WritePropertyName(columns[i].Name);
+            WriteValue(json, row[i], columns[i].IsNumberOrBoolean);
         }
         json.WriteEndObject();
     }

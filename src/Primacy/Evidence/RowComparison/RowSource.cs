@@ -100,15 +100,23 @@ internal sealed class RowSource
         Columns.Index().FirstOrDefault(one => one.Item.Name == column, (-1, null!)).Index;
 
     /// <summary>Reads rows by position; those that do not exist are left out.</summary>
-    public async Task<Dictionary<RowPosition, string?[]>> ReadAsync(IEnumerable<RowPosition> positions)
+    /// <param name="lengthMax">The number of characters after which further rows are left out.</param>
+    public async Task<(Dictionary<RowPosition, string?[]> Rows, bool IsComplete)> ReadAsync(
+        RowPosition[] positions,
+        long lengthMax
+    )
     {
-        var rows = new Dictionary<RowPosition, string?[]>();
-        var wanted = positions.Select(position => position.ToString()).ToArray();
-        if (wanted.Length == 0)
-            return rows;
-        await foreach (var row in _session.ReadAsync($"{_sql} WHERE ctid = ANY ({SqlText.TidArray(wanted)})"))
-            rows[RowPosition.Parse(row.GetString(0))] = Values(row);
-        return rows;
+        var (rows, length) = (new Dictionary<RowPosition, string?[]>(positions.Length), 0L);
+        if (positions.Length == 0)
+            return (rows, true);
+        await foreach (var row in _session.ReadAsync($"{_sql} WHERE ctid = ANY ({SqlText.TidArray(positions)})"))
+        {
+            if (length > lengthMax)
+                return (rows, false);
+            foreach (var value in rows[RowPosition.Parse(row.GetString(0))] = Values(row))
+                length += value?.Length ?? 0;
+        }
+        return (rows, true);
     }
 
     /// <summary>Reads all rows of a new table.</summary>

@@ -1,3 +1,4 @@
+using System.Text;
 using Primacy.Postgres;
 
 namespace Primacy.Evidence.RowComparison;
@@ -10,6 +11,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     /// <summary>Operators and functions are qualified, since another role may have put its own on the path.</summary>
     const string Equal = "OPERATOR(pg_catalog.=)";
 
+    readonly StringBuilder _line = new();
     readonly bool _hasPrimaryKey = target.HasPrimaryKey;
     readonly (int Index, RowColumn Column)[] _assigned = [.. Stored(source)];
     readonly (int Index, RowColumn Column)[] _guarded = [.. Stored(target)];
@@ -29,10 +31,14 @@ internal sealed class RowStatements(RowSource source, RowSource target)
 
     public string Insert(string?[] row)
     {
-        var values = string.Join(", ", _assigned.Select(one => SqlText.QuoteLiteral(row[one.Index])));
-        var content =
-            _assigned.Length == 0 ? "DEFAULT VALUES" : $"({_assignedNames}) OVERRIDING SYSTEM VALUE VALUES ({values})";
-        return $"INSERT INTO {target.Name} {content}{(target.RejectsOnConflict ? "" : " ON CONFLICT DO NOTHING")};";
+        _line.Clear().Append("INSERT INTO ").Append(target.Name);
+        if (_assigned.Length == 0)
+            _line.Append(" DEFAULT VALUES");
+        else
+            _line.Append(" (").Append(_assignedNames).Append(") OVERRIDING SYSTEM VALUE VALUES (");
+        for (var i = 0; i < _assigned.Length; i++)
+            _line.Append(SqlText.QuoteLiteral(row[_assigned[i].Index])).Append(i + 1 < _assigned.Length ? ", " : ")");
+        return _line.Append(target.RejectsOnConflict ? ";" : " ON CONFLICT DO NOTHING;").ToString();
     }
 
     /// <summary>Returns null if no value has changed.</summary>

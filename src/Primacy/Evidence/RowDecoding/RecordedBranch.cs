@@ -51,7 +51,7 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
                     continue;
                 if (!files.TryGetValue(table, out var file))
                     file = files[table] = new(directory.Enter(table.Database), $"{table.Name}.{instance}", "jsonl");
-                file.WriteLine(RowJson.Write(json => WriteChange(json, change, printed)));
+                file.WriteLine(json => WriteChange(json, change, printed));
             }
         }
     }

@@ -288,7 +288,9 @@ public sealed class DivergenceReaderTests
             Cancellation
         );
         var positions = SqlText.TidArray(
-            Enumerable.Range(0, KeyComparer.RowsPerQuery).Select(n => $"({n / 25},{n % 25 + 1})")
+            Enumerable
+                .Range(0, KeyComparer.RowsPerQuery)
+                .Select(n => new RowPosition((uint)n / 25, (ushort)(n % 25 + 1)))
         );
 
         await session.BeginTableAsync();

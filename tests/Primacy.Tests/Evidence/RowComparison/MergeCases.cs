@@ -207,6 +207,16 @@ internal static class MergeCases
                 "(always) (alwaysA) (rule) (usual) (usualO)",
                 "1 carried"
             ),
+            ["large_rows_are_read_in_parts"] = new(
+                "CREATE TABLE t AS SELECT id, repeat(id::text, 1500000) AS note FROM generate_series(1, 9) AS id; "
+                    + "ALTER TABLE t ADD PRIMARY KEY (id)",
+                "UPDATE t SET note = concat(note, 'x') WHERE id < 6 | DELETE FROM t WHERE id > 5 | "
+                    + "INSERT INTO t SELECT id, repeat('y', (id % 2) * 1500000) FROM generate_series(10, 19) AS id",
+                "SELECT 1",
+                "SELECT id, md5(note) FROM t",
+                null,
+                "3 carried"
+            ),
             ["definitions_are_held"] = new(
                 "CREATE TABLE log (what text); CREATE TABLE emptied AS SELECT 1 AS x; CREATE TABLE t (x int)",
                 "ALTER TABLE t ADD y int; INSERT INTO log VALUES ('altered') | "
