@@ -85,40 +85,36 @@ internal sealed partial class SplitRowExport(
         !one.Gaps.Except(other.Gaps).Any()
         && other.Sides.All(side => one.Sides.Any(own => (own.Instance, own.Fork) == (side.Instance, side.Fork)));
 
-    /// <summary>
-    /// Runs an export while a check of the space passes. The directory gets its name when it is finished.
-    /// </summary>
-    public static async Task<DataDivergence> WriteAsync(
+    /// <summary>Runs an export as long as a check of the space passes.</summary>
+    public static Task<DataDivergence> WriteAsync(
         string path,
         Func<ExportDirectory, CancellationToken, Task<DataDivergence>> export,
         Action ensureSpace,
         TimeProvider time,
         CancellationToken cancellation
-    )
-    {
-        var directory = ExportDirectory.Create(path + WalSegmentWriter.PartialSuffix);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var run = export(directory, stop.Token);
-        try
-        {
-            do
+    ) =>
+        ExportDirectory.WriteAsync(
+            path,
+            async directory =>
             {
-                await Task.WhenAny(run, Task.Delay(SpaceInterval, time, CancellationToken.None));
-                ensureSpace();
-            } while (!run.IsCompleted);
-            var result = await run;
-            directory.WriteGaps(result);
-            Directory.Move(directory.Path, path);
-            return result;
-        }
-        catch
-        {
-            await stop.CancelAsync();
-            await ((Task)run).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Directory.Delete(directory.Path, recursive: true);
-            throw;
-        }
-    }
+                using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+                var run = export(directory, stop.Token);
+                try
+                {
+                    do
+                    {
+                        await Task.WhenAny(run, Task.Delay(SpaceInterval, time, CancellationToken.None));
+                        ensureSpace();
+                    } while (!run.IsCompleted);
+                    return await run;
+                }
+                finally
+                {
+                    await stop.CancelAsync();
+                    await ((Task)run).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                }
+            }
+        );
 
     [LoggerMessage(Message = "{Cluster}: the changed rows are in {Directory}")]
     partial void LogExported(LogLevel level, string cluster, string directory);
