@@ -135,6 +135,17 @@ public sealed class ConnectionLoadTests
         Assert.NotEqual(key, await GetAsync("one", 1, count + 1));
     }
 
+    [Fact]
+    public async Task SaltedPasswords_ExpensiveKey_WaitsItsTurnAndCanBeGivenUp()
+    {
+        var givenUp = new CancellationToken(canceled: true);
+
+        Assert.NotEmpty(await SaltedPasswords.GetAsync("queued", [1], 4096, givenUp));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            SaltedPasswords.GetAsync("queued", [1], 1_000_000, givenUp)
+        );
+    }
+
     [Theory]
     [InlineData(nameof(ProbeFailure.Refused), 400)]
     [InlineData(nameof(ProbeFailure.TooManyClients), 5000)]

@@ -163,6 +163,15 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         return response.IsSuccessStatusCode;
     }
 
+    public bool HasRecorded(string segment) =>
+        Directory.Exists(_directory["state/splits"])
+        && Directory.GetFiles(
+            _directory["state/splits"],
+            segment,
+            new EnumerationOptions { RecurseSubdirectories = true }
+        )
+            is not [];
+
     /// <summary>Waits until a finished export has a text in one of its files.</summary>
     public Task ExportsAsync(string name, string text) =>
         Eventually.Holds(

@@ -49,6 +49,29 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Divergence_AfterASlowReading_IsReadAgainOnlyForUsers()
+    {
+        const string Path = "/api/v1/clusters/orders/divergence";
+        await using var server = await WebServer.StartWith(StubFencing.Add, _time, "orders");
+        server.Access = WebServer.Tokens;
+        server.Feed.Publish(SplitSnapshots.At(TestIncidents.Start));
+        _time.AutoAdvanceAmount = TimeSpan.FromSeconds(1);
+        var first = await ReadAnonymouslyAsync();
+        _time.AutoAdvanceAmount = TimeSpan.Zero;
+        _time.Advance(TimeSpan.FromSeconds(6));
+
+        Assert.Equal(first, await ReadAnonymouslyAsync());
+        var (_, again) = await server.AsAnna(HttpMethod.Get, Path);
+        Assert.True(again.GetProperty("at").GetDateTimeOffset() > first);
+
+        async Task<DateTimeOffset> ReadAnonymouslyAsync() =>
+            JsonElement
+                .Parse(await server.Client.GetStringAsync(Path, Cancellation))
+                .GetProperty("at")
+                .GetDateTimeOffset();
+    }
+
+    [Fact]
     public async Task Divergence_OfIncident_IsStoredResult()
     {
         var report = await GetAsync($"/api/v1/clusters/orders/divergence?at={Uri.EscapeDataString(_incident)}");

@@ -61,6 +61,35 @@ public sealed class ProtectionTests : IAsyncLifetime
         );
     }
 
+    [Fact]
+    public async Task Export_AfterTheServerHasRemovedItsWal_UsesTheRecording()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: propose");
+        await Lab.StopAsync(3, Cancellation);
+        await Lab.PromoteAsync(2, Cancellation);
+        await SellAsync(1, "stranded");
+        var segment = await Lab.QueryScalarAsync<string>(1, "SELECT pg_walfile_name(pg_switch_wal())", Cancellation);
+        await SellAsync(1, "later");
+        await Eventually.Holds(() => service.HasRecorded(segment!), "the segment of the fork is recorded");
+        await Lab.ExecuteAsync(1, "ALTER SYSTEM SET wal_keep_size = 0", Cancellation);
+        await Lab.ExecuteAsync(1, "SELECT pg_reload_conf()", Cancellation);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await Lab.ExecuteAsync(1, "CHECKPOINT", Cancellation);
+            var isRemoved = $"SELECT '{segment}' NOT IN (SELECT name FROM pg_ls_waldir())";
+            return await Lab.QueryScalarAsync<bool>(1, isRemoved, Cancellation);
+        });
+        using var laptop = new TemporaryDirectory();
+
+        await service.CommandAsync("divergence", "--export", laptop["export"]);
+
+        var script = Assert.Single(
+            Directory.GetFiles(laptop["export/current"], "merge.node-1.sql", SearchOption.AllDirectories)
+        );
+        await LabPsql.RunAsync(Lab, 2, LabCluster.ShopDatabase, script, [], Cancellation);
+        await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'later')");
+    }
+
     static async Task AssertDownloadAsync(ConfiguredRepairService service)
     {
         using var laptop = new TemporaryDirectory();

@@ -62,6 +62,21 @@ public sealed class CommandFenceTests
                 .RunAsync(TimeSpan.FromMinutes(2), TimeProvider.System, Cancellation)
         );
 
+    [Theory]
+    [InlineData("USERS_DB_PASSWORD", false)]
+    [InlineData("HOME_PASSWORD", false)]
+    [InlineData("KUBE_INHERITED_BY_TEST", true)]
+    public async Task Command_Variable_IsInheritedOnlyByItsWholeName(string name, bool isInherited)
+    {
+        Environment.SetEnvironmentVariable(name, "set");
+
+        var result = await Command("db1", "printenv", name)
+            .RunAsync(TimeSpan.FromMinutes(2), TimeProvider.System, Cancellation);
+
+        Environment.SetEnvironmentVariable(name, null);
+        Assert.Equal(isInherited, result == StepResult.Done("The command ended with exit code 0: set."));
+    }
+
     static RepairCommand Command(string instance, params string[] words) =>
         new([.. words], "orders", null, new(new(instance), "127.0.0.1", 5432), null);
 }
