@@ -71,13 +71,17 @@ internal static class ArchivingObstacles
                 $"{standby.Id} is a standby and archives with the failing command of {HumanReadable.List(primaries)}.",
                 "Set archive_mode = on instead of always, or give it a repository of its own."
             ),
-            null or { CommandHash: null } when view.Primaries.Any(primary => ArchiverOf(primary)?.CommandHash is { }) =>
-                new(
-                    $"{Prefix}would-stop",
-                    standby.Id,
-                    $"Archiving would stop after a failover to {standby.Id}.",
-                    $"Set archive_mode = on and archive_command on {standby.Id}, and restart it."
-                ),
+            // One that does not follow is no successor, and may not come back from a restart.
+            null
+            or { CommandHash: null }
+                when view.Primaries.Any(primary =>
+                    ArchiverOf(primary)?.CommandHash is { } && ReplicationStatus.Of(view, primary, standby).IsFollowing
+                ) => new(
+                $"{Prefix}would-stop",
+                standby.Id,
+                $"Archiving would stop after a failover to {standby.Id}.",
+                $"Set archive_mode = on and archive_command on {standby.Id}, and restart it."
+            ),
             _ => null,
         };
 

@@ -80,6 +80,7 @@ public sealed class FailoverReadinessTests
     [InlineData("b standby of=a", true, 2, "Ready b 0")]
     [InlineData("b standby of=a", true, 1, "Ready b 0")]
     [InlineData("b standby of=a", false, null, "AtRisk b 0 archive-would-stop")]
+    [InlineData("b standby", false, null, "NotReady no-candidate")]
     [InlineData("b primary tl=4", false, 1, "NotReady archive-shared archive-shared")]
     [InlineData("b primary tl=4", false, 2, "NotReady")]
     [InlineData("b primary tl=4", false, null, "NotReady archive-failing")]
