@@ -182,6 +182,12 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
                 false,
                 $"streams in a circle with {next.Id}, without a primary"
             ),
+            null
+                when view.Replication.UpstreamOf(member)
+                    is { State: { ReplayWait: ReplayWait.Delay, Upstream: null } } source => new(
+                false,
+                $"streams from {source.Id}, which receives no WAL until its recovery_min_apply_delay has passed"
+            ),
             _ => new(true, $"streams from {state.Upstream!.Host ?? "a socket"}"),
         };
     }
