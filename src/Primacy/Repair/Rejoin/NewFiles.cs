@@ -80,7 +80,7 @@ internal sealed partial class NewFiles(
                 // As the server does, it gives restore_command a relative path.
                 .. (string[])["-D", Path.GetRelativePath(local.DataDirectory, work.New)],
                 $"--source-server={primary.Conninfo}",
-                .. (string[])["--no-ensure-shutdown", "--restore-target-wal", "--progress", "--debug"],
+                .. (string[])["--no-ensure-shutdown", "--no-sync", "--restore-target-wal", "--progress", "--debug"],
             ],
             cancellation,
             primary.Login.Password,
@@ -104,13 +104,15 @@ internal sealed partial class NewFiles(
         foreach (var (path, bytes, isUnlogged) in relations)
         {
             var file = new FileInfo(Path.Combine(work.New, path));
-            // A standby deletes the rows of unlogged tables, so they are moved to the workspace.
-            if (isUnlogged)
-                file.Delete();
-            else if (file.Exists)
+            if (!isUnlogged && file.Exists)
                 kept[path] = plan.FindPatch(path, bytes, file.Length, control.BlockBytes);
+            // Unchanged files need no flush. A standby deletes the rows of unlogged tables, so they are not kept.
+            if (kept.GetValueOrDefault(path) is null)
+                file.Delete();
         }
-        return new() { Kept = kept, KeptWal = CompleteWal(control.SegmentBytes, fork).Value };
+        var start = CompleteWal(control.SegmentBytes, fork);
+        (await local.Programs.RunAsync("initdb", ["--sync-only", "-D", work.New], cancellation)).Check();
+        return new() { Kept = kept, KeptWal = start.Value };
     }
 
     /// <summary>Returns the position at which a standby with new files begins to replay.</summary>
