@@ -36,8 +36,14 @@ internal static class DissentingMembers
             view.FollowersOf(loser).Contains(standby)
             || (
                 (standby.KnownTimeline == keep.KnownTimeline || standby.KnownTimeline == loser.KnownTimeline)
-                && !(standby.State!.Timeline == keep.KnownTimeline && view.FollowersOf(keep).Contains(standby))
+                && !ReceivesFromKept(standby)
             );
+
+        // One that is cut off reports that it streams until its timeout, and may then promote itself.
+        bool ReceivesFromKept(Member standby) =>
+            standby.State!.Timeline == keep.KnownTimeline
+            && view.FollowersOf(keep).Contains(standby)
+            && ReplicationStatus.DescribeSilence(view, keep, standby) is null;
     }
 
     /// <summary>Checks that no counted client transaction of a primary is missing on the one to keep.</summary>

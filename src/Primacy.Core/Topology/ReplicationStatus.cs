@@ -140,7 +140,7 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
     /// A WAL receiver reports that it streams if it is frozen or cut off, and during each attempt to fetch WAL that was
     /// removed.
     /// </summary>
-    static string? DescribeSilence(ClusterView view, Member primary, Member member) =>
+    public static string? DescribeSilence(ClusterView view, Member primary, Member member) =>
         member.LastKnown?.Awaits is { } awaited
         && member.Newest!.At - awaited.Since >= SilenceMax
         && (view.Replication.UpstreamOf(member) ?? primary).State?.WalEnd > awaited.After

@@ -46,6 +46,17 @@ public sealed class LosingPodsTests
         Assert.Equal(isReplaced, Sided.With(Standby("c", upstream, timeline)).Case("b").Pods!.Contains(new("c")));
 
     [Fact]
+    public void Standby_ConnectedToTheKeptPrimaryWithoutReceiving_IsReplaced()
+    {
+        var standby = Standby("c", "b", 4);
+        var awaited = new AwaitedWal(new(0x5000), Noon.AddSeconds(-20));
+
+        var cluster = Sided.With(standby with { LastKnown = standby.LastKnown! with { Awaits = awaited } });
+
+        Assert.True(cluster.Case("b").Pods!.Contains(new("c")));
+    }
+
+    [Fact]
     public void Standby_ThatChangesSidesAfterTheApproval_KeepsTheHashAndIsReplaced()
     {
         var alone = Plan(Sided.With(Standby("c", "b")) with { Claims = [] }, Actions(Yes));
