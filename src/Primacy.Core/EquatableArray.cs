@@ -21,6 +21,10 @@ internal readonly struct EquatableArray<T>(ImmutableArray<T> items) : IEquatable
 {
     readonly ImmutableArray<T> _items = items;
 
+    /// <summary>For generated mappings, which cannot use collection expressions.</summary>
+    public EquatableArray(IEnumerable<T> items)
+        : this(items.ToImmutableArray()) { }
+
     ImmutableArray<T> Items => _items.IsDefault ? [] : _items;
 
     public int Count => Items.Length;

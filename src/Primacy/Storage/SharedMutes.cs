@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
@@ -92,32 +93,13 @@ internal sealed partial class SharedMutes(MuteService muteService, TimeProvider 
 /// An acknowledgement in the format that replicas share. It includes what is needed to detect that the incident got
 /// worse, but not the evidence, which each replica has itself.
 /// </summary>
-internal sealed record StoredAcknowledgement(StoredIncident Incident, string By, string Why, string At, string Until)
-{
-    public static StoredAcknowledgement Of(Acknowledgement acknowledgement) =>
-        new(
-            StoredIncident.Of(
-                acknowledgement.Incident with
-                {
-                    Verdict = acknowledgement.Incident.Verdict with { Evidence = [] },
-                }
-            ),
-            acknowledgement.By,
-            acknowledgement.Reason,
-            StoredTime.Write(acknowledgement.At),
-            StoredTime.Write(acknowledgement.Until)
-        );
-
-    public Acknowledgement ToAcknowledgement() =>
-        new()
-        {
-            Incident = Incident.ToIncident(),
-            By = By,
-            Reason = Why,
-            At = StoredTime.Read(At),
-            Until = StoredTime.Read(Until),
-        };
-}
+internal sealed record StoredAcknowledgement(
+    StoredIncident Incident,
+    string By,
+    [property: JsonPropertyName("why")] string Reason,
+    string At,
+    string Until
+);
 
 /// <summary>Silences, acknowledgements and maintenance windows in the format that replicas share.</summary>
 internal sealed record StoredMutes(
@@ -127,14 +109,7 @@ internal sealed record StoredMutes(
 )
 {
     public static string Write(Mutes mutes) =>
-        JsonSerializer.Serialize(
-            new StoredMutes(
-                [.. mutes.Silences.Select(StoredSilence.Of)],
-                [.. mutes.Acknowledgements.Select(StoredAcknowledgement.Of)],
-                [.. mutes.Windows.Select(StoredMaintenanceWindow.Of)]
-            ),
-            StorageJson.Default.StoredMutes
-        );
+        JsonSerializer.Serialize(mutes.ToStored(), StorageJson.Default.StoredMutes);
 
     /// <summary>
     /// Treats unreadable text as if nothing was muted, because a superfluous notification is better than a missing one.
@@ -157,12 +132,12 @@ internal sealed record StoredMutes(
     Mutes ToMutes() =>
         new()
         {
-            Silences = Silences.Select(one => one.ToSilence()).DistinctBy(one => one.Id).ToEquatableArray(),
-            Acknowledgements = Acknowledgements
-                .Select(one => one.ToAcknowledgement())
-                .DistinctBy(one => one.Incident.Key)
-                .ToEquatableArray(),
-            Windows = Windows.Select(one => one.ToWindow()).DistinctBy(one => one.Id).ToEquatableArray(),
+            Silences = [.. Silences.Select(StoredMapper.ToSilence).DistinctBy(one => one.Id)],
+            Acknowledgements =
+            [
+                .. Acknowledgements.Select(StoredMapper.ToAcknowledgement).DistinctBy(one => one.Incident.Key),
+            ],
+            Windows = [.. Windows.Select(StoredMapper.ToWindow).DistinctBy(one => one.Id)],
         };
 }
 
@@ -175,31 +150,7 @@ internal sealed record StoredSilence(
     string CreatedBy,
     string Comment,
     string CreatedAt
-)
-{
-    public static StoredSilence Of(Silence silence) =>
-        new(
-            silence.Id,
-            [.. silence.Matchers.Select(StoredMatcher.Of)],
-            StoredTime.Write(silence.StartsAt),
-            StoredTime.Write(silence.EndsAt),
-            silence.CreatedBy,
-            silence.Comment,
-            StoredTime.Write(silence.CreatedAt)
-        );
-
-    public Silence ToSilence() =>
-        new()
-        {
-            Id = Id,
-            Matchers = Matchers.Select(one => one.ToMatcher()).ToEquatableArray(),
-            StartsAt = StoredTime.Read(StartsAt),
-            EndsAt = StoredTime.Read(EndsAt),
-            CreatedBy = CreatedBy,
-            Comment = Comment,
-            CreatedAt = StoredTime.Read(CreatedAt),
-        };
-}
+);
 
 /// <summary>A maintenance window in the format that replicas share.</summary>
 internal sealed record StoredMaintenanceWindow(
@@ -209,26 +160,4 @@ internal sealed record StoredMaintenanceWindow(
     string Until,
     string By,
     string Reason
-)
-{
-    public static StoredMaintenanceWindow Of(MaintenanceWindow window) =>
-        new(
-            window.Id,
-            window.Cluster,
-            StoredTime.Write(window.From),
-            StoredTime.Write(window.Until),
-            window.By,
-            window.Reason
-        );
-
-    public MaintenanceWindow ToWindow() =>
-        new()
-        {
-            Id = Id,
-            Cluster = Cluster,
-            From = StoredTime.Read(From),
-            Until = StoredTime.Read(Until),
-            By = By,
-            Reason = Reason,
-        };
-}
+);

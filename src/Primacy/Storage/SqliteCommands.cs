@@ -106,12 +106,6 @@ internal static class SqliteCommands
         StoredTime.ReadOrNull(row.Text(column));
 }
 
-/// <summary>Parses optional LSNs in PostgreSQL's notation.</summary>
-internal static class StoredLsn
-{
-    public static Lsn? Read(string? text) => text is null ? null : Lsn.Parse(text);
-}
-
 /// <summary>
 /// Stores unsigned 64-bit numbers as text, because they exceed SQLite's integers and the numbers of some JSON readers.
 /// </summary>

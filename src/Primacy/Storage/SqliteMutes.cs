@@ -203,19 +203,10 @@ internal static class AuditRows
 /// <summary>Stored form of a silence's matcher.</summary>
 internal sealed record StoredMatcher(string Name, string Value, bool IsRegex, bool IsEqual)
 {
-    public static StoredMatcher Of(Matcher matcher) =>
-        new(matcher.Name, matcher.Value, matcher.IsRegex, matcher.IsEqual);
-
-    public Matcher ToMatcher() => new(Name, Value, IsRegex, IsEqual);
-
     public static string Write(EquatableArray<Matcher> matchers) =>
-        JsonSerializer.Serialize([.. matchers.Select(Of)], StorageJson.Default.IReadOnlyListStoredMatcher);
+        JsonSerializer.Serialize(matchers.ToStored(), StorageJson.Default.IReadOnlyListStoredMatcher);
 
     public static EquatableArray<Matcher> Read(string json) =>
-        (
-            JsonSerializer.Deserialize(json, StorageJson.Default.IReadOnlyListStoredMatcher)
-            ?? throw new FormatException("the matchers of a silence are null")
-        )
-            .Select(one => one.ToMatcher())
-            .ToEquatableArray();
+        JsonSerializer.Deserialize(json, StorageJson.Default.IReadOnlyListStoredMatcher)?.ToMatchers()
+        ?? throw new FormatException("the matchers of a silence are null");
 }

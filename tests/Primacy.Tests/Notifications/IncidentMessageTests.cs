@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Notifications.Messages;
+using Primacy.Storage;
 using Primacy.Tests.Storage;
 using Xunit;
 
@@ -12,7 +13,7 @@ public sealed class IncidentMessageTests
     public void Situation_IncidentStoredByEarlierVersion_IsSummaryWithoutAdvice()
     {
         var verdict = Proofs.Split().Assessment.Headline;
-        var stored = Primacy.Storage.StoredVerdict.Of(verdict) with { Situation = null };
+        var stored = verdict.ToStored() with { Situation = null };
 
         Assert.NotNull(verdict.Situation);
         Assert.Equal(verdict.Situation, stored.ToVerdict().Situation);

@@ -1,0 +1,202 @@
+using System.Diagnostics;
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Muting;
+using Primacy.Topology;
+using Riok.Mapperly.Abstractions;
+
+namespace Primacy.Storage;
+
+/// <summary>
+/// Converts between the records of the core and their stored forms, which are separate so that every change of the
+/// format is deliberate. Mapperly generates the partial methods and those for nested records, by the names of
+/// properties. A property that is neither stored nor ignored does not compile. See https://mapperly.riok.app/docs/.
+/// </summary>
+[Mapper(RequiredMappingStrategy = RequiredMappingStrategy.Target, ThrowOnMappingNullMismatch = false)]
+[UseStaticMapper(typeof(StoredTime))]
+[UseStaticMapper(typeof(StoredNumber))]
+internal static partial class StoredMapper
+{
+    public static partial StoredIncident ToStored(this Incident incident);
+
+    public static partial Incident ToIncident(this StoredIncident stored);
+
+    public static partial StoredVerdict ToStored(this Verdict verdict);
+
+    [MapPropertyFromSource(nameof(Verdict.Situation), Use = nameof(SituationOf))]
+    [MapperIgnoreTarget(nameof(Verdict.LazyEvidence))]
+    public static partial Verdict ToVerdict(this StoredVerdict stored);
+
+    public static partial StoredMutes ToStored(this Mutes mutes);
+
+    public static partial Silence ToSilence(StoredSilence stored);
+
+    public static partial Acknowledgement ToAcknowledgement(StoredAcknowledgement stored);
+
+    public static partial MaintenanceWindow ToWindow(StoredMaintenanceWindow stored);
+
+    public static partial IReadOnlyList<StoredMatcher> ToStored(this EquatableArray<Matcher> matchers);
+
+    public static partial EquatableArray<Matcher> ToMatchers(this IReadOnlyList<StoredMatcher> stored);
+
+    public static StoredClusterView ToStored(this ClusterView view) =>
+        new()
+        {
+            System = view.System?.ToString(),
+            Members = [.. view.Members.Select(ToStored)],
+            Evidence = view.Evidence == SupplementaryEvidence.None ? null : ToStored(view.Evidence),
+            DivergedMembers = NullIfEmpty(view.DivergedMembers, ToStored),
+            Aliases = NullIfEmpty(view.Aliases, ToStored),
+        };
+
+    public static ClusterView ToView(this StoredClusterView stored, string cluster, DateTimeOffset at) =>
+        new(
+            cluster,
+            at,
+            stored.System is { } system ? ToSystem(system) : null,
+            [.. stored.Members.Select(ToMember)],
+            stored.Evidence is { } evidence ? ToEvidence(evidence) : SupplementaryEvidence.None,
+            [.. (stored.DivergedMembers ?? []).Select(ToDivergedMember)]
+        )
+        {
+            Aliases = [.. (stored.Aliases ?? []).Select(ToAlias)],
+        };
+
+    public static PrimaryRecommendation ToRecommendation(this StoredPrimaryRecommendation stored) =>
+        stored.Keep is { } keep
+            ? new PrimaryRecommendation.Keep(new(keep), stored.Reason) { Basis = stored.Basis, IsHeld = stored.IsHeld }
+            : new PrimaryRecommendation.Undecidable(stored.Reason, stored.Leaning is { } name ? new(name) : null)
+            {
+                Basis = stored.Basis,
+            };
+
+    static StoredPrimaryRecommendation ToStored(PrimaryRecommendation recommendation) =>
+        recommendation switch
+        {
+            PrimaryRecommendation.Keep keep => new(keep.Instance.Name, keep.Reason, null, keep.Basis, keep.IsHeld),
+            PrimaryRecommendation.Undecidable open => new(null, open.Reason, open.TentativeChoice?.Name, open.Basis),
+            _ => throw new UnreachableException(),
+        };
+
+    [MapProperty(nameof(Acknowledgement.Incident), nameof(Acknowledgement.Incident), Use = nameof(WithoutEvidence))]
+    private static partial StoredAcknowledgement ToStored(Acknowledgement acknowledgement);
+
+    [MapProperty(nameof(side.IsFenced), nameof(side.IsFenced), Use = nameof(NullIfFalse))]
+    private static partial StoredSplitSide ToStored(SplitSide side);
+
+    [MapProperty(nameof(counts.LongestPause), nameof(counts.LongestPause), Use = nameof(NullIfZero))]
+    private static partial StoredTransactionCounts ToStored(TransactionCounts counts);
+
+    [MapNestedProperties(nameof(Member.Instance))]
+    [MapProperty(nameof(Member.Id), nameof(StoredMember.Name))]
+    private static partial StoredMember ToStored(Member member);
+
+    static Member ToMember(StoredMember stored)
+    {
+        var id = new InstanceId(stored.Name);
+        return new(
+            new Instance(id, stored.Host, stored.Port),
+            stored.Newest is { } newest ? new Observation(id, newest.At, newest.Took, ToOutcome(newest)) : null,
+            stored.LastKnown is { } lastKnown ? ToState(lastKnown, id) : null
+        );
+    }
+
+    [MapProperty(nameof(Observation.Outcome), nameof(StoredObservation.Detail), Use = nameof(DetailOf))]
+    private static partial StoredObservation ToStored(Observation observation);
+
+    static ProbeOutcome ToOutcome(StoredObservation stored) =>
+        stored switch
+        {
+            { State: { } state } => new ProbeOutcome.Answered(ToState(state)),
+            { Failure: { } failure } => new ProbeOutcome.Failed(failure, stored.Detail ?? ""),
+            _ => throw new FormatException("an observation has neither a state nor a failure"),
+        };
+
+    [MapProperty(nameof(state.ClusterName), nameof(state.ClusterName), Use = nameof(NullIfBlank))]
+    [MapProperty(
+        nameof(state.SynchronousStandbyNames),
+        nameof(state.SynchronousStandbyNames),
+        Use = nameof(NullIfBlank)
+    )]
+    private static partial StoredServerState ToStored(ServerState state);
+
+    [MapperIgnoreTarget(nameof(ServerState.Sessions))]
+    [MapperIgnoreTarget(nameof(ServerState.Setup))]
+    private static partial ServerState ToState(StoredServerState stored);
+
+    [MapPropertyFromSource(nameof(LastKnownState.Awaits), Use = nameof(ToAwaited))]
+    [MapperIgnoreTarget(nameof(LastKnownState.SameServerAs))]
+    private static partial LastKnownState ToState(StoredLastKnownState stored, InstanceId instance);
+
+    private static partial StoredSupplementaryEvidence ToStored(SupplementaryEvidence evidence);
+
+    private static partial SupplementaryEvidence ToEvidence(StoredSupplementaryEvidence stored);
+
+    [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
+    [MapperIgnoreTarget(nameof(ManagerReport.HasNeverAnswered))]
+    [MapperIgnoreTarget(nameof(ManagerReport.Promotion))]
+    private static partial ManagerReport ToReport(StoredManagerReport stored);
+
+    [MapperIgnoreTarget(nameof(ReportedMember.Priority))]
+    [MapperIgnoreTarget(nameof(ReportedMember.IsSynchronous))]
+    [MapperIgnoreTarget(nameof(ReportedMember.IsUnbalanced))]
+    private static partial ReportedMember ToMember(StoredReportedMember stored);
+
+    private static partial StoredDivergedMember ToStored(DivergedMember diverged);
+
+    private static partial DivergedMember ToDivergedMember(StoredDivergedMember stored);
+
+    private static partial StoredAlias ToStored(ServerAlias alias);
+
+    private static partial ServerAlias ToAlias(StoredAlias stored);
+
+    private static partial StoredStandby ToStored(StandbyLink link);
+
+    static IReadOnlyList<StoredStandby>? ToStored(EquatableArray<StandbyLink> links) => NullIfEmpty(links, ToStored);
+
+    static IReadOnlyList<StoredMissingPrivilege>? ToStored(EquatableArray<MissingPrivilege> missing) =>
+        NullIfEmpty(missing, one => new StoredMissingPrivilege(one.Description, one.Grant));
+
+    static IReadOnlyList<string>? ToStored(EquatableArray<string> texts) => NullIfEmpty(texts, text => text);
+
+    static Lsn ToLsn(string text) => Lsn.Parse(text);
+
+    static SystemIdentifier ToSystem(string text) => new(StoredNumber.Read(text));
+
+    static uint ToStored(TimelineId timeline) => timeline.Value;
+
+    static long ToStored(TimeSpan duration) => duration.Ticks;
+
+    static string ToStored(VerdictCode code) => code.Slug;
+
+    static VerdictCode ToCode(string slug) =>
+        VerdictCodes.FromSlug(slug) ?? throw new FormatException($"'{slug}' is not a verdict");
+
+    static string ToStored(SubKind kind) => kind.Slug;
+
+    static SubKind ToSubKind(string slug) =>
+        SubKinds.FromSlug(slug) ?? throw new FormatException($"'{slug}' is not a kind of verdict");
+
+    static string? SituationOf(StoredVerdict stored) => stored.FindSituation();
+
+    static string? DetailOf(ProbeOutcome outcome) => (outcome as ProbeOutcome.Failed)?.Detail;
+
+    static AwaitedWal? ToAwaited(StoredLastKnownState stored) =>
+        stored is { AwaitsAfter: { } after, AwaitsSince: { } since } ? new(Lsn.Parse(after), since) : null;
+
+    [UserMapping(Default = false)]
+    static StoredIncident WithoutEvidence(Incident incident) =>
+        ToStored(incident with { Verdict = incident.Verdict with { Evidence = [] } });
+
+    [UserMapping(Default = false)]
+    static string? NullIfBlank(string text) => text.Length == 0 ? null : text;
+
+    [UserMapping(Default = false)]
+    static bool? NullIfFalse(bool value) => value ? true : null;
+
+    [UserMapping(Default = false)]
+    static TimeSpan? NullIfZero(TimeSpan duration) => duration == TimeSpan.Zero ? null : duration;
+
+    static IReadOnlyList<TStored>? NullIfEmpty<T, TStored>(EquatableArray<T> items, Func<T, TStored> convert)
+        where T : IEquatable<T> => items.Count == 0 ? null : [.. items.Select(convert)];
+}
