@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Topology;
@@ -169,22 +168,12 @@ internal sealed record ComparisonReport(
             pair.One.Name,
             pair.Other.Name,
             pair.At,
-            Word(pair.Relation),
+            pair.Relation.Word,
             pair.Fork?.ToString(),
             pair.From?.ToString(),
             pair.To?.ToString(),
             pair.UnknownReason
         );
-
-    static string Word(WalRelation kinship) =>
-        kinship switch
-        {
-            WalRelation.Unknown => "unknown",
-            WalRelation.Same => "same",
-            WalRelation.Forked => "forked",
-            WalRelation.Apart => "apart",
-            _ => throw new UnreachableException(),
-        };
 }
 
 /// <summary>The divergence of two primaries.</summary>

@@ -74,7 +74,7 @@ internal sealed record DeliveryReport
             Id = record.Id,
             Incident = record.Incident,
             Cluster = record.Cluster,
-            Event = record.Kind.ToString().ToLowerInvariant(),
+            Event = record.Kind.Word,
             Receiver = record.Receiver,
             State = record.State,
             CreatedAt = record.CreatedAt,

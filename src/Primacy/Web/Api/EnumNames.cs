@@ -1,122 +1,27 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.Json;
 using Primacy.Analysis;
-using Primacy.Explaining;
-using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Timelines;
-using Primacy.Topology;
 
 namespace Primacy.Web.Api;
 
 /// <summary>
-/// API spelling of enumerations. Written out, so that renaming a member in the code cannot change the API by accident.
+/// API spelling of enumerations: NotVerified is "not-verified". A test lists all words, so that renaming a member in
+/// the code cannot change the API by accident.
 /// </summary>
 internal static class EnumNames
 {
-    extension(Severity severity)
+    extension<T>(T value)
+        where T : struct, Enum
     {
-        public string Word =>
-            severity switch
-            {
-                Severity.None => "none",
-                Severity.Info => "info",
-                Severity.Warning => "warning",
-                Severity.Critical => "critical",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(ServerRole role)
-    {
-        public string Word => role is ServerRole.Primary ? "primary" : "standby";
-    }
-
-    extension(IncidentPhase phase)
-    {
-        public string Word =>
-            phase switch
-            {
-                IncidentPhase.Pending => "pending",
-                IncidentPhase.Firing => "firing",
-                IncidentPhase.Resolved => "resolved",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(DivergenceState state)
-    {
-        public string Word =>
-            state switch
-            {
-                DivergenceState.Unknown => "unknown",
-                DivergenceState.Overlap => "overlap",
-                DivergenceState.Diverged => "diverged",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(ForkProof proof)
-    {
-        public string Word =>
-            proof switch
-            {
-                ForkProof.None => "none",
-                ForkProof.RecoveryEnd => "recovery-end",
-                ForkProof.History => "history",
-                ForkProof.Wal => "wal",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(VoteWeight weight)
-    {
-        public string Word =>
-            weight switch
-            {
-                VoteWeight.Hint => "hint",
-                VoteWeight.Member => "member",
-                VoteWeight.Quorum => "quorum",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(ExplanationMark mark)
-    {
-        public string Word =>
-            mark switch
-            {
-                ExplanationMark.Plain => "plain",
-                ExplanationMark.Good => "good",
-                ExplanationMark.Doubtful => "doubtful",
-                ExplanationMark.Grave => "grave",
-                _ => throw new UnreachableException(),
-            };
-    }
-
-    extension(MutePhase phase)
-    {
-        public string Word =>
-            phase switch
-            {
-                MutePhase.Pending => "pending",
-                MutePhase.Active => "active",
-                MutePhase.Expired => "expired",
-                _ => throw new UnreachableException(),
-            };
+        public string Word => Words<T>.All[value];
     }
 
     extension(MuteKind kind)
     {
-        public string Word =>
-            kind switch
-            {
-                MuteKind.Silence => "silence",
-                MuteKind.Acknowledgement => "acknowledgement",
-                MuteKind.Maintenance => "maintenance",
-                MuteKind.OtherReplica => "turn",
-                _ => throw new UnreachableException(),
-            };
+        public string Word => kind is MuteKind.OtherReplica ? "turn" : Words<MuteKind>.All[kind];
     }
 
     extension(TimelineEntryKind kind)
@@ -151,4 +56,11 @@ internal static class EnumNames
             null => (null, null),
             _ => throw new UnreachableException(),
         };
+
+    static class Words<T>
+        where T : struct, Enum
+    {
+        public static readonly Dictionary<T, string> All = Enum.GetValues<T>()
+            .ToDictionary(value => value, value => JsonNamingPolicy.KebabCaseLower.ConvertName(value.ToString()));
+    }
 }

@@ -21,13 +21,7 @@ internal sealed record FailoverReadinessReport(
     {
         var readiness = FailoverReadiness.Of(view);
         return new(
-            readiness.Status switch
-            {
-                ReadinessStatus.Ready => "ready",
-                ReadinessStatus.AtRisk => "at-risk",
-                ReadinessStatus.NotReady => "not-ready",
-                _ => "unknown",
-            },
+            readiness.Status.Word,
             readiness.Summary,
             readiness.IsRewindable,
             [.. readiness.Candidates.Select(FailoverCandidateReport.From)],

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Primacy.Repair;
 
 namespace Primacy.Web.Api;
@@ -44,7 +43,7 @@ internal sealed record PlanReport
             Divergence = divergence,
             Cluster = shown.Cluster,
             At = shown.At,
-            Mode = Word(shown.Mode),
+            Mode = shown.Mode.Word,
             Hash = shown.Hash,
             Objection = shown.Objection,
             Plan = shown.Plan is { } plan ? PlanContentReport.From(plan) : null,
@@ -52,17 +51,6 @@ internal sealed record PlanReport
                 ? [.. refused.Refusals.Select(RefusalReport.From)]
                 : [],
             Run = shown.Run is { } run ? RunReport.From(run) : null,
-        };
-
-    static string Word(RepairMode mode) =>
-        mode switch
-        {
-            RepairMode.Observe => "observe",
-            RepairMode.Propose => "propose",
-            RepairMode.Protect => "protect",
-            RepairMode.Fence => "fence",
-            RepairMode.Rejoin => "rejoin",
-            _ => throw new UnreachableException(),
         };
 }
 
@@ -205,23 +193,12 @@ internal sealed record RunReport
             Stop = run.Loser,
             ApprovedBy = run.Actor.Name,
             Reason = run.Reason,
-            State = Word(run.State),
+            State = run.State.Word,
             StartedAt = run.StartedAt,
             EndedAt = run.EndedAt,
             Outcome = run.Outcome,
             Steps = [.. run.Steps.Select(RunStepReport.From)],
             Remains = run.IsVerifying ? run.RemainingWork : [],
-        };
-
-    public static string Word(RepairRunState state) =>
-        state switch
-        {
-            RepairRunState.Running => "running",
-            RepairRunState.Verified => "verified",
-            RepairRunState.NotVerified => "not-verified",
-            RepairRunState.Stopped => "stopped",
-            RepairRunState.Interrupted => "interrupted",
-            _ => throw new UnreachableException(),
         };
 }
 
@@ -243,15 +220,5 @@ internal sealed record RunStepReport(
 )
 {
     public static RunStepReport From(RepairRunStep step) =>
-        new(step.Slug, step.Method, step.Action, Word(step.State), step.BegunAt, step.EndedAt, step.Outcome);
-
-    static string Word(RepairStepState state) =>
-        state switch
-        {
-            RepairStepState.Waiting => "waiting",
-            RepairStepState.Begun => "begun",
-            RepairStepState.Done => "done",
-            RepairStepState.Failed => "failed",
-            _ => throw new UnreachableException(),
-        };
+        new(step.Slug, step.Method, step.Action, step.State.Word, step.BegunAt, step.EndedAt, step.Outcome);
 }

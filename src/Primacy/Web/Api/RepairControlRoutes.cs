@@ -80,7 +80,7 @@ internal sealed record AutomationReport(string State, string Summary)
     public static AutomationReport? From(AutomationStatus? status) =>
         status is null
             ? null
-            : new(status.State.ToString().ToLowerInvariant(), status.Summary)
+            : new(status.State.Word, status.Summary)
             {
                 Objections =
                 [

@@ -152,7 +152,7 @@ internal sealed record RepairRunSummary
         {
             Title =
                 $"Repair started by {PageText.Name(run.Actor.Name)} at {run.StartedAt:yyyy-MM-dd HH:mm:ss} UTC: "
-                + $"stop {PageText.Name(run.Loser)}, keep {PageText.Name(run.Keep)} ({RunReport.Word(run.State)})",
+                + $"stop {PageText.Name(run.Loser)}, keep {PageText.Name(run.Keep)} ({run.State.Word})",
             Tone = run.State switch
             {
                 RepairRunState.Running => "plain",
