@@ -1,12 +1,10 @@
 namespace Primacy.Metrics.Collectors;
 
-/// <summary>
-/// The built-in collectors in the order in which they run and appear: those that postgres_exporter enables by default,
-/// those that it runs without a collector name, and its optional ones.
-/// </summary>
+/// <summary>The built-in collectors in the order in which they run and appear.</summary>
 internal static class BuiltInCollectors
 {
-    public static IReadOnlyList<ICollector> All { get; } =
+    /// <summary>The collectors that postgres_exporter enables by default, or runs without a collector name.</summary>
+    public static IReadOnlyList<ICollector> Default { get; } =
     [
         new DatabaseCollector(),
         new LocksCollector(),
@@ -26,6 +24,11 @@ internal static class BuiltInCollectors
         new StatDatabaseConflictsCollector(),
         new StatReplicationCollector(),
         new ReplicationSlotsCollector(),
+    ];
+
+    public static IReadOnlyList<ICollector> All { get; } =
+    [
+        .. Default,
         new BuffercacheSummaryCollector(),
         new DatabaseWraparoundCollector(),
         new LongRunningTransactionsCollector(),

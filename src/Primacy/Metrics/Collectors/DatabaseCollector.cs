@@ -29,8 +29,6 @@ internal sealed class DatabaseCollector : ICollector
 
     public string Name => "database";
 
-    public bool IsOnByDefault => true;
-
     public IReadOnlyList<MetricFamily> Families => [_size, _limit];
 
     public void Collect(CollectorContext context) =>
@@ -64,7 +62,4 @@ internal sealed class DatabaseWraparoundCollector()
             "Age of the oldest multixact ID, in multixacts (not seconds).",
             "mxid_age(datminmxid)"
         )
-    )
-{
-    public override bool IsOnByDefault => false;
-}
+    );

@@ -5,7 +5,7 @@ namespace Primacy.Metrics.Collectors;
 /// <summary>
 /// Reads one kind of statistics from a server and exports them as metrics. Stateless with regard to servers: one
 /// instance serves all of them. To add one, implement it in this folder and register it in <see
-/// cref="BuiltInCollectors.All"/>.
+/// cref="BuiltInCollectors"/>.
 /// </summary>
 internal interface ICollector
 {
@@ -14,9 +14,6 @@ internal interface ICollector
 
     /// <summary>The name in log messages.</summary>
     string Title => $"the collector {Name}";
-
-    /// <summary>True if it runs unless the configuration disables it.</summary>
-    bool IsOnByDefault { get; }
 
     /// <summary>The metric families that it may export. Custom queries cannot use these names.</summary>
     IReadOnlyList<MetricFamily> Families { get; }

@@ -35,8 +35,6 @@ internal sealed class ReplicationSlotCollector : ICollector
 
     public string Name => "replication_slot";
 
-    public bool IsOnByDefault => true;
-
     public IReadOnlyList<MetricFamily> Families => [.. _current, .. _confirmed, .. _active, .. _safe, .. _status];
 
     public void Collect(CollectorContext context) =>

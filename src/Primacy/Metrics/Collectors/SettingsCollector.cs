@@ -26,8 +26,6 @@ internal sealed class SettingsCollector : ICollector
 
     public string Name => "settings";
 
-    public bool IsOnByDefault => true;
-
     public IReadOnlyList<MetricFamily> Families => [];
 
     public string? Prefix => "pg_settings_";

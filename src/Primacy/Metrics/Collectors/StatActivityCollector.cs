@@ -49,10 +49,7 @@ internal sealed class LongRunningTransactionsCollector()
             "Age of the oldest open transaction in seconds (not a timestamp); 0 if there is none.",
             "extract(epoch FROM clock_timestamp() - min(xact_start))"
         )
-    )
-{
-    public override bool IsOnByDefault => false;
-}
+    );
 
 /// <summary>Histogram of the time that sessions have been idle.</summary>
 internal sealed class ProcessIdleCollector : ICollector
@@ -79,8 +76,6 @@ internal sealed class ProcessIdleCollector : ICollector
     );
 
     public string Name => "process_idle";
-
-    public bool IsOnByDefault => false;
 
     public IReadOnlyList<MetricFamily> Families => [_seconds];
 
@@ -117,7 +112,5 @@ internal sealed class StatActivityAutovacuumCollector()
         )
     )
 {
-    public override bool IsOnByDefault => false;
-
     protected override double? WhereNull => null;
 }

@@ -50,8 +50,6 @@ internal sealed class BuffercacheSummaryCollector()
 {
     const string Function = "pg_buffercache_summary()";
 
-    public override bool IsOnByDefault => false;
-
     protected override int Since => 16;
 
     protected override string Complete(string sql, CollectorContext context) =>
@@ -83,7 +81,5 @@ internal sealed class StatCheckpointerCollector()
         Counter("stats_reset_total", "Unix time at which the statistics were last reset.", "stats_reset")
     )
 {
-    public override bool IsOnByDefault => false;
-
     protected override int Since => 17;
 }

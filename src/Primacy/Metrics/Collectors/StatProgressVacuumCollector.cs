@@ -61,8 +61,6 @@ internal sealed class StatProgressVacuumCollector : ICollector
 
     public string Name => "stat_progress_vacuum";
 
-    public bool IsOnByDefault => true;
-
     public IReadOnlyList<MetricFamily> Families => [_phase, .. _numbers];
 
     public void Collect(CollectorContext context)

@@ -87,7 +87,5 @@ internal sealed class StatWalReceiverCollector()
         )
     )
 {
-    public override bool IsOnByDefault => false;
-
     protected override double? WhereNull => null;
 }

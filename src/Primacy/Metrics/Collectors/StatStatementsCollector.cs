@@ -35,8 +35,6 @@ internal sealed class StatStatementsCollector : ICollector
 
     public string Name => "stat_statements";
 
-    public bool IsOnByDefault => false;
-
     public IReadOnlyList<MetricFamily> Families => [.. _numbers, _text];
 
     public void Collect(CollectorContext context)

@@ -43,10 +43,7 @@ internal sealed class StatioUserIndexesCollector()
         [new("schemaname"), new("relname"), new("indexrelname")],
         Counter("idx_blks_read_total", "Blocks of the index read from files.", "idx_blks_read"),
         Counter("idx_blks_hit_total", "Blocks of the index found in shared buffers.", "idx_blks_hit")
-    )
-{
-    public override bool IsOnByDefault => false;
-}
+    );
 
 /// <summary>Block reads and cache hits of each table of the connected database.</summary>
 internal sealed class StatioUserTablesCollector()

@@ -18,10 +18,7 @@ internal sealed class PostmasterCollector()
         "pg_postmaster_start_time() AS start(at)",
         [],
         Gauge("start_time_seconds", "Unix time at which the server started.", "extract(epoch FROM at)")
-    )
-{
-    public override bool IsOnByDefault => false;
-}
+    );
 
 /// <summary>Connection limits of roles.</summary>
 internal sealed class RolesCollector()

@@ -29,8 +29,6 @@ internal abstract class ViewCollector : ICollector
 
     public string Name { get; }
 
-    public virtual bool IsOnByDefault => true;
-
     /// <summary>The first major version that has the view; the collector exports nothing on older ones.</summary>
     protected virtual int Since => 0;
 

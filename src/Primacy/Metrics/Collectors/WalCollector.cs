@@ -39,8 +39,6 @@ internal sealed class XlogLocationCollector : ICollector
 {
     public string Name => "xlog_location";
 
-    public bool IsOnByDefault => false;
-
     public IReadOnlyList<MetricFamily> Families => [];
 
     public void Collect(CollectorContext context) { }

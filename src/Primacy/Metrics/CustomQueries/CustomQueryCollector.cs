@@ -44,8 +44,6 @@ internal sealed class CustomQueryCollector : ICollector
 
     public string Title => $"the query {_query.Name} ({_query.Origin})";
 
-    public bool IsOnByDefault => true;
-
     public TimeSpan CacheDuration => _query.CacheFor;
 
     public bool UsesRolePath => true;

@@ -34,5 +34,6 @@ internal sealed record ScrapePlan(ExporterOptions Options, IReadOnlyList<ICollec
         select (query.Title, conflict.Family, conflict.Owner);
 
     static bool IsOn(ICollector collector, ExporterOptions options) =>
-        options.Collectors.FirstOrDefault(one => one.Name == collector.Name)?.IsOn ?? collector.IsOnByDefault;
+        options.Collectors.FirstOrDefault(one => one.Name == collector.Name)?.IsOn
+        ?? BuiltInCollectors.Default.Contains(collector);
 }

@@ -47,7 +47,7 @@ public sealed class CollectorParityTests
         var findings = new List<string>();
         var compared = new HashSet<string>();
         foreach (
-            var only in BuiltInCollectors.All.Where(one => !one.IsOnByDefault).Select(one => one.Name).Prepend(null)
+            var only in BuiltInCollectors.All.Except(BuiltInCollectors.Default).Select(one => one.Name).Prepend(null)
         )
         {
             lab.Configure(only);
@@ -66,7 +66,7 @@ public sealed class CollectorParityTests
     [Fact]
     public void Default_collectors_are_those_of_postgres_exporter()
     {
-        var ours = BuiltInCollectors.All.Where(one => one.IsOnByDefault).Select(one => one.Name).Except(Nameless);
+        var ours = BuiltInCollectors.Default.Select(one => one.Name).Except(Nameless);
         Assert.Equal(PostgresExporter.OnByDefault.Order(), ours.Order());
     }
 
@@ -76,12 +76,14 @@ public sealed class CollectorParityTests
         var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "prometheus.md"));
         Repository.AssertNone([
             .. BuiltInCollectors
-                .All.Where(one => !page.Contains($"| `{one.Name}` | {(one.IsOnByDefault ? "on" : "off")} |"))
+                .All.Where(one => !page.Contains($"| `{one.Name}` | {DefaultOf(one)} |"))
                 .Select(one => $"the collector {one.Name} or its default is missing"),
             .. KnownDifference
                 .All.Where(one => !page.Contains($"`{one.Name}`"))
                 .Select(one => $"the difference {one.Name} is missing"),
         ]);
+
+        static string DefaultOf(ICollector one) => BuiltInCollectors.Default.Contains(one) ? "on" : "off";
     }
 
     /// <summary>
