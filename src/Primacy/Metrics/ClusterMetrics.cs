@@ -8,39 +8,42 @@ using Primacy.Topology;
 namespace Primacy.Metrics;
 
 /// <summary>Exports metrics of each cluster.</summary>
-internal static class ClusterMetrics
+internal sealed class ClusterMetrics(
+    ExpositionWriter writer,
+    ImmutableSortedDictionary<string, ClusterSnapshot> clusters
+)
 {
-    public static void Write(ExpositionWriter writer, ImmutableSortedDictionary<string, ClusterSnapshot> clusters)
+    public void Write()
     {
         writer.Gauge(
             "primacy_cluster_primaries",
             "Members that respond as a primary. Any value other than 1 needs attention."
         );
-        Each(clusters, s => s.View.Primaries.Count, writer);
+        Each(s => s.View.Primaries.Count);
         writer.Gauge("primacy_cluster_members", "Declared members.");
-        Each(clusters, s => s.View.Members.Count, writer);
+        Each(s => s.View.Members.Count);
         writer.Gauge(
             "primacy_cluster_members_unseen",
             "Members that neither respond nor are proven to be down. Their role is unknown."
         );
-        Each(clusters, s => s.View.Unreachable.Count, writer);
-        Verdicts(clusters, writer);
-        Diverged(clusters, writer);
-        Incidents(clusters, writer);
+        Each(s => s.View.Unreachable.Count);
+        Verdicts();
+        Diverged();
+        Incidents();
         writer.Gauge("primacy_last_cycle_timestamp_seconds", "Unix time at which the last check of the cluster ended.");
-        Each(clusters, s => (s.At - DateTimeOffset.UnixEpoch).TotalSeconds, writer);
+        Each(s => (s.At - DateTimeOffset.UnixEpoch).TotalSeconds);
         writer.Gauge(
             "primacy_cycle_duration_seconds",
             "Duration of the last check, including the second read that confirms a split."
         );
-        Each(clusters, s => s.Duration.TotalSeconds, writer);
+        Each(s => s.Duration.TotalSeconds);
         writer.Gauge(
             "primacy_cluster_attention",
             "1 while the cluster is checked more often because of a recent change."
         );
-        Each(clusters, s => s.AttentionInterval is null ? 0 : 1, writer);
+        Each(s => s.AttentionInterval is null ? 0 : 1);
         writer.Counter("primacy_cycles_total", "Checks of the cluster since the process started.");
-        Each(clusters, s => s.Cycle, writer);
+        Each(s => s.Cycle);
         writer.Gauge(
             "primacy_journal_healthy",
             "1 while the journal is writable. At 0, a restart loses the latest state."
@@ -48,7 +51,7 @@ internal static class ClusterMetrics
         writer.Sample(clusters.Values.All(s => s.JournalError is null));
     }
 
-    static void Verdicts(ImmutableSortedDictionary<string, ClusterSnapshot> clusters, ExpositionWriter writer)
+    void Verdicts()
     {
         writer.Gauge("primacy_cluster_verdict", "1 for each verdict that currently applies, 0 for all others.");
         foreach (var (cluster, snapshot) in clusters)
@@ -63,7 +66,7 @@ internal static class ClusterMetrics
         }
     }
 
-    static void Diverged(ImmutableSortedDictionary<string, ClusterSnapshot> clusters, ExpositionWriter writer)
+    void Diverged()
     {
         writer.Gauge(
             "primacy_cluster_diverged_bytes",
@@ -82,7 +85,7 @@ internal static class ClusterMetrics
         }
     }
 
-    static void Incidents(ImmutableSortedDictionary<string, ClusterSnapshot> clusters, ExpositionWriter writer)
+    void Incidents()
     {
         writer.Gauge("primacy_cluster_incidents", "Open incidents by phase.");
         foreach (var (cluster, snapshot) in clusters)
@@ -93,11 +96,7 @@ internal static class ClusterMetrics
         }
     }
 
-    static void Each<T>(
-        ImmutableSortedDictionary<string, ClusterSnapshot> clusters,
-        Func<ClusterSnapshot, T> value,
-        ExpositionWriter writer
-    )
+    void Each<T>(Func<ClusterSnapshot, T> value)
         where T : IUtf8SpanFormattable
     {
         foreach (var (cluster, snapshot) in clusters)
@@ -106,11 +105,11 @@ internal static class ClusterMetrics
 }
 
 /// <summary>Exports metrics of current splits. Unknown values are absent, never zero.</summary>
-internal static class SplitMetrics
+internal sealed class SplitMetrics(ExpositionWriter writer, ImmutableSortedDictionary<string, ClusterSnapshot> clusters)
 {
-    public static void Write(ExpositionWriter writer, ImmutableSortedDictionary<string, ClusterSnapshot> clusters)
+    public void Write()
     {
-        SubKinds(clusters, writer);
+        SubKinds();
         writer.Gauge("primacy_split_seconds", "Time since two primaries were first observed.");
         foreach (var (cluster, snapshot) in clusters)
         {
@@ -121,31 +120,24 @@ internal static class SplitMetrics
             "primacy_branch_bytes",
             "WAL that a primary wrote after the fork; a lower bound unless primacy_branch_exact is 1."
         );
-        Each(clusters, side => side.Bytes, writer);
+        Each(side => side.Bytes);
         writer.Gauge("primacy_branch_exact", "1 if the position of the fork is exact, 0 if it is a bound.");
-        Each<int>(
-            clusters,
-            side =>
-                side.Bytes is null ? null
-                : side.IsExact ? 1
-                : 0,
-            writer
-        );
+        Each<int>(side => side.Bytes is null ? null : (side.IsExact ? 1 : 0));
         writer.Gauge("primacy_branch_commits", "Transactions that a primary committed after the fork.");
-        Each(clusters, side => side.Commits, writer);
+        Each(side => side.Commits);
         writer.Gauge(
             "primacy_branch_client_commits",
             "Transactions of clients that a primary committed after the fork."
         );
-        Each(clusters, side => side.ClientCommits, writer);
+        Each(side => side.ClientCommits);
         writer.Gauge(
             "primacy_branch_nothing_lost",
             "1 if it is proven that discarding this primary loses no transaction of a client."
         );
-        Each<int>(clusters, side => side.NothingLost ? 1 : 0, writer);
+        Each<int>(side => side.NothingLost ? 1 : 0);
     }
 
-    static void SubKinds(ImmutableSortedDictionary<string, ClusterSnapshot> clusters, ExpositionWriter writer)
+    void SubKinds()
     {
         writer.Gauge(
             "primacy_cluster_sub_kind",
@@ -167,11 +159,7 @@ internal static class SplitMetrics
         }
     }
 
-    static void Each<T>(
-        ImmutableSortedDictionary<string, ClusterSnapshot> clusters,
-        Func<SplitSide, T?> value,
-        ExpositionWriter writer
-    )
+    void Each<T>(Func<SplitSide, T?> value)
         where T : struct, IUtf8SpanFormattable
     {
         foreach (var (cluster, snapshot) in clusters)
@@ -189,16 +177,15 @@ internal static class SplitMetrics
 /// Exports metrics of the evidence beyond probes: the primary that each HA manager reports, and the age of all
 /// evidence.
 /// </summary>
-internal static class EvidenceMetrics
+internal sealed class EvidenceMetrics(
+    ExpositionWriter writer,
+    ImmutableSortedDictionary<string, ClusterSnapshot> clusters
+)
 {
-    public static void Write(
-        ExpositionWriter writer,
-        ImmutableSortedDictionary<string, ClusterSnapshot> clusters,
-        DateTimeOffset now
-    )
+    public void Write(DateTimeOffset now)
     {
         writer.Gauge("primacy_manager_up", "1 if the HA manager responded to the latest request.");
-        foreach (var (cluster, report) in Reports(clusters))
+        foreach (var (cluster, report) in Reports())
             writer.Sample(
                 report.Error is null,
                 ("cluster", cluster),
@@ -209,7 +196,7 @@ internal static class EvidenceMetrics
             "primacy_manager_primary",
             "Always 1; the label server has the primary that the HA manager reports."
         );
-        foreach (var (cluster, report) in Reports(clusters))
+        foreach (var (cluster, report) in Reports())
         {
             foreach (var member in report.Members.Where(m => m.Role is ServerRole.Primary))
                 writer.Sample(
@@ -241,7 +228,6 @@ internal static class EvidenceMetrics
         }
     }
 
-    static IEnumerable<(string Cluster, ManagerReport Claim)> Reports(
-        ImmutableSortedDictionary<string, ClusterSnapshot> clusters
-    ) => clusters.SelectMany(pair => pair.Value.View.Evidence.ManagerReports.Select(report => (pair.Key, report)));
+    IEnumerable<(string Cluster, ManagerReport Report)> Reports() =>
+        clusters.SelectMany(pair => pair.Value.View.Evidence.ManagerReports.Select(report => (pair.Key, report)));
 }

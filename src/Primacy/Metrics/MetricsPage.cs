@@ -19,10 +19,10 @@ internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, Tim
         var clusters = feed.Newest;
         var now = time.GetUtcNow();
         InstanceMetrics.Write(writer, clusters, now);
-        ClusterMetrics.Write(writer, clusters);
-        SplitMetrics.Write(writer, clusters);
+        new ClusterMetrics(writer, clusters).Write();
+        new SplitMetrics(writer, clusters).Write();
         FailoverMetrics.Write(writer, clusters.Values);
-        EvidenceMetrics.Write(writer, clusters, now);
+        new EvidenceMetrics(writer, clusters).Write(now);
         readings.Write(writer);
         ProcessMetrics.Write(writer);
     }
@@ -107,7 +107,7 @@ internal static class ScrapedMetrics
 
     static void Write(ExpositionWriter writer, MetricFamily family, SampleBatch batch, ref int position)
     {
-        if (position < batch.Families.Length && IsSame(batch.Families[position], family))
+        if (position < batch.Shape.Families.Length && IsSame(batch.Shape.Families[position], family))
             writer.Samples(batch, position++);
     }
 
@@ -117,7 +117,7 @@ internal static class ScrapedMetrics
         MetricFamily? next = null;
         for (var i = 0; i < batches.Length; i++)
         {
-            var families = batches[i].Families;
+            var families = batches[i].Shape.Families;
             if (positions[i] == families.Length)
                 continue;
             var candidate = families[positions[i]];

@@ -130,10 +130,10 @@ public sealed class MetricsPageTests : IDisposable
         Written(writer =>
         {
             InstanceMetrics.Write(writer, _feed.Newest, Snapshots.Start.AddSeconds(1));
-            ClusterMetrics.Write(writer, _feed.Newest);
-            SplitMetrics.Write(writer, _feed.Newest);
+            new ClusterMetrics(writer, _feed.Newest).Write();
+            new SplitMetrics(writer, _feed.Newest).Write();
             FailoverMetrics.Write(writer, _feed.Newest.Values);
-            EvidenceMetrics.Write(writer, _feed.Newest, Snapshots.Start.AddSeconds(1));
+            new EvidenceMetrics(writer, _feed.Newest).Write(Snapshots.Start.AddSeconds(1));
         });
 
     string Whole()

@@ -87,12 +87,12 @@ internal sealed class ExpositionWriter(IBufferWriter<byte> output, ExpositionFor
     /// <summary>Writes the samples of one family of a batch, which must have been started.</summary>
     public void Samples(SampleBatch batch, int family)
     {
-        var isAsItIs = format.AllowsUtf8 || (batch.Families[family].HasLegacyNames && format.KeepsLegacyNames);
-        var forms = batch.Forms(family);
+        var isAsItIs = format.AllowsUtf8 || (batch.Shape.Families[family].HasLegacyNames && format.KeepsLegacyNames);
+        var forms = batch.Shape.Forms(family);
         var values = batch.Values(family);
         for (var i = 0; i < forms.Length; i++)
         {
-            var labels = batch.Labels(forms[i]);
+            var labels = batch.Shape.Labels(forms[i]);
             WriteSample(forms[i], values[i], isAsItIs ? labels : LabelText.EscapeNames(labels, format.Escaping));
         }
     }

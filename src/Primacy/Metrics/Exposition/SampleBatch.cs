@@ -12,16 +12,8 @@ internal sealed class SampleBatch(SeriesLayout shape, double[] values)
 
     public ReadOnlySpan<MetricFamily> Families => shape.Families;
 
-    /// <summary>Returns the series of a family; <see cref="Values"/> returns their values in the same order.</summary>
-    public ReadOnlySpan<SeriesEntry> Forms(int family) => shape.Forms(family);
-
+    /// <summary>Returns the values of a family, in the order of its series.</summary>
     public ReadOnlySpan<double> Values(int family) => values.AsSpan(shape.Range(family));
-
-    public ReadOnlySpan<byte> Labels(in SeriesEntry form) => shape.Labels(form);
-
-    public double Value(int place) => values[place];
-
-    public int Count => values.Length;
 }
 
 /// <summary>
