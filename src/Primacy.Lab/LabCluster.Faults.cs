@@ -28,14 +28,6 @@ internal sealed partial class LabCluster
     public Task StopAsync(int number, CancellationToken cancellationToken = default) =>
         ChangeServerAsync(Answering(number), server => server.StopAsync(cancellationToken), cancellationToken);
 
-    /// <summary>Starts a smart shutdown without waiting for it: existing sessions can still commit.</summary>
-    public void BeginSmartShutdown(int number) => Answering(number).Processes.BeginSmartShutdown();
-
-    /// <summary>
-    /// Suspends only the postmaster: it accepts neither connections nor a shutdown, but existing sessions continue.
-    /// </summary>
-    public void FreezePostmaster(int number) => Running(number).Processes.FreezePostmaster();
-
     /// <summary>Starts a server in its former role.</summary>
     public Task StartAsync(int number, CancellationToken cancellationToken = default)
     {
@@ -89,7 +81,7 @@ internal sealed partial class LabCluster
         await _network.RefreshAsync(cancellationToken);
     }
 
-    PostgresServer Running(int number)
+    public PostgresServer Running(int number)
     {
         var server = ServerOf(number);
         return server.Processes.AreRunning
@@ -97,7 +89,7 @@ internal sealed partial class LabCluster
             : throw new LabException($"{server.Instance.Name} is stopped. Start it with: primacy lab start {number}");
     }
 
-    PostgresServer Answering(int number)
+    public PostgresServer Answering(int number)
     {
         var server = Running(number);
         return server.Processes.AreFrozen

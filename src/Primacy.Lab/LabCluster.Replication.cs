@@ -131,7 +131,7 @@ internal sealed partial class LabCluster
             System.IO.Directory.Delete(server.Instance.DataDirectory, recursive: true);
     }
 
-    async Task StreamingAsync(
+    public async Task StreamingAsync(
         PostgresServer primary,
         IReadOnlyList<PostgresServer> standbys,
         CancellationToken cancellationToken
@@ -187,54 +187,8 @@ internal sealed partial class LabCluster
         }
     }
 
-    /// <summary>
-    /// Replaces an instance by a new, empty database cluster, like an image that has lost its volume.
-    /// </summary>
-    public Task InitializeAsync(int number, CancellationToken cancellationToken = default) =>
-        ReplaceAsync(
-            number,
-            async server =>
-            {
-                await server.InitializeAsync(walSegmentMebibytes: null, cancellationToken);
-                ServerConfiguration.Write(server.Instance, _account);
-                await server.StartAsync(cancellationToken);
-                await ExecuteAsync(number, Roles(), cancellationToken);
-            },
-            cancellationToken
-        );
-
-    /// <summary>
-    /// Replaces an instance by a volume snapshot of another one. Neither a backup label nor a signal file shows that it
-    /// is a copy.
-    /// </summary>
-    public Task SnapshotAsync(int number, int source, CancellationToken cancellationToken = default)
-    {
-        var original = Running(source);
-        return ReplaceAsync(
-            number,
-            async server =>
-            {
-                // The source is frozen, so that all files are from the same moment.
-                original.Processes.Freeze();
-                try
-                {
-                    new DataDirectoryCopy(_account, isRunning: false).Copy(
-                        original.Instance.DataDirectory,
-                        server.Instance.DataDirectory
-                    );
-                }
-                finally
-                {
-                    original.Processes.Thaw();
-                }
-                ServerConfiguration.Write(server.Instance, _account);
-                await server.StartAsync(cancellationToken);
-            },
-            cancellationToken
-        );
-    }
-
-    async Task ReplaceAsync(int number, Func<PostgresServer, Task> replace, CancellationToken cancellationToken)
+    /// <summary>Deletes the data of an instance, and lets the caller create and start another server.</summary>
+    public async Task ReplaceAsync(int number, Func<PostgresServer, Task> replace, CancellationToken cancellationToken)
     {
         await _network.ChangeAsync(routes => routes.Release(number), cancellationToken);
         await ChangeServerAsync(
@@ -246,22 +200,5 @@ internal sealed partial class LabCluster
             },
             cancellationToken
         );
-    }
-
-    /// <summary>
-    /// Performs a switchover: stops the old primary, which sends all its WAL first, promotes the new one, and restarts
-    /// the old one as a standby with its existing data.
-    /// </summary>
-    public async Task SwitchoverAsync(int from, int to, CancellationToken cancellationToken = default)
-    {
-        Answering(from);
-        var successor = Answering(to);
-        await StopAsync(from, cancellationToken);
-        await PromoteAsync(to, cancellationToken);
-        var standbys = _servers.Where(server => server != successor).ToList();
-        foreach (var standby in standbys)
-            await FollowAsync(standby.Instance.Number, to, cancellationToken);
-        await StartAsync(from, cancellationToken);
-        await StreamingAsync(successor, standbys, cancellationToken);
     }
 }

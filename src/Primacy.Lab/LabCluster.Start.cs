@@ -134,7 +134,7 @@ internal sealed partial class LabCluster
         MakeStandby(standby, primary);
     }
 
-    string Roles() =>
+    public string Roles() =>
         $"""
             ALTER ROLE {SuperuserRole} PASSWORD '{Password}';
             CREATE ROLE {ServerConfiguration.ReplicationRole} LOGIN REPLICATION PASSWORD '{Password}';

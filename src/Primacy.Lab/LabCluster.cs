@@ -210,7 +210,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
         }
     }
 
-    PostgresServer ServerOf(int number) =>
+    public PostgresServer ServerOf(int number) =>
         _servers.FirstOrDefault(server => server.Instance.Number == number)
         ?? throw new LabException(
             string.Create(

@@ -219,18 +219,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
     /// <summary>Returns the first column of the first row.</summary>
     public Task<T?> QueryAsync<T>(string pod, string sql, CancellationToken cancellation) =>
         DatabaseOf(pod).QueryAsync<T>(sql, cancellation);
-
-    /// <summary>Returns the primary; null unless there is exactly one and all other pods stream from it.</summary>
-    public async Task<string?> OnePrimaryAsync(CancellationToken cancellation)
-    {
-        const string Streaming =
-            "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND flush_lsn IS NOT NULL";
-        return
-            await PrimariesAsync(cancellation) is [var primary]
-            && await QueryAsync<long>(primary, Streaming, cancellation) == Release.Replicas - 1
-            ? primary
-            : null;
-    }
 }
 
 /// <summary>The options of a lab on Kubernetes.</summary>

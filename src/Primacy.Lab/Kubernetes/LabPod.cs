@@ -28,7 +28,7 @@ internal sealed record LabPod(LabPod.MetadataPart Metadata, LabPod.SpecPart Spec
 
     internal sealed record SpecPart(string? NodeName, Container[] Containers, Volume[]? Volumes);
 
-    internal sealed record StatusPart(string PodIP, Condition[]? Conditions, ContainerStatus[] ContainerStatuses);
+    internal sealed record StatusPart(string PodIP, Condition[]? Conditions);
 
     internal sealed record Container(string Name, string? Image, Variable[]? Env);
 
@@ -45,8 +45,6 @@ internal sealed record LabPod(LabPod.MetadataPart Metadata, LabPod.SpecPart Spec
     internal sealed record VolumeClaim(string ClaimName);
 
     internal sealed record Condition(string Type, string Status);
-
-    internal sealed record ContainerStatus(bool Ready, int RestartCount);
 }
 
 [JsonSourceGenerationOptions(

@@ -29,25 +29,14 @@ internal sealed class ServerProcesses(string dataDirectory, TimeProvider time)
     /// <summary>Performs a fast shutdown. Returns true when all processes end before the timeout.</summary>
     public async Task<bool> StopAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (Postmaster is { } postmaster)
-            Send(UnixSignal.FastShutdown, postmaster);
+        SendToPostmaster(UnixSignal.FastShutdown);
         return await GoneAsync(timeout, cancellationToken);
     }
 
-    /// <summary>Starts a smart shutdown, which lasts until all clients have disconnected.</summary>
-    public void BeginSmartShutdown()
+    public void SendToPostmaster(UnixSignal signal)
     {
         if (Postmaster is { } postmaster)
-            Send(UnixSignal.SmartShutdown, postmaster);
-    }
-
-    /// <summary>
-    /// Suspends only the postmaster, which then accepts neither connections nor a shutdown. Existing sessions continue.
-    /// </summary>
-    public void FreezePostmaster()
-    {
-        if (Postmaster is { } postmaster)
-            Send(UnixSignal.Freeze, postmaster);
+            Send(signal, postmaster);
     }
 
     /// <summary>Ends the server immediately, but lets the postmaster remove its shared memory if possible.</summary>

@@ -36,19 +36,15 @@ internal sealed partial class WatchHost : IAsyncDisposable
     WatchHost(WebApplication app, SqliteJournal journal) =>
         (_app, _journal, _stopped) = (app, journal, app.Lifetime.ApplicationStopped);
 
-    public SnapshotFeed Feed => _app.Services.GetRequiredService<SnapshotFeed>();
-
-    public RepairCoordinator Repairs => _app.Services.GetRequiredService<RepairCoordinator>();
-
-    public DivergenceMonitor Divergences => _app.Services.GetRequiredService<DivergenceMonitor>();
+    public IServiceProvider Services => _app.Services;
 
     /// <summary>Reloads the configuration.</summary>
-    public Reload Reload => _app.Services.GetRequiredService<Reload>();
+    public Reload Reload => Services.GetRequiredService<Reload>();
 
     /// <summary>The URL of the web interface, the API and the metrics; null if the service does not listen.</summary>
     public Uri? Address { get; private set; }
 
-    public ILogger<T> Logger<T>() => _app.Services.GetRequiredService<ILogger<T>>();
+    public ILogger<T> Logger<T>() => Services.GetRequiredService<ILogger<T>>();
 
     /// <summary>Completes when the service has stopped.</summary>
     public Task Stopped => _app.WaitForShutdownAsync();
@@ -100,12 +96,12 @@ internal sealed partial class WatchHost : IAsyncDisposable
     /// </summary>
     public void Apply(WatchOptions options)
     {
-        var discovery = _app.Services.GetRequiredService<DiscoveryService>();
+        var discovery = Services.GetRequiredService<DiscoveryService>();
         lock (_lock)
         {
             _configured = options;
-            _app.Services.GetRequiredService<Authenticator>().Use(options.Access);
-            _app.Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
+            Services.GetRequiredService<Authenticator>().Use(options.Access);
+            Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
             discovery.Changed = ApplyDiscovered;
             ApplyClusters(discovery, areReceiversNew: true);
         }
@@ -115,7 +111,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
     /// <summary>Discovered clusters are added and removed in the same way as by a configuration reload.</summary>
     void ApplyDiscovered()
     {
-        var discovery = _app.Services.GetRequiredService<DiscoveryService>();
+        var discovery = Services.GetRequiredService<DiscoveryService>();
         lock (_lock)
         {
             var isNewName = !_discovered.Select(c => c.Key).SequenceEqual(discovery.Clusters.Select(c => c.Key));
@@ -131,10 +127,10 @@ internal sealed partial class WatchHost : IAsyncDisposable
         {
             ApplyReceivers(options);
             // After the outbox, because this re-evaluates notifications held back by the previous windows.
-            _app.Services.GetRequiredService<MuteService>().SetRecurringMaintenance(options.Maintenance);
+            Services.GetRequiredService<MuteService>().SetRecurringMaintenance(options.Maintenance);
         }
-        _app.Services.GetRequiredService<ConfiguredTargets>().Configure(options.Exporter, Targets(options.Clusters));
-        _app.Services.GetRequiredService<ClusterSupervisor>().SetClusters(options.Clusters);
+        Services.GetRequiredService<ConfiguredTargets>().Configure(options.Exporter, Targets(options.Clusters));
+        Services.GetRequiredService<ClusterSupervisor>().SetClusters(options.Clusters);
     }
 
     static WatchOptions WithDiscovered(WatchOptions options, DiscoveryService discovery)
@@ -160,8 +156,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
     /// Marks the custom query files that caused a rejected configuration, so that metrics show them as invalid.
     /// </summary>
     public void MarkInvalidFiles(IReadOnlyList<ConfigurationError> errors) =>
-        _app
-            .Services.GetRequiredService<ConfiguredTargets>()
+        Services
+            .GetRequiredService<ConfiguredTargets>()
             .MarkFailedFiles(file => errors.Any(error => error.Source == file || error.UnreadableFile == file));
 
     public async Task StopAsync() => await _app.StopAsync();
@@ -211,12 +207,12 @@ internal sealed partial class WatchHost : IAsyncDisposable
 
     void ApplyReceivers(WatchOptions options)
     {
-        var outbox = _app.Services.GetRequiredService<Outbox>();
+        var outbox = Services.GetRequiredService<Outbox>();
         var clusters = options.Clusters.ToDictionary(cluster => cluster.Name, cluster => cluster.Labels);
-        outbox.Configure(BuiltInReceivers.With(options, _app.Services), options.Webhooks, clusters, Address);
+        outbox.Configure(BuiltInReceivers.With(options, Services), options.Webhooks, clusters, Address);
         _journal.Routing = outbox.Routing;
         var page = options.Notifications.ExternalUrl ?? Address;
-        _app.Services.GetRequiredService<ReceiverTester>().Use(outbox.Receivers, page);
+        Services.GetRequiredService<ReceiverTester>().Use(outbox.Receivers, page);
     }
 
     async Task ListenAsync(IPEndPoint? endpoint, CancellationToken cancellation)
@@ -317,7 +313,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
     /// </summary>
     Uri GetUrl()
     {
-        var server = _app.Services.GetRequiredService<IServer>();
+        var server = Services.GetRequiredService<IServer>();
         var bound = new Uri(server.Features.Get<IServerAddressesFeature>()!.Addresses.First());
         var isWildcard = bound.Host is "0.0.0.0" or "[::]";
         return isWildcard ? new UriBuilder(bound) { Host = Environment.MachineName }.Uri : bound;

@@ -121,12 +121,6 @@ internal sealed class SqliteJournal : IJournal, IDisposable
             Deliveries.Announce();
     }
 
-    /// <summary>
-    /// Returns incidents of all clusters, newest first: the open ones and, on request, those that have ended.
-    /// </summary>
-    public IReadOnlyList<Incident> Incidents(bool includeResolved, int limit, string? after = null) =>
-        Incidents(new IncidentFilter(includeResolved ? IncidentState.All : IncidentState.Open), limit, after);
-
     /// <summary>Returns the incidents that match a filter, newest first.</summary>
     public IReadOnlyList<Incident> Incidents(IncidentFilter filter, int limit, string? after = null) =>
         _file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Peers;
 using Xunit;
 
 namespace Primacy.Tests.Mechanisms;

@@ -2,6 +2,7 @@ using System.Net.NetworkInformation;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Monitoring;
+using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Tests.Postgres;
 using Primacy.Topology;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Primacy.Lab;
 using Primacy.Monitoring;
+using Primacy.Peers;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
