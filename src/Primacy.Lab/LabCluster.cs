@@ -306,14 +306,8 @@ internal sealed partial class LabCluster : IAsyncDisposable
 }
 
 /// <summary>An error in a lab, with a message for the user: the problem, the place and the solution.</summary>
-internal sealed class LabException : Exception
+internal sealed class LabException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    public LabException(string message)
-        : base(message) { }
-
-    public LabException(string message, Exception inner)
-        : base(message, inner) { }
-
     /// <summary>Another process took a port after it was picked, so a retry with other ports may succeed.</summary>
     public bool IsPortTaken { get; init; }
 }

@@ -27,8 +27,6 @@ internal sealed record PostgresqlHaChart
 
     public int ReconnectIntervalSeconds { get; init; } = 3;
 
-    public int GraceSeconds { get; init; } = 30;
-
     /// <summary>The name of the StatefulSet and of the Secret.</summary>
     public string Name => $"{Release}-postgresql-ha-postgresql";
 
@@ -65,7 +63,7 @@ internal sealed record PostgresqlHaChart
                   "metadata": { "labels": {{Labels(DatabasePart)}} },
                   "spec": {
                     "automountServiceAccountToken": false,
-                    "terminationGracePeriodSeconds": {{GraceSeconds}},
+                    "terminationGracePeriodSeconds": 30,
                     "containers": [{
                       "name": "postgresql",
                       "image": "bitnami/postgresql-repmgr:15",

@@ -43,7 +43,7 @@ internal sealed class RepmgrContainer(
         // Processes may be left over from a node that was killed.
         await Processes.KillAsync(cancellation);
         var found = place.IsIsolated ? null : await _partners.FindPrimaryAsync(cancellation);
-        if (RepmgrRole.Choose(found, _files.WasPrimary, settings) is RepmgrRole.Standby(var upstream))
+        if (settings.ChooseUpstream(found, _files.WasPrimary) is { } upstream)
             await StartStandbyAsync(upstream, cancellation);
         else
             await StartPrimaryAsync(cancellation);
@@ -252,32 +252,4 @@ internal sealed class RepmgrPartners(RepmgrSettings settings, PodAddresses addre
         var node = await database.TryQueryAsync<string>(PrimaryQuery, cancellation);
         return settings.Partners.FirstOrDefault(host => host.Split('.')[0] == node);
     }
-}
-
-/// <summary>The role in which a pod starts, as selected by Bitnami's image.</summary>
-internal abstract record RepmgrRole
-{
-    /// <summary>
-    /// Selects the role like the image, which can cause a split brain: a former primary that finds no other primary
-    /// starts as a primary, even if it could not reach any other pod. See
-    /// https://github.com/bitnami/charts/issues/20998.
-    /// </summary>
-    /// <param name="found">The primary that all responding pods agree on; null for none.</param>
-    /// <param name="wasPrimary">Whether the server was a primary when it last ran.</param>
-    /// <param name="settings">The settings of the container.</param>
-    public static RepmgrRole Choose(string? found, bool wasPrimary, RepmgrSettings settings) =>
-        (found, wasPrimary) switch
-        {
-            ({ } name, _) when name == settings.NetworkName => new Primary(),
-            ({ } name, _) => new Standby(name),
-            (null, true) => new Primary(),
-            (null, false) when settings.BeginsAsPrimary => new Primary(),
-            (null, false) => new Standby(settings.PrimaryHost),
-        };
-
-    /// <summary>Starts with the existing data, or initializes a new database cluster.</summary>
-    internal sealed record Primary : RepmgrRole;
-
-    /// <summary>Clones the upstream and discards the existing data.</summary>
-    internal sealed record Standby(string Upstream) : RepmgrRole;
 }

@@ -190,7 +190,17 @@ internal sealed partial record RepmgrSettings
 
     public int NodeId => FirstId + int.Parse(Ordinal().Match(NodeName).ValueSpan, CultureInfo.InvariantCulture);
 
-    public bool BeginsAsPrimary => PrimaryHost == NetworkName;
+    /// <summary>
+    /// Returns the pod to clone, or null to start as a primary. Like the image, this can cause a split brain: a former
+    /// primary that finds no other primary starts as a primary, even if it could not reach any other pod. See
+    /// https://github.com/bitnami/charts/issues/20998.
+    /// </summary>
+    /// <param name="found">The primary that all responding pods agree on; null for none.</param>
+    public string? ChooseUpstream(string? found, bool wasPrimary)
+    {
+        var primary = found ?? (wasPrimary ? NetworkName : PrimaryHost);
+        return primary == NetworkName ? null : primary;
+    }
 
     public static RepmgrSettings From(IReadOnlyDictionary<string, string> environment)
     {

@@ -152,7 +152,7 @@ internal static class LabRemoval
         IOException? inUse = null;
         var isGone = await Polling.UntilAsync(TryAsync, Timeout, time, cancellationToken);
         if (!isGone)
-            throw new LabException($"Cannot remove '{directory.Path}': {inUse?.Message}", inUse!);
+            throw new LabException($"Cannot remove '{directory.Path}': {inUse?.Message}", inUse);
 
         // A process that was killed during a start may have left a child that still writes to the directory.
         async ValueTask<bool> TryAsync()

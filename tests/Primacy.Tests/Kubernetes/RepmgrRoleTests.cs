@@ -35,8 +35,6 @@ public sealed class RepmgrRoleTests
             }
         );
 
-        var role = RepmgrRole.Choose(found, wasPrimary, settings);
-
-        Assert.Equal(upstream, (role as RepmgrRole.Standby)?.Upstream);
+        Assert.Equal(upstream, settings.ChooseUpstream(found, wasPrimary));
     }
 }
