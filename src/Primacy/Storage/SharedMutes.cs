@@ -50,11 +50,9 @@ internal sealed partial class SharedMutes(MuteService muteService, TimeProvider 
     }
 
     static Mutes Kept(Mutes all, DateTimeOffset now) =>
-        new()
+        MuteLimits.Retained(all, now) with
         {
-            Silences = [.. all.Silences.Where(one => MuteLimits.IsRetained(one.EndsAt, now))],
             Acknowledgements = [.. all.Acknowledgements.Where(one => now - one.Until < EndedAcknowledgementRetention)],
-            Windows = [.. all.Windows.Where(one => MuteLimits.IsRetained(one.Until, now))],
         };
 
     /// <summary>Returns the entries that fit into the annotation, those that end last first.</summary>

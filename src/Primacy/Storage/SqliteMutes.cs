@@ -14,15 +14,6 @@ internal sealed class SqliteMutes(JournalFile file, TimeProvider time) : IMuteSt
 {
     public Mutes Load() => file.Read(MuteRows.Read);
 
-    public void Save(Silence silence, AuditEntry entry) =>
-        SaveWithAudit(entry, connection => MuteRows.Write(connection, silence));
-
-    public void Save(Acknowledgement acknowledgement, AuditEntry entry) =>
-        SaveWithAudit(entry, connection => MuteRows.Write(connection, acknowledgement));
-
-    public void Save(MaintenanceWindow window, AuditEntry entry) =>
-        SaveWithAudit(entry, connection => MuteRows.Write(connection, window));
-
     public void Merge(Mutes changes, IReadOnlyList<AuditEntry> entries) =>
         file.Write(connection =>
         {
@@ -41,14 +32,6 @@ internal sealed class SqliteMutes(JournalFile file, TimeProvider time) : IMuteSt
 
     public IReadOnlyList<AuditEntry> ReadAudit(long? before, int limit) =>
         file.Read(connection => AuditRows.Newest(connection, before, limit));
-
-    void SaveWithAudit(AuditEntry entry, Action<SqliteConnection> write) =>
-        file.Write(connection =>
-        {
-            write(connection);
-            AuditRows.Insert(connection, entry);
-            SqliteDeliveries.Release(connection, time.GetUtcNow());
-        });
 }
 
 /// <summary>Reads and writes silences, acknowledgements and maintenance windows.</summary>

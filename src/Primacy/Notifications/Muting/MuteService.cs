@@ -71,7 +71,7 @@ internal sealed partial class MuteService(
             if (active.Mutes.Silences.Count(one => one.EndsAt > now) >= MuteLimits.ActiveMax)
                 return TooMany<Silence>("silences");
             var entry = new AuditEntry(now, actor, "silence.add", silence.Id, silence.Comment);
-            Save(silence, entry);
+            Save(new() { Silences = [silence] }, entry);
             return new OperationResult<Silence>.Succeeded(silence);
         }
     }
@@ -89,7 +89,7 @@ internal sealed partial class MuteService(
             if (silence.PhaseAt(now) is MutePhase.Expired)
                 return new OperationResult<Silence>.Succeeded(silence);
             var (ended, entry) = (silence.Expired(now), new AuditEntry(now, actor, "silence.expire", id, reason));
-            Save(ended, entry);
+            Save(new() { Silences = [ended] }, entry);
             return new OperationResult<Silence>.Succeeded(ended);
         }
     }
@@ -112,7 +112,8 @@ internal sealed partial class MuteService(
             };
             if (Reject<Acknowledgement>(acknowledgement.Validate(now), until, now) is { } rejected)
                 return rejected;
-            Save(acknowledgement, new AuditEntry(now, actor, "incident.acknowledge", key, reason));
+            var entry = new AuditEntry(now, actor, "incident.acknowledge", key, reason);
+            Save(new() { Acknowledgements = [acknowledgement] }, entry);
             return new OperationResult<Acknowledgement>.Succeeded(acknowledgement);
         }
     }
@@ -133,7 +134,7 @@ internal sealed partial class MuteService(
             foreach (var acknowledgement in all)
             {
                 var entry = new AuditEntry(now, actor, "incident.unacknowledge", key, reason);
-                Save(acknowledgement with { Until = now }, entry);
+                Save(new() { Acknowledgements = [acknowledgement with { Until = now }] }, entry);
             }
             return new OperationResult<Acknowledgement>.Succeeded(all[^1] with { Until = now });
         }
@@ -155,7 +156,10 @@ internal sealed partial class MuteService(
                 return rejected;
             if (active.Mutes.Windows.Count(one => one.Until > now) >= MuteLimits.ActiveMax)
                 return TooMany<MaintenanceWindow>("maintenance windows");
-            Save(window, new AuditEntry(now, actor, "maintenance.plan", window.Id, window.Reason));
+            Save(
+                new() { Windows = [window] },
+                new AuditEntry(now, actor, "maintenance.plan", window.Id, window.Reason)
+            );
             return new OperationResult<MaintenanceWindow>.Succeeded(window);
         }
     }
@@ -175,7 +179,7 @@ internal sealed partial class MuteService(
             if (window.PhaseAt(now) is MutePhase.Expired)
                 return new OperationResult<MaintenanceWindow>.Succeeded(window);
             var ended = window.Ended(now);
-            Save(ended, new AuditEntry(now, actor, "maintenance.end", id, reason));
+            Save(new() { Windows = [ended] }, new AuditEntry(now, actor, "maintenance.end", id, reason));
             return new OperationResult<MaintenanceWindow>.Succeeded(ended);
         }
     }
@@ -232,35 +236,10 @@ internal sealed partial class MuteService(
     static OperationResult<Acknowledgement>.NotFound NoIncident(string key) =>
         new($"There is no incident '{key}'. /api/v1/incidents lists the open ones.");
 
-    void Save(Acknowledgement acknowledgement, AuditEntry entry)
+    void Save(Mutes changed, AuditEntry entry)
     {
-        store.Save(acknowledgement, entry);
-        var now = entry.At;
-        var others = active.Mutes.Acknowledgements.Where(one => one.Incident.Key != acknowledgement.Incident.Key);
-        active.Replace(
-            active.Mutes with
-            {
-                Acknowledgements = [.. others.Where(one => MuteLimits.IsRetained(one.Until, now)), acknowledgement],
-            }
-        );
-        Log(entry);
-    }
-
-    void Save(MaintenanceWindow window, AuditEntry entry)
-    {
-        store.Save(window, entry);
-        var now = entry.At;
-        var others = active.Mutes.Windows.Where(one => one.Id != window.Id && MuteLimits.IsRetained(one.Until, now));
-        active.Replace(active.Mutes with { Windows = [.. others, window] });
-        Log(entry);
-    }
-
-    void Save(Silence silence, AuditEntry entry)
-    {
-        store.Save(silence, entry);
-        var now = entry.At;
-        var others = active.Mutes.Silences.Where(one => one.Id != silence.Id && MuteLimits.IsRetained(one.EndsAt, now));
-        active.Replace(active.Mutes with { Silences = [.. others, silence] });
+        store.Merge(changed, [entry]);
+        active.Replace(MuteLimits.Retained(active.Mutes, entry.At).MergedWith(changed));
         Log(entry);
     }
 
@@ -300,16 +279,7 @@ internal interface IMuteStore
     /// <summary>Returns all stored silences, acknowledgements and maintenance windows.</summary>
     Mutes Load();
 
-    /// <summary>Adds a silence, or replaces the one with the same ID.</summary>
-    void Save(Silence silence, AuditEntry entry);
-
-    /// <summary>Adds an acknowledgement, or replaces the one of the same incident.</summary>
-    void Save(Acknowledgement acknowledgement, AuditEntry entry);
-
-    /// <summary>Adds a maintenance window, or replaces the one with the same ID.</summary>
-    void Save(MaintenanceWindow window, AuditEntry entry);
-
-    /// <summary>Adds or replaces mutes that were changed at another replica.</summary>
+    /// <summary>Adds mutes, or replaces those with the same ID or incident.</summary>
     void Merge(Mutes newer, IReadOnlyList<AuditEntry> entries);
 
     /// <summary>Adds an audit entry for an operation that changes no mute, such as a reload.</summary>
@@ -336,7 +306,13 @@ internal static class MuteLimits
     /// <summary>Retention of expired mutes.</summary>
     static readonly TimeSpan Retention = TimeSpan.FromDays(90);
 
-    public static bool IsRetained(DateTimeOffset end, DateTimeOffset now) => now - end < Retention;
+    public static Mutes Retained(Mutes all, DateTimeOffset now) =>
+        all with
+        {
+            Silences = [.. all.Silences.Where(one => now - one.EndsAt < Retention)],
+            Acknowledgements = [.. all.Acknowledgements.Where(one => now - one.Until < Retention)],
+            Windows = [.. all.Windows.Where(one => now - one.Until < Retention)],
+        };
 
     /// <summary>Returns an error if a mute would end too late.</summary>
     public static string? FindError(DateTimeOffset until, DateTimeOffset now) =>
