@@ -1,6 +1,5 @@
 using System.Globalization;
 using Npgsql;
-using Primacy.Lab.Networking;
 using Primacy.Lab.Registry;
 using Primacy.Lab.Servers;
 

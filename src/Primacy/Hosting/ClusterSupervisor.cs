@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using Microsoft.Extensions.Hosting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 

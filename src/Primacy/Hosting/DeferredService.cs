@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Hosting;
-
 namespace Primacy.Hosting;
 
 /// <summary>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Microsoft.Extensions.Hosting;
 using Primacy.Evidence;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;

@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using Microsoft.Extensions.Hosting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Automation;

@@ -12,7 +12,6 @@ using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;
 using Primacy.Repair.Routers;
 using Primacy.Storage;
-using Primacy.Web;
 using Primacy.Web.Api;
 
 namespace Primacy.Hosting;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using Primacy.Metrics.CustomQueries;
 using Primacy.Metrics.Exposition;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;

@@ -1,5 +1,4 @@
 using Primacy.Evidence;
-using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;

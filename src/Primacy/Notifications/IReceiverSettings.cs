@@ -15,8 +15,6 @@ internal interface IReceiverSettings
     /// <summary>Reads one of the known strings.</summary>
     string? OneOf(string key, params IReadOnlyList<string> known);
 
-    bool? Flag(string key);
-
     TimeSpan? Duration(string key, TimeSpan least, TimeSpan most);
 
     /// <summary>Reads a list of strings, or a single one.</summary>

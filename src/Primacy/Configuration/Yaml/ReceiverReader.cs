@@ -144,8 +144,6 @@ internal sealed class ReceiverKeysReader(MappingReader reader, Action onInlineSe
         return null;
     }
 
-    public bool? Flag(string key) => reader.TakeFlag(key);
-
     public TimeSpan? Duration(string key, TimeSpan least, TimeSpan most) => reader.TakeDuration(key, least, most);
 
     public IReadOnlyList<string> Texts(string key) => [.. reader.TakeTexts(key).Select(setting => setting.Value)];

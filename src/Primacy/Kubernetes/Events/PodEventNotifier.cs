@@ -1,6 +1,5 @@
 using System.Net;
 using Primacy.Analysis;
-using Primacy.Incidents;
 using Primacy.Kubernetes.Api;
 using Primacy.Notifications;
 using Primacy.Notifications.Messages;

@@ -21,9 +21,6 @@ internal sealed class CollectorContext(
 
     public IScrapedServer Server => server;
 
-    /// <summary>Values that could not be exported although the collector succeeded.</summary>
-    public IReadOnlyList<CollectorFault> Faults => _faults;
-
     /// <summary>The queries to run and the database of each.</summary>
     public IReadOnlyList<(string Database, PipelinedQuery Query)> Queries => _queries;
 

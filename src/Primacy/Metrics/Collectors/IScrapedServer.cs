@@ -1,14 +1,9 @@
-using Primacy.Topology;
-
 namespace Primacy.Metrics.Collectors;
 
 /// <summary>The facts about a server that collectors need.</summary>
 internal interface IScrapedServer
 {
     ServerVersion Version { get; }
-
-    /// <summary>The server's role when the scrape began.</summary>
-    ServerRole Role { get; }
 
     /// <summary>
     /// The databases to read, starting with the configured one; the others only if discovery is enabled.

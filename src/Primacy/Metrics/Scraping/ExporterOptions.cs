@@ -1,6 +1,5 @@
 using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
-using Primacy.Metrics.Exposition;
 
 namespace Primacy.Metrics.Scraping;
 

@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using System.Text.Json.Nodes;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
 

@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using MailKit;
 using MailKit.Net.Smtp;
 using MimeKit;
 using Primacy.Files;

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Primacy.Analysis;
-using Primacy.Incidents;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
 

@@ -17,8 +17,6 @@ internal sealed partial class DeliveryQueue(
 {
     static readonly TimeSpan JournalRetryInterval = TimeSpan.FromSeconds(1);
 
-    // Used by the generated log methods.
-    readonly ILogger _logger = logger;
     bool _isUnreadable;
     bool _hasRepeats;
 

@@ -21,9 +21,6 @@ internal sealed partial class SendStage(
     ILogger logger
 ) : IDisposable
 {
-    // Used by the generated log methods.
-    readonly ILogger _logger = logger;
-
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
