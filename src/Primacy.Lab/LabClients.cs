@@ -18,7 +18,6 @@ internal sealed class LabClients : IAsyncDisposable
             Enumerable.Range(0, count).Select(_ => Task.Run(() => WriteAsync(connectionString, time)))
         );
 
-    /// <summary>The number of committed rows.</summary>
     public long Rows => Interlocked.Read(ref _rows);
 
     /// <summary>Creates the clients' database with its table on the primary.</summary>

@@ -40,7 +40,6 @@ internal sealed partial class LabCluster
     /// <summary>Suspends all processes of a server: connections stay open without a response.</summary>
     public void Freeze(int number) => Running(number).Processes.Freeze();
 
-    /// <summary>Resumes a frozen server.</summary>
     public void Thaw(int number) => Running(number).Processes.Thaw();
 
     /// <summary>Disconnects an instance from clients and other servers. It keeps running.</summary>

@@ -61,7 +61,6 @@ internal sealed partial class LabCluster : IAsyncDisposable
 
     public string PostgresVersion => _manifest.PostgresVersion;
 
-    /// <summary>The directory of PostgreSQL's programs.</summary>
     public string PostgresDirectory => _manifest.PostgresDirectory;
 
     public int PostgresMajor => _manifest.PostgresMajor;

@@ -1,6 +1,5 @@
 namespace Primacy.Lab;
 
-/// <summary>A PostgreSQL server of a lab.</summary>
 internal sealed record LabInstance
 {
     public const string NamePattern = "node-*";

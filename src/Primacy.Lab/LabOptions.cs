@@ -1,6 +1,5 @@
 namespace Primacy.Lab;
 
-/// <summary>The options of a new lab.</summary>
 internal sealed record LabOptions
 {
     public const int InstancesMax = 9;
@@ -29,7 +28,6 @@ internal sealed record LabOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }
 
-/// <summary>The type of the network between the instances of a lab.</summary>
 internal enum LabNetworkKind
 {
     /// <summary>A proxy in front of each server on the loopback interface. Requires no privileges.</summary>

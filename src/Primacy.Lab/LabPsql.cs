@@ -3,7 +3,6 @@ using CliWrap.Buffered;
 
 namespace Primacy.Lab;
 
-/// <summary>Runs scripts with psql on a server of a lab.</summary>
 internal static class LabPsql
 {
     /// <summary>Returns the psql of the lab's PostgreSQL, or else one on the path; null if there is none.</summary>

@@ -1,6 +1,5 @@
 namespace Primacy.Lab;
 
-/// <summary>Polls a condition with a timeout.</summary>
 internal static class Polling
 {
     static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(10);

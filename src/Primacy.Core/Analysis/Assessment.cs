@@ -21,7 +21,6 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
         return Detection.None;
     }
 
-    /// <summary>Returns the assessment with another recommendation for its split, if there is one.</summary>
     public Assessment With(PrimaryRecommendation recommendation)
     {
         if (Split is not { } split)

@@ -32,7 +32,6 @@ internal static class MemberEvidence
     public static EvidenceItem Unanswered(Member member) =>
         new(member.Id, $"{member.Id} {member.NoAnswerReason}{DescribeLastKnown(member)}.");
 
-    /// <summary>Describes the replication status of a member.</summary>
     public static EvidenceItem Replication(Member member, ReplicationStatus status) =>
         new(member.Id, $"{member.Id} {status.Reason}.");
 

@@ -50,7 +50,6 @@ internal static class SplitDescription
             _ => throw new System.Diagnostics.UnreachableException(),
         };
 
-    /// <summary>Describes the fork point of a pair and the evidence for it.</summary>
     public static EvidenceItem Fork(Divergence d) =>
         new(
             null,
@@ -86,7 +85,6 @@ internal static class SplitDescription
         );
     }
 
-    /// <summary>Describes a vote, or the reason for its absence.</summary>
     public static EvidenceItem Vote(Vote vote) =>
         new(
             vote.Weight is VoteWeight.Member ? new(vote.Voter) : null,

@@ -27,7 +27,6 @@ internal static class StandbyClusters
         return false;
     }
 
-    /// <summary>Returns the replication status of every member.</summary>
     public static (Member Member, ReplicationStatus Status)[] StatusOf(ClusterView view) =>
         view.GetOrCompute(static view => view.Members.Select(m => (m, StatusOf(view, m))).ToArray());
 

@@ -44,7 +44,6 @@ internal static class SubKinds
             };
     }
 
-    /// <summary>Returns the sub-kind with this slug, or null.</summary>
     public static SubKind? FromSlug(string slug)
     {
         foreach (var kind in All)

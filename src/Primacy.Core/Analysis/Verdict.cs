@@ -35,7 +35,6 @@ internal sealed record Verdict
     /// <summary>Impact on each side and votes; null if there is no split.</summary>
     public SplitDetails? Split { get; init; }
 
-    /// <summary>Facts that support the verdict.</summary>
     public EquatableArray<EvidenceItem> Evidence
     {
         get => _evidence.Value;

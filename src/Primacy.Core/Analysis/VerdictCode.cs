@@ -84,7 +84,6 @@ internal static class VerdictCodes
         public Severity Severity => code.Descriptor.Severity;
     }
 
-    /// <summary>Returns the code with this slug, or null.</summary>
     public static VerdictCode? FromSlug(string slug)
     {
         foreach (var code in Enum.GetValues<VerdictCode>())

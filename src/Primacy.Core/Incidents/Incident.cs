@@ -79,13 +79,11 @@ internal enum IncidentEventKind
     /// <summary>The condition disappeared before the incident fired.</summary>
     Withdrawn,
 
-    /// <summary>The incident started firing.</summary>
     Fired,
 
     /// <summary>A firing incident or the record of a failover has changes that matter to the operator.</summary>
     Changed,
 
-    /// <summary>The incident is over.</summary>
     Resolved,
 }
 

@@ -44,7 +44,6 @@ internal sealed record Mutes
             Windows = NewerThan(Windows, others.Windows, one => one.Id, (one, known) => one.Until < known.Until),
         };
 
-    /// <summary>Merges the changes of another replica.</summary>
     public Mutes MergedWith(Mutes changes) =>
         this with
         {
@@ -110,7 +109,6 @@ internal enum MuteKind
 /// <summary>The states of a silence, an acknowledgement or a window, named as in Alertmanager.</summary>
 internal enum MutePhase
 {
-    /// <summary>It has not started yet.</summary>
     Pending,
 
     Active,

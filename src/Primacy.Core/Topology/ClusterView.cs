@@ -81,7 +81,6 @@ internal sealed class ClusterView(
     static TimelineId? TimelineOf(Member member) =>
         member.State is { } state ? state.Timeline : member.LastKnown?.Timeline;
 
-    /// <summary>The replication topology.</summary>
     public ReplicationMap Replication
     {
         get => field ??= new(Members);
@@ -160,7 +159,6 @@ internal sealed class ClusterView(
     public bool WasPrimary(Member member) =>
         member.LastKnown is { Role: ServerRole.Primary } lastKnown && (System is null || lastKnown.System == System);
 
-    /// <summary>Returns the same view with other diverged members.</summary>
     internal ClusterView With(EquatableArray<DivergedMember> divergedMembers) =>
         new(Cluster, At, System, Members, Evidence, divergedMembers)
         {

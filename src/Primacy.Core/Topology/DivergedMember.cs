@@ -55,7 +55,6 @@ internal sealed record DivergedMember
 /// The last two postmasters of a server, by the server's clock. If all its WAL files are newer than the previous
 /// postmaster, the data directory was replaced.
 /// </summary>
-/// <param name="StartedAt">Start time of the current postmaster.</param>
 /// <param name="SeenAt">
 /// Time at which the current postmaster was last reachable; null if the server's clock is unknown.
 /// </param>

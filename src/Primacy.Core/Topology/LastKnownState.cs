@@ -92,7 +92,6 @@ internal sealed record LastKnownState
     /// <summary>The application name it uses, or would use, as a standby.</summary>
     public string? ApplicationName { get; init; }
 
-    /// <summary>Returns the state after a failed probe.</summary>
     internal LastKnownState AfterFailedProbe() => ReachableSince is null ? this : this with { ReachableSince = null };
 
     /// <summary>

@@ -70,8 +70,6 @@ internal sealed record ManagerReport
 }
 
 /// <summary>A server as reported by an HA manager.</summary>
-/// <param name="Host">The reported address; null if missing.</param>
-/// <param name="Port">The reported port; null if missing.</param>
 /// <param name="Role">The reported role; null if neither primary nor standby.</param>
 /// <param name="State">The manager's own description of role and state.</param>
 internal sealed record ReportedMember(string Name, string? Host, int? Port, ServerRole? Role, string State)
@@ -147,7 +145,6 @@ internal static class ManagerReports
         where view.FindMember(entry)?.Id == member.Id
         select (report, entry);
 
-    /// <summary>Checks whether a report names a member as a primary.</summary>
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
         report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);
 

@@ -18,7 +18,6 @@ internal enum ProbeFailure
     /// <summary>The server rejected the user name, password, certificate or address.</summary>
     Authentication,
 
-    /// <summary>The host name does not resolve.</summary>
     NameNotFound,
 
     /// <summary>The TLS handshake failed, or the certificate does not match the server.</summary>
@@ -33,7 +32,6 @@ internal enum ProbeFailure
     /// <summary>The server has no free connection slots for any client.</summary>
     TooManyClients,
 
-    /// <summary>The configured database does not exist.</summary>
     DatabaseMissing,
 
     /// <summary>The role lacks privileges that the probe needs.</summary>

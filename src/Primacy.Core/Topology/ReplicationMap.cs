@@ -106,7 +106,6 @@ internal sealed class ReplicationMap
         return null;
     }
 
-    /// <summary>Adds the standbys that an upstream lists.</summary>
     void AddStandbysOf(Member upstream)
     {
         if (upstream.State is not { } state)

@@ -114,7 +114,6 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
             );
     }
 
-    /// <summary>Returns the status of a member that does not answer.</summary>
     internal static ReplicationStatus Unanswered(ClusterView view, Member member) =>
         (view.Replication.SenderTo(member), member.Newest?.Failure) switch
         {

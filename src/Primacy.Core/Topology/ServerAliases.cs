@@ -69,5 +69,4 @@ internal static class ServerAliases
 
 /// <summary>A declared name that leads to the server of another member.</summary>
 /// <param name="Name">The superfluous name.</param>
-/// <param name="Server">The member.</param>
 internal sealed record ServerAlias(InstanceId Name, InstanceId Server);

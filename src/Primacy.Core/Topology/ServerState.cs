@@ -82,13 +82,11 @@ internal sealed record ServerState
     /// </summary>
     public bool IsBehindProxy { get; init; }
 
-    /// <summary>The value of synchronous_standby_names.</summary>
     public string SynchronousStandbyNames { get; init; } = "";
 
     /// <summary>True unless synchronous_commit is off or local. Sessions can override it.</summary>
     public bool CommitsWaitForStandbys { get; init; }
 
-    /// <summary>The fence by settings; null if there is none.</summary>
     public FenceSettings? FenceSettings => FenceSettings.Parse(SynchronousStandbyNames);
 
     /// <summary>

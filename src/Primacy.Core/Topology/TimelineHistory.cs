@@ -7,7 +7,6 @@ internal sealed record TimelineHistory
 {
     public required InstanceId Instance { get; init; }
 
-    /// <summary>Time of reading.</summary>
     public required DateTimeOffset At { get; init; }
 
     /// <summary>Start time of the postmaster it was read from; a later one may use another data directory.</summary>
@@ -30,7 +29,6 @@ internal sealed record TimelineHistory
     /// <summary>The state of its pg_wal directory; null if the role may not see it.</summary>
     public WalDirectoryState? WalFiles { get; init; }
 
-    /// <summary>Privileges that the role lacks.</summary>
     public EquatableArray<MissingPrivilege> MissingPrivileges { get; init; }
 }
 

@@ -13,10 +13,8 @@ internal sealed record WalComparison
     /// <summary>End of the comparison.</summary>
     public required DateTimeOffset At { get; init; }
 
-    /// <summary>Start time of the first instance's postmaster.</summary>
     public required DateTimeOffset OneStartedAt { get; init; }
 
-    /// <summary>Start time of the second instance's postmaster.</summary>
     public required DateTimeOffset OtherStartedAt { get; init; }
 
     public required WalRelation Relation { get; init; }
@@ -27,10 +25,8 @@ internal sealed record WalComparison
     /// </summary>
     public Lsn? Fork { get; init; }
 
-    /// <summary>Start of the compared range.</summary>
     public Lsn? From { get; init; }
 
-    /// <summary>End of the compared range.</summary>
     public Lsn? To { get; init; }
 
     /// <summary>
@@ -48,10 +44,8 @@ internal sealed record WalComparison
     /// <summary>The reason for an incomplete result, as a sentence without a full stop; otherwise null.</summary>
     public string? UnknownReason { get; init; }
 
-    /// <summary>Privileges that the role lacks.</summary>
     public EquatableArray<MissingPrivilege> MissingPrivileges { get; init; }
 
-    /// <summary>Returns the same result with the instances swapped.</summary>
     public WalComparison Swapped() =>
         this with
         {

@@ -58,7 +58,6 @@ internal sealed class TransactionCounter
 
     public Lsn From { get; }
 
-    /// <summary>End of the counted range.</summary>
     public Lsn To { get; private set; }
 
     /// <summary>True if the start of all following transactions is known.</summary>

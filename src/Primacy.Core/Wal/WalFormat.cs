@@ -4,7 +4,6 @@ namespace Primacy.Wal;
 /// The parts of the WAL format that depend on the major version. A new version needs an entry in <see cref="All"/> and
 /// a run of all tests.
 /// </summary>
-/// <param name="Major">The major version of PostgreSQL.</param>
 /// <param name="Magic">XLOG_PAGE_MAGIC in access/xlog_internal.h: the first two bytes of each page.</param>
 /// <param name="OverwriteFlag">XLP_FIRST_IS_OVERWRITE_CONTRECORD in access/xlog_internal.h.</param>
 /// <param name="CompressionFlags">All flags of compressed page images in access/xlogrecord.h.</param>

@@ -100,7 +100,6 @@ internal sealed class WalReader
         _filled += bytes;
     }
 
-    /// <summary>Moves to the next record.</summary>
     public WalReadResult Read()
     {
         var page = PeekRestOfPage();
@@ -335,10 +334,8 @@ internal sealed class MultiPageRecord
 /// <summary>The result of reading.</summary>
 internal enum WalReadResult
 {
-    /// <summary>A record is available.</summary>
     Record,
 
-    /// <summary>More data is needed.</summary>
     NeedsMoreData,
 
     /// <summary>The data is invalid or not supported; reading stops.</summary>

@@ -20,8 +20,6 @@ internal static class AptPackage
 
     /// <summary>Returns true when the package is installed; otherwise adds the reason to the list.</summary>
     /// <param name="package">The package, such as <c>postgresql-15</c>.</param>
-    /// <param name="progress">Receives the current step.</param>
-    /// <param name="cancellationToken">Ends the installation.</param>
     public static async Task<bool> InstallAsync(
         string package,
         List<string> failures,

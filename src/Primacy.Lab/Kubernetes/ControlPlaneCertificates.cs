@@ -31,7 +31,6 @@ internal sealed class ControlPlaneCertificates : IDisposable
 
     public string Authority => _authority.ExportCertificatePem();
 
-    /// <summary>Issues the certificate of the API server.</summary>
     public (string Certificate, string Key) ForServer()
     {
         var names = new SubjectAlternativeNameBuilder();
@@ -45,7 +44,6 @@ internal sealed class ControlPlaneCertificates : IDisposable
     /// <param name="subject">The subject: CN is the user, O the group.</param>
     public (string Certificate, string Key) ForClient(string subject) => Issue(subject, ClientUse);
 
-    /// <summary>Returns a kubeconfig with a client certificate for the subject.</summary>
     public string Kubeconfig(string server, string subject)
     {
         var (certificate, key) = ForClient(subject);

@@ -90,7 +90,6 @@ internal sealed class KubeletApi(LabApiClient client, TimeProvider time)
     }
 }
 
-/// <summary>The status of a pod that a kubelet reports.</summary>
 internal sealed record PodStatus
 {
     public required string Address { get; init; }
@@ -162,7 +161,6 @@ internal sealed class PodWatch(LabApiClient client, TimeProvider time)
     /// <summary>Receives all pods. Those that are missing no longer exist.</summary>
     public required Action<IReadOnlyCollection<LabPod>> Listed { get; init; }
 
-    /// <summary>Receives a new or changed pod.</summary>
     public required Action<LabPod> Changed { get; init; }
 
     public required Action<LabPod> Gone { get; init; }

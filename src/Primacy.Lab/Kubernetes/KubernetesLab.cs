@@ -204,7 +204,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
     PodDatabase DatabaseOf(string pod) =>
         new(_addresses.Of(Release.Namespace, pod), Release.Port, Release.Password, TimeSpan.FromSeconds(5));
 
-    /// <summary>Returns the pods whose servers are not in recovery.</summary>
     public async Task<IReadOnlyList<string>> PrimariesAsync(CancellationToken cancellation)
     {
         var primaries = new List<string>();
@@ -221,7 +220,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         DatabaseOf(pod).QueryAsync<T>(sql, cancellation);
 }
 
-/// <summary>The options of a lab on Kubernetes.</summary>
 internal sealed record KubernetesLabOptions
 {
     /// <summary>

@@ -183,7 +183,6 @@ internal sealed class PodAddresses
 }
 
 /// <summary>The address and volume of a pod.</summary>
-/// <param name="Address">The IP address.</param>
 /// <param name="Volume">
 /// The directory of the volume claim, or one with the name of the pod. It outlives the pod.
 /// </param>

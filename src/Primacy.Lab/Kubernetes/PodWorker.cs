@@ -14,7 +14,6 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
 
     static readonly TimeSpan GracePeriodDefault = TimeSpan.FromSeconds(30);
 
-    /// <summary>The grace period of a pod that was deleted by force.</summary>
     static readonly TimeSpan ForcedGracePeriod = TimeSpan.FromSeconds(2);
 
     readonly CancellationTokenSource _ending = new();
@@ -33,7 +32,6 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
     public void Start(Task<bool> predecessor, CancellationToken cancellation) =>
         Completion = RunAsync(predecessor, cancellation);
 
-    /// <summary>Handles a change of the pod object.</summary>
     public void Update(LabPod changed)
     {
         _pod = changed;
@@ -45,7 +43,6 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
             );
     }
 
-    /// <summary>Handles a missing pod object, which means a forced deletion.</summary>
     public void HandleForcedDeletion()
     {
         _isGone = true;
@@ -162,17 +159,14 @@ internal interface IContainer
     /// <summary>Starts the container, and returns when it runs.</summary>
     Task StartAsync(CancellationToken cancellation);
 
-    /// <summary>The readiness probe.</summary>
     Task<bool> IsReadyAsync(CancellationToken cancellation);
 
     /// <summary>Runs the preStop hook and stops the container, and kills it when the grace period ends.</summary>
     Task StopAsync(CancellationToken gracePeriod);
 
-    /// <summary>Kills all processes of the container.</summary>
     Task KillAsync();
 }
 
-/// <summary>A container without processes that is always ready.</summary>
 internal sealed class IdleContainer : IContainer
 {
     readonly TaskCompletionSource _end = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -21,7 +21,6 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
 
     public bool HasData => File.Exists(Path.Combine(Data, "PG_VERSION"));
 
-    /// <summary>Whether the server was a primary when it last ran.</summary>
     public bool WasPrimary
     {
         get => File.Exists(PrimaryMark);
@@ -34,7 +33,6 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
         }
     }
 
-    /// <summary>The environment of all programs of the pod.</summary>
     public IReadOnlyDictionary<string, string?> Environment =>
         new Dictionary<string, string?> { ["PGPASSFILE"] = Passwords };
 

@@ -5,7 +5,6 @@ internal interface ILabNetwork : IAsyncDisposable
 {
     Task StartAsync(CancellationToken cancellationToken);
 
-    /// <summary>Returns true if the network is working at all.</summary>
     Task<bool> IsUpAsync(CancellationToken cancellationToken);
 
     /// <summary>Changes the routes, and returns when they are applied.</summary>

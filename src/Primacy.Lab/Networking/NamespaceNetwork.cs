@@ -140,7 +140,6 @@ internal sealed class NamespaceNames(LabDirectory directory)
 
     public static string FileOf(string name) => Path.Combine(NamespaceDirectory, name);
 
-    /// <summary>Returns the existing namespaces of this lab.</summary>
     public IReadOnlyList<string> Existing() =>
         Directory.Exists(NamespaceDirectory)
             ? [.. Directory.EnumerateFiles(NamespaceDirectory, $"{Prefix}*").Select(path => Path.GetFileName(path))]
@@ -152,7 +151,6 @@ internal static class NetworkCommand
 {
     public static readonly string[] Programs = ["ip", "nft", "nsenter"];
 
-    /// <summary>Returns the programs that are not installed.</summary>
     public static IReadOnlyList<string> Missing()
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':');

@@ -5,7 +5,6 @@ using Primacy.Lab.Servers;
 
 namespace Primacy.Lab.Registry;
 
-/// <summary>The directory of a lab and its files.</summary>
 internal sealed record LabDirectory(string Path)
 {
     public string ControlSocket => System.IO.Path.Combine(Path, "proxy.sock");

@@ -12,12 +12,10 @@ internal sealed class LabProcess
 
     LabProcess(CommandTask<CommandResult> running, string log) => (_running, Log) = (running, log);
 
-    /// <summary>The file with the output.</summary>
     public string Log { get; }
 
     public int Id => _running.ProcessId;
 
-    /// <summary>Completes when the process has exited.</summary>
     public Task Exited => _running.Task;
 
     public bool HasExited => _running.Task.IsCompleted;

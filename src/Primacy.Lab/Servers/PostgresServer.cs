@@ -32,7 +32,6 @@ internal sealed class PostgresServer(
 
     public ServerProcesses Processes { get; } = new(instance.DataDirectory, time);
 
-    /// <summary>Creates an empty database cluster.</summary>
     public Task InitializeAsync(int? walSegmentMebibytes, CancellationToken cancellationToken)
     {
         string[] options = ["-U", "postgres", "-A", "trust", "--encoding=UTF8", "--locale=C", "--data-checksums"];

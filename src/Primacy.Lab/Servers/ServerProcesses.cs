@@ -134,7 +134,6 @@ internal static partial class LibC
     public static partial nint ReadLink(string path, Span<byte> target, nint targetBytes);
 }
 
-/// <summary>Reads running processes from /proc.</summary>
 internal static class ProcessTable
 {
     const int PathBytesMax = 512;

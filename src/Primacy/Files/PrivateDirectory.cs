@@ -1,6 +1,5 @@
 namespace Primacy.Files;
 
-/// <summary>Creates directories that only their owner can access.</summary>
 internal static class PrivateDirectory
 {
     public const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;

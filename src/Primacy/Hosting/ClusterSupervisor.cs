@@ -91,7 +91,6 @@ internal sealed partial class ClusterSupervisor(
     partial void LogStopped(string cluster);
 }
 
-/// <summary>A running watcher and the means to stop it.</summary>
 internal sealed class RunningWatcher
 {
     readonly CancellationTokenSource _stop;

@@ -47,7 +47,6 @@ internal sealed partial class DiscoveryService(
     /// <summary>The discovered clusters; empty until the first result.</summary>
     public EquatableArray<ClusterTarget> Clusters { get; private set; }
 
-    /// <summary>Called when the discovered clusters have changed.</summary>
     public Action Changed { get; set; } = () => { };
 
     /// <summary>Sets the discovery options; null turns discovery off.</summary>

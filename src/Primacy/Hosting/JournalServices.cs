@@ -9,7 +9,6 @@ using Primacy.Web.Live;
 
 namespace Primacy.Hosting;
 
-/// <summary>Registers the journal and the interfaces that it implements.</summary>
 internal static class JournalServices
 {
     public static void Add(IServiceCollection services, SqliteJournal journal)

@@ -16,7 +16,6 @@ using Primacy.Web.Api;
 
 namespace Primacy.Hosting;
 
-/// <summary>Registers repair planning and execution.</summary>
 internal static class RepairServices
 {
     /// <summary>Time limit for connecting to a diverged server, and for each query.</summary>

@@ -45,7 +45,6 @@ internal sealed partial class WatchHost : IAsyncDisposable
 
     public ILogger<T> Logger<T>() => Services.GetRequiredService<ILogger<T>>();
 
-    /// <summary>Completes when the service has stopped.</summary>
     public Task Stopped => _app.WaitForShutdownAsync();
 
     /// <exception cref="JournalException">Another process uses the state directory.</exception>

@@ -49,7 +49,6 @@ internal sealed class KubernetesConnection : IDisposable
     /// <summary>The longest time for which a broken connection can look like a silent one.</summary>
     public static TimeSpan DetectionTime { get; } = PingDelay + PingTimeout;
 
-    /// <summary>The URL of the API server.</summary>
     public Uri Server { get; }
 
     /// <summary>The namespace of the own pod, or that of the kubeconfig context.</summary>
@@ -163,7 +162,6 @@ internal sealed class KubernetesConnection : IDisposable
         };
 }
 
-/// <summary>The API server has responded with an error status.</summary>
 internal sealed class ApiStatusException(HttpStatusCode status) : Exception($"status {(int)status}")
 {
     public HttpStatusCode Status { get; } = status;

@@ -29,7 +29,6 @@ internal sealed class ClusterObserver(ClusterOptions cluster, AdmissionControl a
     /// <summary>Whether every member has been probed.</summary>
     public bool IsComplete => _probes.IsComplete;
 
-    /// <summary>Starts polling the HA managers.</summary>
     public void Start() => _managers.Start();
 
     /// <summary>

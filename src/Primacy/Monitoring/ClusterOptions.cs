@@ -6,7 +6,6 @@ using Primacy.Wal;
 
 namespace Primacy.Monitoring;
 
-/// <summary>Configuration of a monitored cluster.</summary>
 internal sealed record ClusterOptions
 {
     public const int IntervalMillisecondsDefault = 200;
@@ -71,7 +70,6 @@ internal sealed record RepairLogin(string User, string? PasswordFile)
 /// <summary>A label of a cluster, which notification routes match.</summary>
 internal sealed record ClusterLabel(string Name, string Value);
 
-/// <summary>A declared member and its connection settings.</summary>
 internal sealed record InstanceOptions(Instance Instance, ConnectionSettings Connection);
 
 /// <summary>Returns the currently configured clusters, whether they have been checked or not.</summary>

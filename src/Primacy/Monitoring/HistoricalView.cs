@@ -6,7 +6,6 @@ namespace Primacy.Monitoring;
 /// <summary>The state of a cluster at a time in the past, as stored in the journal.</summary>
 /// <param name="View">The newest observation at or before that time; null if there is none.</param>
 /// <param name="First">The time of the oldest stored observation; null if there is none.</param>
-/// <param name="Last">The time of the newest stored observation.</param>
 internal sealed record HistoricalView(ClusterView? View, DateTimeOffset? First, DateTimeOffset? Last)
 {
     /// <summary>The time of the previous stored observation; null if there is none.</summary>

@@ -77,7 +77,6 @@ internal sealed class ManagerPoller : IAsyncDisposable
         }
     }
 
-    /// <summary>Polls each manager once.</summary>
     public async Task<EquatableArray<ManagerReport>> PollOnceAsync(CancellationToken cancellation) =>
         [.. await Task.WhenAll(_clients.Select(client => client.GetReportAsync(cancellation))), .. PushedReports];
 

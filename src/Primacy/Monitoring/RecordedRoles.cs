@@ -42,7 +42,6 @@ internal sealed record ClusterRoles(DateTimeOffset At, EquatableArray<InstanceRo
         };
 }
 
-/// <summary>The role of one member in an observation.</summary>
 internal readonly record struct InstanceRole(InstanceId Instance, ObservedRole Role, TimelineId? Timeline);
 
 /// <summary>The role of a member, as displayed.</summary>

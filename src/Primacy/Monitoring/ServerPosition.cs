@@ -31,7 +31,6 @@ internal sealed record ServerPosition(
     public bool Matches(ServerPosition earlier) =>
         (Role, Timeline, StartedAt, Receiver) == (earlier.Role, earlier.Timeline, earlier.StartedAt, earlier.Receiver);
 
-    /// <summary>Returns the details of an earlier state with this position.</summary>
     public ServerState ApplyTo(ServerState details) =>
         details with
         {

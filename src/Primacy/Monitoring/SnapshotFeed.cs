@@ -42,7 +42,6 @@ internal sealed class SnapshotFeed
     /// <summary>Completes when the next split of any cluster begins.</summary>
     public Task NextSplit() => Volatile.Read(ref _split).Task;
 
-    /// <summary>Removes a cluster that is no longer monitored.</summary>
     public void Remove(string cluster)
     {
         ImmutableInterlocked.Update(ref _newest, static (all, name) => all.Remove(name), cluster);

@@ -33,7 +33,6 @@ internal sealed record Delivery
 /// <summary>
 /// Pending deliveries to a receiver, without those that are held back by a mute.
 /// </summary>
-/// <param name="Count">Number of pending deliveries.</param>
 /// <param name="Oldest">Creation time of the oldest; null if there is none.</param>
 internal readonly record struct DeliveryBacklog(int Count, DateTimeOffset? Oldest);
 
@@ -44,7 +43,6 @@ internal sealed record DeliveryRecord
 
     public required string Cluster { get; init; }
 
-    /// <summary>The incident's key.</summary>
     public required string Incident { get; init; }
 
     public required IncidentEventKind Kind { get; init; }
@@ -98,7 +96,6 @@ internal interface IDeliveryStore
     /// </summary>
     IReadOnlyList<Delivery> NextPerIncident(string receiver, int limit);
 
-    /// <summary>Returns the backlog of a receiver.</summary>
     DeliveryBacklog Pending(string receiver);
 
     /// <summary>
@@ -116,7 +113,6 @@ internal interface IDeliveryStore
     /// <summary>Returns true if the receiver has been notified that the incident fires.</summary>
     bool WasNotified(string receiver, string incident);
 
-    /// <summary>Marks a delivery as successful.</summary>
     void MarkDelivered(long id);
 
     /// <summary>Marks a delivery as made by another replica.</summary>

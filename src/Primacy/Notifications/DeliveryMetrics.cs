@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 
 namespace Primacy.Notifications;
 
-/// <summary>Metrics of notification deliveries.</summary>
 internal sealed class DeliveryMetrics
 {
     readonly Counter<long> _attempts;

@@ -46,11 +46,9 @@ internal sealed class DeliveryGroup
     /// <summary>One delivery for each incident; never empty.</summary>
     public IReadOnlyList<Delivery> Deliveries { get; }
 
-    /// <summary>Creates a group of a single delivery.</summary>
     public static DeliveryGroup Of(Delivery delivery) => new([], [delivery]);
 }
 
-/// <summary>Result of a delivery attempt.</summary>
 internal abstract record DeliveryOutcome
 {
     DeliveryOutcome() { }
@@ -94,7 +92,6 @@ internal interface IGroupNotifier : INotifier
 /// <param name="ExternalUrl">URL of Primacy's web interface; null if none is served.</param>
 internal sealed record NotifierContext(string Receiver, Uri? ExternalUrl, TimeProvider Time)
 {
-    /// <summary>Custom templates for titles and texts.</summary>
     public MessageTemplates Templates { get; init; } = MessageTemplates.None;
 
     /// <summary>Receives each response as text, for a test of the receiver; null if they are not needed.</summary>

@@ -9,10 +9,8 @@ namespace Primacy.Notifications;
 /// </summary>
 internal interface IReceiverSettings
 {
-    /// <summary>Reads a string.</summary>
     string? Text(string key);
 
-    /// <summary>Reads one of the known strings.</summary>
     string? OneOf(string key, params IReadOnlyList<string> known);
 
     TimeSpan? Duration(string key, TimeSpan least, TimeSpan most);
@@ -20,7 +18,6 @@ internal interface IReceiverSettings
     /// <summary>Reads a list of strings, or a single one.</summary>
     IReadOnlyList<string> Texts(string key);
 
-    /// <summary>Reads an http or https URL.</summary>
     Uri? Url(string key);
 
     /// <summary>Reads a list of http or https URLs, or a single one.</summary>
@@ -47,11 +44,9 @@ internal interface IReceiverSettings
     /// <summary>Reports an error at the key, or at the receiver if the key is absent.</summary>
     void AddError(string key, string message);
 
-    /// <summary>Reports a warning at the receiver.</summary>
     void Warn(string message);
 }
 
-/// <summary>Settings that several receiver kinds share.</summary>
 internal static class ReceiverSettingsExtensions
 {
     extension(IReceiverSettings settings)

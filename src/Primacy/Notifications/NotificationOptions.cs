@@ -5,7 +5,6 @@ using Primacy.Notifications.Webhook;
 
 namespace Primacy.Notifications;
 
-/// <summary>Receivers of notifications and the routes to them.</summary>
 internal sealed record NotificationOptions
 {
     public static NotificationOptions None { get; } = new();
@@ -30,7 +29,6 @@ internal sealed record NotificationOptions
 
 /// <summary>A notification receiver.</summary>
 /// <param name="Name">Name in logs, metrics and the journal; never a secret.</param>
-/// <param name="Options">Connection settings.</param>
 internal sealed record Receiver(string Name, ReceiverOptions Options)
 {
     /// <summary>True to notify about resolved incidents, too.</summary>
@@ -42,7 +40,6 @@ internal sealed record Receiver(string Name, ReceiverOptions Options)
     /// <summary>Verdicts that this receiver supports; empty for all.</summary>
     public IReadOnlyList<VerdictCode> Verdicts { get; init; } = [];
 
-    /// <summary>Custom templates for titles and texts.</summary>
     public MessageTemplates Templates { get; init; } = MessageTemplates.None;
 }
 
@@ -52,10 +49,8 @@ internal abstract record ReceiverOptions
     public static readonly TimeSpan TimeoutLeast = TimeSpan.FromMilliseconds(100);
     public static readonly TimeSpan TimeoutMost = TimeSpan.FromMinutes(2);
 
-    /// <summary>Timeout of a delivery attempt.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Creates the notifier that delivers to this receiver.</summary>
     public abstract INotifier Open(NotifierContext context);
 }
 

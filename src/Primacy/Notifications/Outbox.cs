@@ -60,11 +60,9 @@ internal sealed partial class Outbox : IDisposable
     /// <summary>Routing rules of the current configuration.</summary>
     public Routing Routing => Volatile.Read(ref _routing);
 
-    /// <summary>Receivers of the current configuration.</summary>
     public IReadOnlyList<Receiver> Receivers { get; private set; } = [];
 
     /// <summary>Sets the receivers, at the start and after a reload. Pending deliveries are kept.</summary>
-    /// <param name="options">Named receivers and the routes to them.</param>
     /// <param name="webhooks">Webhooks without a name, which get every notification.</param>
     /// <param name="clusters">Monitored clusters with their labels.</param>
     /// <param name="webUrl">URL of the web interface for links in notifications; null if none is served.</param>
@@ -129,7 +127,6 @@ internal sealed partial class Outbox : IDisposable
             workers.Dispose();
     }
 
-    /// <summary>Creates the pipeline of a receiver.</summary>
     ReceiverWorker CreateWorker(Receiver receiver, Routing routing, Uri? webUrl)
     {
         var name = receiver.Name;
@@ -231,7 +228,6 @@ internal sealed class ReceiverWorkerSet(IReadOnlyList<ReceiverWorker> workers) :
     /// The run of the latest worker by receiver, which ends after all previous ones. A removed receiver stays in it, as
     /// it may be added again while its last attempt is in progress.
     /// </param>
-    /// <param name="stopAll">Stops the workers of all configurations.</param>
     public void Start(Dictionary<string, Task> running, ILogger logger, CancellationToken stopAll)
     {
         foreach (var worker in workers)

@@ -82,11 +82,9 @@ internal sealed class ReceiverTester(TimeProvider time)
 
 /// <summary>Response of a receiver to a test.</summary>
 /// <param name="Kind">Fired or Resolved.</param>
-/// <param name="IsAccepted">True if the receiver accepted the notification.</param>
 /// <param name="Answer">The response, or the reason of the failure as a phrase whose subject is the receiver.</param>
 internal sealed record ReceiverTestResult(string Receiver, IncidentEventKind Kind, bool IsAccepted, string Answer);
 
-/// <summary>An incident that only tests notifications.</summary>
 internal static class TestIncident
 {
     /// <summary>Real clusters cannot have this name: theirs are in lower case.</summary>

@@ -54,7 +54,6 @@ internal sealed class Limiter(SemaphoreSlim free, TimeProvider time)
         return new Permit(free, time);
     }
 
-    /// <summary>Returns null if no permit is free.</summary>
     public Permit? TryEnter() => free.Wait(0) ? new Permit(free, time) : null;
 }
 

@@ -17,7 +17,6 @@ internal static class FrontendMessages
     /// <summary>Asks whether the server supports TLS.</summary>
     public static void TlsRequest(ArrayBufferWriter<byte> output) => BeginUntyped(output, TlsRequestCode, 0);
 
-    /// <summary>Starts a session.</summary>
     public static void Startup(ArrayBufferWriter<byte> output, IEnumerable<(string Name, string Value)> parameters)
     {
         var list = string.Concat(
@@ -46,7 +45,6 @@ internal static class FrontendMessages
         Encoding.UTF8.GetBytes(response, rest[sizeof(int)..]);
     }
 
-    /// <summary>Ends the session.</summary>
     public static void Terminate(ArrayBufferWriter<byte> output) => Begin(output, 'X', 0);
 
     /// <summary>Prepares a statement with a name.</summary>

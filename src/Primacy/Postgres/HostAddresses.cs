@@ -3,7 +3,6 @@ using System.Net.Sockets;
 
 namespace Primacy.Postgres;
 
-/// <summary>Resolves the host names of instances.</summary>
 internal static class HostAddresses
 {
     /// <summary>Returns the addresses of a host. The system's resolver itself cannot be cancelled.</summary>

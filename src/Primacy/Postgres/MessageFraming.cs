@@ -76,7 +76,6 @@ internal sealed record RowDescription(string[] Names, uint[] Types)
 
     public static RowDescription None { get; } = new([], []);
 
-    /// <summary>Parses a RowDescription message.</summary>
     public static RowDescription Parse(ReadOnlySpan<byte> body)
     {
         if (body.Length < sizeof(short) || BinaryPrimitives.ReadInt16BigEndian(body) is not (>= 0 and var count))

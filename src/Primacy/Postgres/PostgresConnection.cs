@@ -56,7 +56,6 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>Messages to be sent next.</summary>
     public ArrayBufferWriter<byte> Output { get; private set; } = new();
 
-    /// <summary>Messages that have been received.</summary>
     public ReceiveBuffer Input { get; } = new();
 
     /// <summary>The body of the message that was read last, valid until the next one is read.</summary>

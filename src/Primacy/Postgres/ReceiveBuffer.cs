@@ -33,7 +33,6 @@ internal sealed class ReceiveBuffer
     }
 
     /// <summary>Reads the next message if it has been received completely.</summary>
-    /// <param name="start">The start of its body.</param>
     /// <param name="length">The length of its body, which is known before the body has been received.</param>
     public bool TryReadMessage(out char type, out int start, out int length)
     {

@@ -43,7 +43,6 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
         return await ConnectAndSendAsync(request);
     }
 
-    /// <summary>Sends a request on the connection that was kept.</summary>
     protected abstract Task<TResult> SendOnAsync(TConnection connection, TRequest request);
 
     /// <summary>Opens a connection, stores it in <see cref="Connection"/>, and sends a request on it.</summary>

@@ -39,7 +39,6 @@ internal static class ReplicationErrors
             )
             : null;
 
-    /// <summary>Returns whether the server has removed the requested WAL.</summary>
     public static bool IsWalRemoved(Exception exception) =>
         FindServerError(exception) is { SqlState: SqlStates.UndefinedFile };
 

@@ -30,7 +30,6 @@ internal sealed class ResultRow
     public ReadOnlySpan<byte> Bytes(int column) =>
         IsNull(column) ? default : _body.Span.Slice(_cells[column].Start, _cells[column].Length);
 
-    /// <summary>Returns the value as a string; null for NULL.</summary>
     public string? Text(int column) => IsNull(column) ? null : _texts.Get(Bytes(column));
 
     /// <summary>Copies all values, so that they stay valid after the next row is read.</summary>
@@ -76,7 +75,6 @@ internal sealed class ResultRow
 /// </summary>
 internal sealed class ResultStringCache
 {
-    /// <summary>The maximum number of strings to keep.</summary>
     const int CountMax = 10_000;
 
     readonly List<string> _texts = [];

@@ -96,7 +96,6 @@ internal sealed class RowReader(PostgresConnection connection)
         }
     }
 
-    /// <summary>Reads up to the end of the result.</summary>
     public async ValueTask SkipRestAsync()
     {
         while (await ReadAsync() is not null) { }

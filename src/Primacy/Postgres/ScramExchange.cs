@@ -23,7 +23,6 @@ internal sealed class ScramExchange
     readonly byte[] _certificateHash = [];
     byte[]? _expectedServerFinal;
 
-    /// <param name="offered">The mechanisms that the server offers.</param>
     /// <param name="certificate">The server's certificate; null without TLS.</param>
     public ScramExchange(string[] offered, ChannelBinding binding, X509Certificate2? certificate)
     {

@@ -2,7 +2,6 @@ using System.Text;
 
 namespace Primacy.Postgres;
 
-/// <summary>An error that the server reported.</summary>
 internal sealed class ServerErrorException(string sqlState, string messageText) : Exception
 {
     public string SqlState => sqlState;

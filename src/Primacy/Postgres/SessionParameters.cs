@@ -58,7 +58,6 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
     }
 }
 
-/// <summary>The purpose of a connection.</summary>
 internal enum SessionKind
 {
     /// <summary>Primacy's own statements, which only find objects of pg_catalog.</summary>

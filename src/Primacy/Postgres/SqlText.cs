@@ -4,7 +4,6 @@ using Primacy.RowComparison;
 
 namespace Primacy.Postgres;
 
-/// <summary>Quotes names and values for SQL.</summary>
 internal static class SqlText
 {
     static readonly SearchValues<char> SpecialInCopy = SearchValues.Create("\\\t\n\r");

@@ -46,7 +46,6 @@ internal sealed class WalStream(PostgresConnection connection)
         }
     }
 
-    /// <summary>Receives the next message.</summary>
     public async Task<WalStreamMessage> ReadNextAsync()
     {
         while (true)
@@ -111,10 +110,8 @@ internal sealed class WalStream(PostgresConnection connection)
             : throw ServerErrorException.Parse(connection.Message.Span);
 }
 
-/// <summary>A message in a stream of WAL.</summary>
 internal enum WalStreamMessage
 {
-    /// <summary>WAL data.</summary>
     Data,
 
     /// <summary>A keepalive that needs no reply.</summary>

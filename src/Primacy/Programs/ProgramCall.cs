@@ -18,7 +18,6 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
     /// <summary>Selects the inherited environment variables by name. Some may hold passwords of Primacy.</summary>
     public Func<string, bool> Inherits { get; init; } = _ => true;
 
-    /// <summary>Additional environment variables.</summary>
     public Dictionary<string, string> Variables { get; } = [];
 
     public string WorkingDirectory { get; init; } = "";

@@ -184,7 +184,6 @@ internal static class EventRows
 /// The parts of an incident key from another replica. Each replica creates keys from the time at which it detected the
 /// incident, but a link in a notification must work at all of them.
 /// </summary>
-/// <param name="Code">The verdict code.</param>
 /// <param name="Since">The time of detection; null if the key has none.</param>
 internal sealed record ParsedIncidentKey(string Cluster, string Code, DateTimeOffset? Since)
 {

@@ -240,7 +240,6 @@ internal static class JournalSchema
     public static int Newest => FirstReleased + Migrations.Length;
 
     /// <summary>Creates the tables of a new journal and upgrades an existing one.</summary>
-    /// <param name="connection">The journal.</param>
     /// <param name="path">Its file, for messages.</param>
     /// <param name="copy">
     /// The file that keeps the journal as it was before an upgrade, because an older release cannot read it afterwards.

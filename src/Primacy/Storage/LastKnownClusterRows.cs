@@ -3,7 +3,6 @@ using Primacy.Topology;
 
 namespace Primacy.Storage;
 
-/// <summary>Reads and writes the last known state of each instance of a cluster.</summary>
 internal static class LastKnownClusterRows
 {
     public static void Write(

@@ -139,7 +139,6 @@ internal sealed record StoredMutes(
         };
 }
 
-/// <summary>A silence in the format that replicas share.</summary>
 internal sealed record StoredSilence(
     string Id,
     IReadOnlyList<StoredMatcher> Matchers,
@@ -150,7 +149,6 @@ internal sealed record StoredSilence(
     string CreatedAt
 );
 
-/// <summary>A maintenance window in the format that replicas share.</summary>
 internal sealed record StoredMaintenanceWindow(
     string Id,
     string Cluster,

@@ -65,7 +65,6 @@ internal readonly struct Sql(int literalLength, int formattedCount)
     }
 }
 
-/// <summary>Runs SQL statements and reads columns.</summary>
 internal static class SqliteCommands
 {
     public static int Execute(this SqliteConnection connection, Sql sql)
@@ -90,7 +89,6 @@ internal static class SqliteCommands
     public static IReadOnlyList<T> Query<T>(this JournalFile file, Sql sql, Func<SqliteDataReader, T> read) =>
         file.Read(connection => connection.Query(sql, read));
 
-    /// <summary>Returns the ID of the row that this connection inserted last.</summary>
     public static long LastId(this SqliteConnection connection) =>
         connection.Query("SELECT last_insert_rowid()", row => row.GetInt64(0))[0];
 

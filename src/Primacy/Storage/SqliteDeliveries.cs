@@ -83,7 +83,6 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
 
     /// <summary>Returns the records of deliveries, newest first.</summary>
     /// <param name="incident">The key of an incident; null for all.</param>
-    /// <param name="limit">The maximum number of records.</param>
     /// <param name="before">Returns only records with a smaller ID; null to start with the newest.</param>
     public IReadOnlyList<DeliveryRecord> Records(string? incident, int limit, long? before = null) =>
         file.Read(connection => DeliveryRows.Newest(connection, incident, limit, before));
@@ -209,7 +208,6 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             : [];
 }
 
-/// <summary>Reads deliveries.</summary>
 internal static class DeliveryRows
 {
     public static Delivery Delivery(SqliteDataReader row) =>

@@ -3,7 +3,6 @@ using Primacy.Repair;
 
 namespace Primacy.Storage;
 
-/// <summary>Stores the divergence reports of incidents.</summary>
 internal sealed class SqliteDivergences(JournalFile file) : IDivergenceStore
 {
     public void Save(string key, RowComparisonReport report) =>

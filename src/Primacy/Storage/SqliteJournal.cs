@@ -27,22 +27,18 @@ internal sealed class SqliteJournal : IJournal, IDisposable
         Divergences = new SqliteDivergences(file);
     }
 
-    /// <summary>Deliveries to receivers.</summary>
     public SqliteDeliveries Deliveries { get; }
 
     /// <summary>Silences, acknowledgements, maintenance windows and the audit log.</summary>
     public SqliteMutes Mutes { get; }
 
-    /// <summary>The history of incidents.</summary>
     public SqliteIncidentHistory History { get; }
 
     /// <summary>The expected members of clusters that were discovered in Kubernetes.</summary>
     public SqliteExpectedMembership ExpectedMembership { get; }
 
-    /// <summary>Repair runs.</summary>
     public SqliteRepairs Repairs { get; }
 
-    /// <summary>Divergence reports of incidents.</summary>
     public SqliteDivergences Divergences { get; }
 
     public string Path => _file.Path;
@@ -125,7 +121,6 @@ internal sealed class SqliteJournal : IJournal, IDisposable
     public IReadOnlyList<Incident> Incidents(IncidentFilter filter, int limit, string? after = null) =>
         _file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));
 
-    /// <summary>Returns the incident with a key; null if it is not stored.</summary>
     public Incident? Incident(string key) => _file.Read(connection => IncidentRows.Find(connection, key));
 
     /// <summary>Returns the state of a cluster at a point in time.</summary>

@@ -183,7 +183,6 @@ internal static class AuditRows
         };
 }
 
-/// <summary>Stored form of a silence's matcher.</summary>
 internal sealed record StoredMatcher(string Name, string Value, bool IsRegex, bool IsEqual)
 {
     public static string Write(EquatableArray<Matcher> matchers) =>

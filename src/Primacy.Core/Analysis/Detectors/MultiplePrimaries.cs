@@ -123,7 +123,6 @@ internal static class MultiplePrimaries
         };
     }
 
-    /// <summary>Returns the same verdict with another recommendation.</summary>
     internal static Verdict With(Verdict split, PrimaryRecommendation recommendation) =>
         split with
         {

@@ -137,6 +137,5 @@ internal static class StandbyOnLosingBranch
 }
 
 /// <summary>A standby on the losing branch.</summary>
-/// <param name="IsProven">True if proven; otherwise suspected.</param>
 /// <param name="Text">The explanation, as a sentence.</param>
 internal sealed record LosingBranchStandby(Member Member, bool IsProven, string Text);

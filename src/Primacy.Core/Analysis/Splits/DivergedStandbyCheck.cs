@@ -115,7 +115,6 @@ internal static class DivergedStandbyCheck
 }
 
 /// <summary>A standby that contains, or may contain, data that its primary lacks.</summary>
-/// <param name="IsProven">True if proven; otherwise suspected.</param>
 /// <param name="Reason">The reason, as the end of a sentence that starts with the standby.</param>
 internal sealed record DivergedStandbyFinding(Member Member, DivergedMember Divergence, bool IsProven, string Reason);
 

@@ -5,7 +5,6 @@ using k8s;
 
 namespace Primacy.Kubernetes.Api;
 
-/// <summary>The TLS settings of a kubeconfig or a service account.</summary>
 internal static class ApiServerTls
 {
     public static SslClientAuthenticationOptions From(KubernetesClientConfiguration configuration)

@@ -51,7 +51,6 @@ internal sealed record Endpoints(ObjectMeta Meta) : KubernetesObject(Meta)
     internal sealed record Target(string Address, string? Pod);
 }
 
-/// <summary>A Lease with its holder and the time of the last renewal.</summary>
 internal sealed record Lease(ObjectMeta Meta) : KubernetesObject(Meta)
 {
     public string? Holder { get; init; }
@@ -59,7 +58,6 @@ internal sealed record Lease(ObjectMeta Meta) : KubernetesObject(Meta)
     public string? RenewedAt { get; init; }
 }
 
-/// <summary>A named container port.</summary>
 internal sealed record NamedPort(string Name, int Number);
 
 /// <summary>The kinds of Kubernetes objects that describe PostgreSQL clusters.</summary>
@@ -83,7 +81,6 @@ internal enum ObjectKind
     EdbCluster,
 }
 
-/// <summary>Maps each kind to its path in the Kubernetes API.</summary>
 internal static class ObjectKinds
 {
     extension(ObjectKind kind)
@@ -139,7 +136,6 @@ internal sealed record ObjectMeta
     public string? Annotation(string key) => KeyValue.Find(Annotations, key);
 }
 
-/// <summary>A reference to the controller of an object.</summary>
 internal sealed record ControllerReference(string Kind, string Name);
 
 /// <summary>A label, an annotation or an entry of a Secret.</summary>
@@ -194,18 +190,15 @@ internal sealed record Service(ObjectMeta Meta) : KubernetesObject(Meta)
     public EquatableArray<KeyValue> Selector { get; init; }
 }
 
-/// <summary>A StatefulSet with the range of pods that it declares.</summary>
 internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)
 {
     public int Replicas { get; init; } = 1;
 
-    /// <summary>The ordinal of the first pod.</summary>
     public int FirstOrdinal { get; init; }
 
     /// <summary>The headless Service that provides DNS names for the pods.</summary>
     public string? ServiceName { get; init; }
 
-    /// <summary>The container ports of the pod template.</summary>
     public EquatableArray<NamedPort> Ports { get; init; }
 
     /// <summary>The variables of the pod template that name a user.</summary>
@@ -214,7 +207,6 @@ internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)
     /// <summary>The Secrets of the pod template, by the name of the variable or volume.</summary>
     public EquatableArray<KeyValue> Secrets { get; init; }
 
-    /// <summary>The names of all declared pods.</summary>
     public IEnumerable<string> PodNames =>
         Enumerable.Range(FirstOrdinal, Replicas).Select(ordinal => $"{Name}-{ordinal}");
 }

@@ -35,7 +35,6 @@ internal sealed class ObjectCache(ObjectKind kind, Action changed, TimeProvider 
             return [.. _objects.Values];
     }
 
-    /// <summary>Replaces all objects after a list request.</summary>
     public void Replace(IReadOnlyCollection<KubernetesObject> objects)
     {
         bool hasChanged;
@@ -51,7 +50,6 @@ internal sealed class ObjectCache(ObjectKind kind, Action changed, TimeProvider 
             changed();
     }
 
-    /// <summary>Adds or updates an object.</summary>
     public void Put(KubernetesObject item)
     {
         lock (_lock)

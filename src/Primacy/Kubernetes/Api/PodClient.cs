@@ -26,7 +26,6 @@ internal sealed class PodClient(KubernetesConnection connection, PodName pod)
         return list.Deserialize(Resources.Default.PodResourceList)!.Items.SingleOrDefault();
     }
 
-    /// <summary>Returns true if the service account may delete the pod.</summary>
     public Task<bool> MayDeleteAsync(CancellationToken cancellation) =>
         MayAsync("delete", "", "pods", pod.Name, cancellation);
 
@@ -103,7 +102,6 @@ internal sealed class PodClient(KubernetesConnection connection, PodName pod)
     }
 }
 
-/// <summary>The namespace and name of a pod.</summary>
 internal readonly record struct PodName(string Namespace, string Name)
 {
     public override string ToString() => $"{Namespace}/{Name}";

@@ -136,5 +136,4 @@ internal sealed record RawWatchEvent(string? Type, JsonElement Object);
 [JsonSerializable(typeof(RawObject))]
 internal sealed partial class KubernetesJson : JsonSerializerContext;
 
-/// <summary>A list of objects in the JSON of the Kubernetes API.</summary>
 internal sealed record RawObjectList(RawMetadata? Metadata, List<RawObject>? Items);

@@ -200,7 +200,6 @@ internal sealed class Backoff(TimeSpan first, TimeSpan longest)
 {
     TimeSpan? _delay;
 
-    /// <summary>Starts again with the first delay.</summary>
     public void Reset() => _delay = null;
 
     /// <summary>Returns the next delay: between 50 and 100 % of a value that doubles each time.</summary>
@@ -213,12 +212,10 @@ internal sealed class Backoff(TimeSpan first, TimeSpan longest)
 }
 
 /// <summary>A set of objects of one kind to list and watch.</summary>
-/// <param name="Namespace">The namespace; null for all namespaces.</param>
 /// <param name="Labels">A label selector; null for all objects.</param>
 /// <param name="Name">The name of a single object; null for all. A role can be limited to one name.</param>
 internal sealed record ResourceCollection(ObjectKind Kind, string? Namespace, string? Labels, string? Name = null)
 {
-    /// <summary>Returns the request path with the given query parameters.</summary>
     public string Path(string query)
     {
         var labels = Labels is null ? "" : $"&labelSelector={Uri.EscapeDataString(Labels)}";

@@ -183,6 +183,5 @@ internal sealed record DiscoveryResult(
 }
 
 /// <summary>A pod that matches the labels of a preset but is not a PostgreSQL instance.</summary>
-/// <param name="Preset">The preset that skipped it.</param>
 /// <param name="Reason">The reason, phrased to follow the pod's name.</param>
 internal sealed record SkippedPod(string Namespace, string Name, string Preset, string Reason);

@@ -43,7 +43,6 @@ internal sealed partial class ClusterDiscovery(
     /// <summary>The result of the latest discovery pass, including skipped pods.</summary>
     public DiscoveryResult Result => Volatile.Read(ref _result);
 
-    /// <summary>Returns the current manager reports of a cluster.</summary>
     public EquatableArray<ManagerReport> GetManagerReports(ClusterKey cluster) =>
         Volatile.Read(ref _reports).TryGetValue(cluster, out var reports)
             ? [.. reports.Select(report => report.Current).OfType<ManagerReport>()]
@@ -317,7 +316,6 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
     /// <summary>The database that contains repmgr's metadata; null if repmgr is not used.</summary>
     public string? RepmgrDatabase { get; init; }
 
-    /// <summary>The cluster's current pgpools.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 }
 

@@ -26,7 +26,6 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Roles reported by Kubernetes and by the HA manager.</summary>
     public EquatableArray<UndatedReport> Reports { get; init; }
 
-    /// <param name="First">The ordinal of its first pod.</param>
     internal sealed record StatefulSetRange(string Name, int First, int Count)
     {
         /// <summary>Returns true if the StatefulSet declares a pod with this ordinal.</summary>
@@ -34,7 +33,6 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     }
 }
 
-/// <summary>The preset, namespace and name that identify a discovered cluster.</summary>
 internal readonly record struct ClusterKey(string Preset, string Namespace, string Name)
 {
     public override string ToString() => $"{Namespace}/{Name} ({Preset})";
@@ -46,7 +44,6 @@ internal sealed record DiscoveredInstance(string Name, int Port)
     /// <summary>The pod's IP address; null until one is assigned.</summary>
     public string? Address { get; init; }
 
-    /// <summary>The pod's DNS name; null if it has none.</summary>
     public string? DnsName { get; init; }
 
     /// <summary>The StatefulSet that controls the pod; null if another controller does.</summary>

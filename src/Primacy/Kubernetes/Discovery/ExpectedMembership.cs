@@ -11,7 +11,6 @@ internal static class ExpectedMembership
 {
     /// <summary>Updates the expected membership.</summary>
     /// <param name="known">The previously expected clusters.</param>
-    /// <param name="found">The latest discovery result.</param>
     /// <param name="forget">How long an undeclared instance stays expected.</param>
     public static EquatableArray<ExpectedCluster> Reconcile(
         EquatableArray<ExpectedCluster> known,

@@ -135,7 +135,6 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
     static bool IsBehind(ServicePods service, Pod pod) =>
         service.Ready.Any(target => target.Pod is { } name ? name == pod.Name : target.Address == pod.Address);
 
-    /// <summary>Returns the role that a Service selects.</summary>
     ServerRole? FindServiceRole(string name)
     {
         if (preset.IsPrimaryService(name, cluster.Key.Name))
@@ -246,7 +245,6 @@ internal sealed class LeaseRenewalTracker
 }
 
 /// <summary>A manager report together with the source that determines how current it is.</summary>
-/// <param name="Cache">The cache that it was read from.</param>
 /// <param name="SourceKind">The kind of object that it was read from.</param>
 /// <param name="RenewedAt">The time of the last renewal; null if the report holds until the object changes.</param>
 internal sealed record DatedReport(

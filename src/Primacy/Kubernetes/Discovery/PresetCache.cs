@@ -3,7 +3,6 @@ using Primacy.Kubernetes.Presets;
 
 namespace Primacy.Kubernetes.Discovery;
 
-/// <summary>The cached objects of one preset.</summary>
 internal sealed class PresetCache(IPreset preset, IReadOnlyList<ObjectCache> caches)
 {
     public IPreset Preset => preset;

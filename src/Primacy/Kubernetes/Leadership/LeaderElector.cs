@@ -198,7 +198,6 @@ internal sealed partial class LeaderElector(
         return true;
     }
 
-    /// <summary>Returns the granted requests and rejects all others.</summary>
     DeliveryClaim[] GrantRequests(ReplicaStatus status)
     {
         DeliveryClaim[] requests = [.. TakeRequests()];
@@ -324,7 +323,6 @@ internal interface ISharedState
     string? Wanted();
 }
 
-/// <summary>Exposes the leadership of this replica as metrics.</summary>
 internal static class LeadershipMetrics
 {
     public static void Observe(IMeterFactory meters, LeaderElector elector, Func<IEnumerable<string>> clusters)

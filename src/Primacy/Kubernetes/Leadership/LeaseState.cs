@@ -79,7 +79,6 @@ internal sealed record LeaseState(string Identity, TimeSpan Duration)
         return this with { SettledAt = now + (outage < Duration ? outage : Duration) };
     }
 
-    /// <param name="record">The response.</param>
     /// <param name="requestedAt">
     /// The time of the request. What was read counts from then, so it never seems newer than it is.
     /// </param>
@@ -121,10 +120,8 @@ internal sealed record LeaseState(string Identity, TimeSpan Duration)
     /// <summary>The time at which the current lease expires unless it is renewed.</summary>
     public TimeSpan ExpiresAt => Lease is { } seen ? RenewalSeenAt + seen.Duration : TimeSpan.MaxValue;
 
-    /// <summary>Returns true if this replica's heartbeat is due.</summary>
     public bool IsHeartbeatDue(TimeSpan now) => Replicas.IsHeartbeatDue(Identity, Duration, now);
 
-    /// <summary>Adds this replica's heartbeat to the record.</summary>
     public LeaseRecord WithHeartbeat(LeaseRecord record, TimeSpan now) =>
         record with
         {

@@ -8,7 +8,6 @@ namespace Primacy.Kubernetes.Leadership;
 /// <summary>
 /// Reads and writes the Lease through the Kubernetes API. See https://kubernetes.io/docs/concepts/architecture/leases/.
 /// </summary>
-/// <param name="timeout">The timeout of a request.</param>
 internal sealed class LeaseStore(KubernetesConnection connection, string name, string ns, TimeSpan timeout)
 {
     const string LogKey = "primacy/told";
@@ -187,7 +186,6 @@ internal sealed record LeadershipOptions
 /// <summary>The Lease cannot be read or written. The message contains the reason.</summary>
 internal sealed class LeaseException(string message, Exception? inner = null) : Exception(message, inner);
 
-/// <summary>The content of the Lease.</summary>
 internal sealed record LeaseRecord
 {
     /// <summary>The identity of the holder; empty after a release.</summary>

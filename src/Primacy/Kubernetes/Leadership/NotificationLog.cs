@@ -61,11 +61,8 @@ internal sealed record NotificationLog(ImmutableDictionary<NotificationSubject, 
 /// <summary>
 /// The latest notification that a receiver got, or is about to get, about one verdict of one cluster.
 /// </summary>
-/// <param name="Verdict">The verdict code.</param>
 /// <param name="Key">The incident key that the receiver knows.</param>
 /// <param name="Fingerprint">The fingerprint of the notification; null for an update claim that is finished.</param>
-/// <param name="Kind">The content of the notification.</param>
-/// <param name="By">The replica that sent it.</param>
 /// <param name="At">The time, by that replica's clock.</param>
 internal sealed record NotificationLogEntry(
     string Receiver,
@@ -107,7 +104,6 @@ internal sealed record NotificationLogEntry(
         other?.State is NotificationState.Delivered && other.Key == Key && other.Fingerprint == Fingerprint;
 }
 
-/// <summary>The progress of a notification.</summary>
 internal enum NotificationState
 {
     /// <summary>A replica is about to send it.</summary>
@@ -116,7 +112,6 @@ internal enum NotificationState
     Delivered,
 }
 
-/// <summary>The content of a notification.</summary>
 internal enum NotificationKind
 {
     Firing,
@@ -171,7 +166,6 @@ internal sealed record StoredNotification(
     }
 }
 
-/// <summary>Serializes the notification log for the annotation.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(IReadOnlyList<StoredNotification>))]
 internal sealed partial class NotificationLogJson : JsonSerializerContext

@@ -12,7 +12,6 @@ namespace Primacy.Kubernetes.Leadership;
 /// besides the last leader, and the rest wait so long that the Lease should be back by then. A page may be sent twice,
 /// but is never lost.
 /// </summary>
-/// <param name="identity">The identity of this replica.</param>
 /// <param name="delay">
 /// How long other replicas wait for the leader while the Lease is unavailable; longer than the election of a new one.
 /// </param>

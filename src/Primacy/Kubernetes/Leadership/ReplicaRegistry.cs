@@ -30,14 +30,12 @@ internal sealed record ReplicaRegistry(ImmutableSortedDictionary<string, long> H
             ),
         };
 
-    /// <summary>Returns true if the next heartbeat of a replica is due.</summary>
     public bool IsHeartbeatDue(string identity, TimeSpan duration, TimeSpan now) =>
         !SeenAt.TryGetValue(identity, out var at) || now - at >= duration;
 
     /// <summary>
     /// Returns the counters to write: with a new heartbeat of this replica and without replicas that are gone.
     /// </summary>
-    /// <param name="identity">This replica.</param>
     /// <param name="asOf">The last time at which all replicas were able to send heartbeats.</param>
     public ImmutableSortedDictionary<string, long> CountHeartbeat(string identity, TimeSpan duration, TimeSpan asOf) =>
         Heartbeats
@@ -65,7 +63,6 @@ internal sealed record ReplicaRegistry(ImmutableSortedDictionary<string, long> H
         now - SeenAt[identity] < MissedLeasesMax * duration;
 }
 
-/// <summary>Serializes the heartbeat counters for the annotation.</summary>
 [JsonSerializable(typeof(IReadOnlyDictionary<string, long>))]
 internal sealed partial class ReplicaRegistryJson : JsonSerializerContext
 {

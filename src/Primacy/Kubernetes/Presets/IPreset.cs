@@ -29,7 +29,6 @@ internal interface IPreset
     /// <summary>The database that contains repmgr's metadata; null if repmgr is not used.</summary>
     string? RepmgrDatabase => null;
 
-    /// <summary>Returns the port of pgpool if the pod runs it, otherwise null.</summary>
     int? GetPgpoolPort(Pod pod) => null;
 
     /// <summary>
@@ -51,7 +50,6 @@ internal interface IPreset
     int GetPort(ObjectMeta meta, EquatableArray<NamedPort> ports) =>
         PostgresPorts.Named(ports, "postgresql", "postgres") ?? PostgresPorts.Default;
 
-    /// <summary>Maps the value of a role label to a role.</summary>
     ServerRole? ParseRole(string value) => RoleNames.Parse(value);
 
     /// <summary>
@@ -60,7 +58,6 @@ internal interface IPreset
     /// </summary>
     bool IsPrimaryService(string service, string cluster) => false;
 
-    /// <summary>Returns the leader that an object records; null if it records none.</summary>
     LeaderRecord? GetLeader(KubernetesObject item) => null;
 
     /// <summary>
@@ -92,14 +89,12 @@ internal sealed record ObjectSelector(ObjectKind Kind, string? Labels)
 }
 
 /// <summary>The leader of a cluster as recorded by its HA manager in a Kubernetes object.</summary>
-/// <param name="Pod">The name of the leader's pod.</param>
 /// <param name="Description">The state to show for the leader, such as "the holder of the leader key".</param>
 /// <param name="RenewalToken">
 /// A value that changes as long as the manager renews its record; null if it only writes when the leader changes.
 /// </param>
 internal sealed record LeaderRecord(string Pod, string Description, string? RenewalToken);
 
-/// <summary>Finds the port of PostgreSQL among the ports of a container.</summary>
 internal static class PostgresPorts
 {
     public const int Default = 5432;
@@ -109,7 +104,6 @@ internal static class PostgresPorts
         names.SelectMany(name => ports.Where(port => port.Name == name)).FirstOrDefault()?.Number;
 }
 
-/// <summary>Role names used by HA managers.</summary>
 internal static class RoleNames
 {
     /// <summary>Returns the role for a manager's name of it; null if the name is not known.</summary>
@@ -138,6 +132,5 @@ internal static class BuiltInPresets
         new PatroniPreset(),
     ];
 
-    /// <summary>The annotations that the presets read.</summary>
     public static IReadOnlyList<string> Annotations { get; } = ["leader", "renewTime", IPatroniPreset.ConfigAnnotation];
 }

@@ -3,7 +3,6 @@ using Primacy.Kubernetes.Api;
 
 namespace Primacy.Kubernetes.Presets;
 
-/// <summary>Finds clusters by a custom label selector.</summary>
 internal sealed class SelectorPreset(SelectorOptions options) : IPreset
 {
     public string Name => options.Name;

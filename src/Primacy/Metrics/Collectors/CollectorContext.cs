@@ -7,7 +7,6 @@ namespace Primacy.Metrics.Collectors;
 /// <summary>
 /// The context of one run of a collector on one server: takes its queries and the samples that it exports.
 /// </summary>
-/// <param name="limit">The time limit of the run.</param>
 internal sealed class CollectorContext(
     ICollector collector,
     IScrapedServer server,
@@ -21,10 +20,8 @@ internal sealed class CollectorContext(
 
     public IScrapedServer Server => server;
 
-    /// <summary>The queries to run and the database of each.</summary>
     public IReadOnlyList<(string Database, PipelinedQuery Query)> Queries => _queries;
 
-    /// <summary>The time that the collector's queries took.</summary>
     public TimeSpan Duration => _budget.Spent;
 
     /// <summary>The first failure of the collector or of its queries; null if all succeeded.</summary>
@@ -108,7 +105,6 @@ internal sealed class CollectorContext(
     }
 
     /// <summary>Builds the result after all queries have run.</summary>
-    /// <param name="startTimestamp">The timestamp at which the collectors started.</param>
     public CollectorResult Complete(long startTimestamp)
     {
         var (failure, batch) = (Failure, builder.Build());
@@ -137,13 +133,11 @@ internal sealed class CollectorContext(
 
 /// <summary>A value that a collector read but could not export.</summary>
 /// <param name="Where">The metric family or the column.</param>
-/// <param name="Reason">One of the constants below.</param>
 internal sealed record CollectorFault(string Where, string Reason)
 {
     /// <summary>Two rows have the same labels; only the first is exported.</summary>
     public const string Duplicate = "duplicate";
 
-    /// <summary>The value is not a number.</summary>
     public const string NotANumber = "not-a-number";
 
     /// <summary>The result has no column of this name.</summary>
@@ -159,7 +153,6 @@ internal sealed record CollectorFault(string Where, string Reason)
     public const string Taken = "taken";
 }
 
-/// <summary>The result of a collector's latest run on a server.</summary>
 internal sealed record CollectorResult
 {
     /// <summary>The monotonic timestamp of its start.</summary>

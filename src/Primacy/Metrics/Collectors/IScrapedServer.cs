@@ -13,7 +13,6 @@ internal interface IScrapedServer
     /// <summary>Selects the statements that stat_statements exports.</summary>
     StatementFilter Statements { get; }
 
-    /// <summary>True if a database is excluded from the metrics.</summary>
     bool IsExcluded(string database);
 
     /// <summary>
@@ -46,7 +45,6 @@ internal sealed record StatementFilter
     /// <summary>The length to which the text is truncated.</summary>
     public int TextLength { get; init; } = 120;
 
-    /// <summary>The maximum number of statements.</summary>
     public int Limit { get; init; } = 100;
 
     public EquatableArray<string> ExcludedDatabases { get; init; } = [];

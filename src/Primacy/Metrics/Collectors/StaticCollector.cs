@@ -2,7 +2,6 @@ using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;
 
-/// <summary>Version of the server.</summary>
 internal sealed class StaticCollector()
     : ViewCollector(
         "static",
@@ -11,7 +10,6 @@ internal sealed class StaticCollector()
         Unknown("", "Always 1; the labels have the version of the server.", "1")
     );
 
-/// <summary>Start time of the server.</summary>
 internal sealed class PostmasterCollector()
     : ViewCollector(
         "postmaster",
@@ -20,7 +18,6 @@ internal sealed class PostmasterCollector()
         Gauge("start_time_seconds", "Unix time at which the server started.", "extract(epoch FROM at)")
     );
 
-/// <summary>Connection limits of roles.</summary>
 internal sealed class RolesCollector()
     : ViewCollector(
         "roles",

@@ -108,14 +108,12 @@ internal sealed record ViewMetric(string Name, MetricType Kind, string Help, str
 
     public bool IsAvailableIn(ServerVersion version) => version.Major >= First && version.Major <= Last;
 
-    /// <summary>Creates the metric family for a collector and its labels.</summary>
     public MetricFamily ToFamily(string collector, string[] labels) =>
         new(Name.Length == 0 ? $"pg_{collector}" : $"pg_{collector}_{Name}", Kind, Help, labels);
 }
 
 /// <summary>The query of a <see cref="ViewCollector"/> for one major version.</summary>
 /// <param name="Sql">The SQL text, which selects the labels first and then the numbers.</param>
-/// <param name="Numbers">The metric family of each number.</param>
 internal sealed record ViewQuery(string Sql, IReadOnlyList<MetricFamily> Numbers);
 
 /// <summary>A label and its SQL expression; without one, the column of the label's name.</summary>

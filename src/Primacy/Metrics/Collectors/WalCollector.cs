@@ -13,7 +13,6 @@ internal sealed class WalCollector()
         Gauge("size_bytes", "Total size of the WAL segments on disk.", "sum(size)")
     );
 
-/// <summary>Statistics of the WAL archiver.</summary>
 internal sealed class StatArchiverCollector()
     : ViewCollector(
         "stat_archiver",

@@ -1,6 +1,5 @@
 namespace Primacy.Metrics.CustomQueries;
 
-/// <summary>A query defined by the user, with the usage of its columns.</summary>
 internal sealed record CustomQuery
 {
     /// <summary>The prefix of its metric names.</summary>
@@ -34,7 +33,6 @@ internal enum ColumnUsage
     Duration,
 }
 
-/// <summary>A column of a custom query.</summary>
 internal sealed record CustomColumn
 {
     public required string Name { get; init; }
@@ -50,7 +48,6 @@ internal sealed record CustomColumn
     public VersionRange? Versions { get; init; }
 }
 
-/// <summary>The number that a mapped metric exports for a text.</summary>
 internal sealed record MappedValue(string Text, double Value);
 
 /// <summary>A file of custom queries.</summary>

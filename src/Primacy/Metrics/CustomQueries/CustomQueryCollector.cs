@@ -5,7 +5,6 @@ using Primacy.Postgres;
 
 namespace Primacy.Metrics.CustomQueries;
 
-/// <summary>Runs a custom query and exports its columns as configured.</summary>
 internal sealed class CustomQueryCollector : ICollector
 {
     const string DurationSuffix = "_milliseconds";
@@ -50,12 +49,10 @@ internal sealed class CustomQueryCollector : ICollector
 
     public IReadOnlyList<MetricFamily> Families => [.. Metrics.Select(metric => metric.Family).OfType<MetricFamily>()];
 
-    /// <summary>The names of the columns that are labels.</summary>
     public string[] Labels { get; }
 
     public IReadOnlyList<CustomMetric> Metrics { get; }
 
-    /// <summary>The columns that are not metrics themselves.</summary>
     public HashSet<string> NonMetricColumns { get; }
 
     /// <summary>Metric names that belong to another source, with their owner.</summary>

@@ -18,7 +18,6 @@ internal sealed partial class VersionRange : IEquatable<VersionRange>
 
     VersionRange(string text, Func<long, bool>[][] alternatives) => (_text, _alternatives) = (text, alternatives);
 
-    /// <summary>Parses a range; null if the text is not valid.</summary>
     public static VersionRange? Parse(string text)
     {
         var alternatives = new List<Func<long, bool>[]>();

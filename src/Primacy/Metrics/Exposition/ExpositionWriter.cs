@@ -97,7 +97,6 @@ internal sealed class ExpositionWriter(IBufferWriter<byte> output, ExpositionFor
         }
     }
 
-    /// <summary>Writes the end of the page.</summary>
     public void End()
     {
         if (format.IsOpenMetrics)

@@ -34,7 +34,6 @@ internal sealed class MetricFamily(string name, MetricType kind, string help, st
     public override string ToString() => Name;
 }
 
-/// <summary>The type of a metric family.</summary>
 internal enum MetricType
 {
     Unknown,

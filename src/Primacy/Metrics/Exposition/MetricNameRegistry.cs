@@ -29,7 +29,6 @@ internal sealed class MetricNameRegistry
     /// Reserves a name for a metric family. Returns null if it is free or already reserved for this family, otherwise
     /// the owner that has it, which may be the same one with another family.
     /// </summary>
-    /// <param name="owner">The source that exports it.</param>
     /// <param name="suffix">The suffix of a series of the family, such as "_count"; empty for the name itself.</param>
     public string? Reserve(string family, string owner, string suffix = "")
     {

@@ -50,7 +50,6 @@ internal static class MetricNames
 /// Resolves conflicts between the labels of a metric family and the common labels. Prometheus rejects a whole page if
 /// one sample has a label twice.
 /// </summary>
-/// <param name="common">The names of the common labels.</param>
 internal sealed class LabelNames(IEnumerable<string> common)
 {
     const string Exported = "exported_";
@@ -70,7 +69,6 @@ internal sealed class LabelNames(IEnumerable<string> common)
     /// Returns the labels of a family that conflict with another label or have a reserved name, before or after
     /// escaping.
     /// </summary>
-    /// <param name="own">The names of the family's labels.</param>
     /// <param name="isHistogram">Whether "le" is reserved for the buckets.</param>
     public IReadOnlyList<string> Conflicting(IEnumerable<string> own, bool isHistogram)
     {

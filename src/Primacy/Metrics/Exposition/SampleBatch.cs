@@ -19,10 +19,6 @@ internal sealed class SampleBatch(SeriesLayout shape, double[] values)
 /// <summary>
 /// A series of a batch. Its labels are a section of the layout's text, which avoids an object for each series.
 /// </summary>
-/// <param name="Start">The start of its encoded labels.</param>
-/// <param name="Length">The length of its encoded labels.</param>
-/// <param name="Part">The part of the family that it belongs to.</param>
-/// <param name="Bound">The upper bound of a bucket.</param>
 internal readonly record struct SeriesEntry(int Start, int Length, SeriesPart Part, double Bound);
 
 /// <summary>The part of a metric family that a series belongs to.</summary>
@@ -86,13 +82,11 @@ internal sealed class SeriesLayout
 
     public static SeriesLayout Empty { get; } = new([], [], []);
 
-    /// <summary>The number of series.</summary>
     public int Count => _forms.Length;
 
     /// <summary>The metric families, sorted by name.</summary>
     public ReadOnlySpan<MetricFamily> Families => _families;
 
-    /// <summary>Returns the index range of a family's series.</summary>
     public Range Range(int family) => (family == 0 ? 0 : _ends[family - 1]).._ends[family];
 
     public ReadOnlySpan<SeriesEntry> Forms(int family) => _forms.AsSpan(Range(family));

@@ -20,7 +20,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
     /// <summary>Takes over all samples as soon as one differs from the previous batch.</summary>
     SeriesLayoutBuilder? _builder;
 
-    /// <summary>The number of added samples.</summary>
     public int Count => _builder?.Count ?? _matching;
 
     /// <summary>Adds a sample. Returns false if the family already has one with the same labels.</summary>
@@ -40,8 +39,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
 
     /// <summary>Adds a histogram. The "+Inf" bucket is added automatically.</summary>
     /// <param name="buckets">The cumulative counts by upper bound, in ascending order.</param>
-    /// <param name="sum">The sum of all observations.</param>
-    /// <param name="count">The number of observations.</param>
     /// <param name="labels">The values of the family's labels, in their order.</param>
     public bool AddHistogram(
         MetricFamily family,
@@ -72,7 +69,6 @@ internal sealed class SampleBatchBuilder(CommonLabels common)
         return true;
     }
 
-    /// <summary>Discards all samples after the first <paramref name="count"/>.</summary>
     public void Truncate(int count)
     {
         if (_builder is { } builder)
@@ -129,7 +125,6 @@ internal sealed class SeriesLayoutBuilder : IEqualityComparer<int>
         _series = new(this);
     }
 
-    /// <summary>The number of added samples.</summary>
     public int Count => _added.Count;
 
     /// <summary>Adds a sample. Returns false if there is one with the same family and labels.</summary>
@@ -141,7 +136,6 @@ internal sealed class SeriesLayoutBuilder : IEqualityComparer<int>
         return true;
     }
 
-    /// <summary>Adds another part of the series that was added last.</summary>
     public void AddToLast(SeriesPart part, double bound, double value)
     {
         var last = _added[^1];
@@ -149,7 +143,6 @@ internal sealed class SeriesLayoutBuilder : IEqualityComparer<int>
         _values.Add(value);
     }
 
-    /// <summary>Discards all samples after the first <paramref name="count"/>.</summary>
     public void Truncate(int count)
     {
         for (var i = count; i < _added.Count; i++)

@@ -23,7 +23,6 @@ internal sealed class AdHocTargets(
     ScrapePlan? _plan;
 
     /// <summary>Decides whether a target may be scraped, and with which connection settings.</summary>
-    /// <param name="requested">The target as the request names it.</param>
     /// <param name="configured">The matching configured server; null if there is none.</param>
     /// <param name="module">The requested auth module; empty for none.</param>
     public TargetAdmission Admit(string requested, ScrapeTarget? configured, string module)
@@ -132,7 +131,6 @@ internal sealed class AdHocTargets(
 internal sealed record TargetAdmission(ScrapeTarget? Target, string Refusal = "", bool IsLimitReached = false);
 
 /// <summary>Determines the connection settings of a target that a request names.</summary>
-/// <param name="target">The target as the request names it.</param>
 /// <param name="configured">The settings of the matching configured server; null if there is none.</param>
 /// <param name="module">The requested credentials; null to use those of the target.</param>
 /// <returns>The settings, or the reason for which the target is refused.</returns>

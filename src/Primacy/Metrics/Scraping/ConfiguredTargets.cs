@@ -134,7 +134,6 @@ internal sealed partial class ConfiguredTargets(
 }
 
 /// <summary>The result of scraping one or several servers.</summary>
-/// <param name="Plan">The collectors that ran on each server.</param>
 /// <param name="Scrapes">The metrics of each server, in the order of the configuration.</param>
 internal sealed record ScrapeResult(ScrapePlan Plan, IReadOnlyList<ServerScrape> Scrapes)
 {

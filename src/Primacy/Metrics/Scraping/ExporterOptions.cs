@@ -3,7 +3,6 @@ using Primacy.Metrics.CustomQueries;
 
 namespace Primacy.Metrics.Scraping;
 
-/// <summary>The settings of the PostgreSQL exporter.</summary>
 internal sealed record ExporterOptions
 {
     public EquatableArray<CollectorSwitch> Collectors { get; init; } = [];
@@ -13,7 +12,6 @@ internal sealed record ExporterOptions
     /// <summary>Custom queries in the order of the configuration.</summary>
     public EquatableArray<CustomQuery> Queries { get; init; } = [];
 
-    /// <summary>The files that define the custom queries.</summary>
     public EquatableArray<CustomQueryFile> Files { get; init; } = [];
 
     public DatabaseFilter Databases { get; init; } = new();
@@ -23,10 +21,8 @@ internal sealed record ExporterOptions
     /// <summary>Credentials that a scrape request may select by name.</summary>
     public EquatableArray<AuthModule> AuthModules { get; init; } = [];
 
-    /// <summary>True if requests may name servers that are not configured.</summary>
     public bool AllowsUnconfiguredTargets { get; init; }
 
-    /// <summary>The names of the labels that every scraped sample has.</summary>
     public IEnumerable<string> LabelNames => ["cluster", "server", .. ConstantLabels.Select(label => label.Name)];
 
     public ScrapeTimeouts Times { get; init; } = new();
@@ -41,14 +37,12 @@ internal sealed record AuthModule(string Name, string User, string Password, Equ
     public override string ToString() => Name;
 }
 
-/// <summary>A libpq connection parameter.</summary>
 internal sealed record AuthOption(string Keyword, string Value)
 {
     /// <summary>Omits the value, which may be the passphrase of a key.</summary>
     public override string ToString() => Keyword;
 }
 
-/// <summary>Enables or disables a built-in collector.</summary>
 internal sealed record CollectorSwitch(string Name, bool IsOn);
 
 /// <summary>A label that is added to every scraped sample.</summary>
@@ -70,7 +64,6 @@ internal sealed record DatabaseFilter
         !Exclude.Contains(database) && (Include.Count == 0 || Include.Contains(database));
 }
 
-/// <summary>Scrape timeouts.</summary>
 internal sealed record ScrapeTimeouts
 {
     /// <summary>

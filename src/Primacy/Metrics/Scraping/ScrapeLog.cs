@@ -8,7 +8,6 @@ internal sealed partial class ScrapeLog(ScrapeTarget target, ILogger logger)
     readonly string _cluster = target.IsConfigured ? target.Cluster : "(not configured)";
     string? _failure;
 
-    /// <summary>Logs whether the server could be reached.</summary>
     public void Connected(string? failure)
     {
         if (failure is { } && failure != _failure)
@@ -29,10 +28,8 @@ internal sealed partial class ScrapeLog(ScrapeTarget target, ILogger logger)
             LogRecovered(_cluster, target.Server, collector.Title);
     }
 
-    /// <summary>Logs a scrape that failed unexpectedly.</summary>
     public void ScrapeFailed(Exception failure) => LogUnexpectedFailure(_cluster, target.Server, failure);
 
-    /// <summary>Logs that closing an idle connection failed.</summary>
     public void CloseFailed(Exception failure) => LogCloseFailure(_cluster, target.Server, failure);
 
     [LoggerMessage(

@@ -4,8 +4,6 @@ namespace Primacy.Metrics.Scraping;
 
 /// <summary>A server to scrape.</summary>
 /// <param name="Cluster">Its cluster; empty for a server that is not configured.</param>
-/// <param name="Server">Its name within the cluster.</param>
-/// <param name="Host">Its host as configured.</param>
 internal sealed record ScrapeTarget(string Cluster, string Server, string Host, ConnectionSettings Connection)
 {
     const int PortDefault = 5432;
@@ -17,7 +15,6 @@ internal sealed record ScrapeTarget(string Cluster, string Server, string Host, 
     /// <summary>True if it belongs to a configured cluster and is therefore monitored.</summary>
     public bool IsConfigured => Cluster.Length > 0;
 
-    /// <summary>The labels of its samples.</summary>
     public IEnumerable<(string Name, string Value)> Labels =>
         IsConfigured ? [("cluster", Cluster), ("server", Server)] : [("server", Server)];
 

@@ -235,6 +235,5 @@ internal sealed class Scraper : IAsyncDisposable
 }
 
 /// <summary>The metrics of one server from one scrape.</summary>
-/// <param name="ScrapeMetrics">Metrics of the scrape itself.</param>
 /// <param name="Batches">The samples of each collector, in the order of the plan.</param>
 internal sealed record ServerScrape(SampleBatch ScrapeMetrics, IReadOnlyList<SampleBatch> Batches);

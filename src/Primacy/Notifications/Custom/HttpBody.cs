@@ -28,7 +28,6 @@ internal sealed class HttpBody
     /// </summary>
     /// <param name="source">A mapping or list for JSON, or a text, which may contain JSON.</param>
     /// <param name="type">Content type from the configuration; null for that of the body.</param>
-    /// <param name="error">The error; null if the body is valid.</param>
     public static HttpBody? Read(JsonNode? source, MediaTypeHeaderValue? type, out string? error)
     {
         error = null;

@@ -44,7 +44,6 @@ internal sealed class HttpNotifier(HttpOptions options, NotifierContext context)
 
 /// <summary>A service that takes HTTP requests of the user's own.</summary>
 /// <param name="Url">URL of the service, which may contain a secret.</param>
-/// <param name="Body">Body of the requests.</param>
 internal sealed record HttpOptions(ReceiverSecret Url, HttpBody Body) : ReceiverOptions
 {
     const string ContentType = "Content-Type";

@@ -81,7 +81,6 @@ internal sealed class SmtpSession : SmtpClient
                 IsTrusted(certificate, chain, errors, trustedRoots);
     }
 
-    /// <summary>Refused recipients with the server's responses.</summary>
     public List<(string Address, SmtpResponse Response)> Refusals { get; } = [];
 
     protected override void OnRecipientNotAccepted(

@@ -148,7 +148,6 @@ internal sealed partial record ResponseBody(string Text)
     public string? Field(string name) =>
         Find(name) is JsonValue value && value.TryGetValue(out string? text) ? text : null;
 
-    /// <summary>Returns true if a property of a JSON object is true.</summary>
     public bool IsTrue(string name) => Find(name) is JsonValue value && value.TryGetValue(out bool flag) && flag;
 
     /// <summary>A page may begin with a declaration of XML and comments, and may omit its outer elements.</summary>

@@ -5,7 +5,6 @@ using System.Text.Json.Nodes;
 
 namespace Primacy.Notifications.Http;
 
-/// <summary>Creates POST requests with a JSON body.</summary>
 internal static class JsonRequests
 {
     public static HttpRequestMessage Post(Uri url, byte[] json)

@@ -19,14 +19,12 @@ internal sealed class ActiveMutes(ClusterLabelLookup labels)
         Changed?.Invoke();
     }
 
-    /// <summary>Returns an active mute of the incident; null if there is none.</summary>
     public Mute? FindMute(Incident incident, DateTimeOffset now) => Mutes.ActiveFor(incident, LabelsOf(incident), now);
 
     /// <summary>Returns the end of the last mute that has expired; null if there was none.</summary>
     public DateTimeOffset? LastMuteEnd(Incident incident, DateTimeOffset now) =>
         Mutes.LastEndFor(incident, LabelsOf(incident), now);
 
-    /// <summary>Returns the active acknowledgement of an incident; null if there is none.</summary>
     public Acknowledgement? FindAcknowledgement(Incident incident, DateTimeOffset now) =>
         FindAcknowledgements(incident.Key, incident, now).FirstOrDefault();
 

@@ -1,8 +1,6 @@
 namespace Primacy.Notifications.Muting;
 
 /// <summary>An entry of the audit log. Written in the transaction of the operation and never changed.</summary>
-/// <param name="At">Time of the operation.</param>
-/// <param name="Actor">The user.</param>
 /// <param name="Action">The operation, such as "silence.add".</param>
 /// <param name="Target">ID, incident key or cluster that the operation applies to.</param>
 /// <param name="Reason">Reason that the user gave; null if none is required.</param>
@@ -13,22 +11,18 @@ internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action,
 }
 
 /// <summary>The user who requested an operation.</summary>
-/// <param name="Name">User name.</param>
 /// <param name="AuthenticatedBy">Authentication method: "token", "basic", "proxy".</param>
 /// <param name="Address">Network address of the client.</param>
 internal sealed record Actor(string Name, string AuthenticatedBy, string Address);
 
-/// <summary>Result of an operation that a user requested.</summary>
 internal abstract record OperationResult<T>
 {
     OperationResult() { }
 
-    /// <summary>The operation was carried out.</summary>
     public sealed record Succeeded(T Value) : OperationResult<T>;
 
     /// <summary>The request is invalid, with a sentence for each reason.</summary>
     public sealed record Rejected(EquatableArray<string> Reasons) : OperationResult<T>;
 
-    /// <summary>The object of the operation does not exist.</summary>
     public sealed record NotFound(string Reason) : OperationResult<T>;
 }

@@ -60,7 +60,6 @@ internal sealed partial class MuteService(
             active.Replace(active.Mutes with { Recurring = recurring });
     }
 
-    /// <summary>Adds a silence.</summary>
     public OperationResult<Silence> AddSilence(Silence silence, Actor actor)
     {
         lock (_gate)
@@ -94,7 +93,6 @@ internal sealed partial class MuteService(
         }
     }
 
-    /// <summary>Acknowledges an incident.</summary>
     public OperationResult<Acknowledgement> Acknowledge(string key, DateTimeOffset until, string reason, Actor actor)
     {
         lock (_gate)
@@ -118,7 +116,6 @@ internal sealed partial class MuteService(
         }
     }
 
-    /// <summary>Withdraws the acknowledgement of an incident.</summary>
     public OperationResult<Acknowledgement> Unacknowledge(string key, string? reason, Actor actor)
     {
         lock (_gate)
@@ -140,7 +137,6 @@ internal sealed partial class MuteService(
         }
     }
 
-    /// <summary>Schedules a maintenance window.</summary>
     public OperationResult<MaintenanceWindow> ScheduleMaintenance(MaintenanceWindow window, Actor actor)
     {
         lock (_gate)
@@ -287,14 +283,12 @@ internal interface IMuteStore
 
     /// <summary>Returns audit entries, the newest first.</summary>
     /// <param name="before">Sequence number that the entries must precede; null to start with the newest.</param>
-    /// <param name="limit">Maximum number of entries.</param>
     IReadOnlyList<AuditEntry> ReadAudit(long? before, int limit);
 }
 
 /// <summary>Returns the incident with the key; null if there is none.</summary>
 internal delegate Incident? IncidentLookup(string key);
 
-/// <summary>Limits for mutes.</summary>
 internal static class MuteLimits
 {
     /// <summary>Maximum number of active mutes of each kind, which bounds the memory.</summary>
@@ -303,7 +297,6 @@ internal static class MuteLimits
     /// <summary>Maximum duration, so that a forgotten mute ends some day.</summary>
     public static readonly TimeSpan DurationMax = TimeSpan.FromDays(366);
 
-    /// <summary>Retention of expired mutes.</summary>
     static readonly TimeSpan Retention = TimeSpan.FromDays(90);
 
     public static Mutes Retained(Mutes all, DateTimeOffset now) =>

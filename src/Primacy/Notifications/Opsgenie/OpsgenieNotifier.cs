@@ -121,7 +121,6 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
 }
 
 /// <summary>An integration of Jira Service Management or Opsgenie.</summary>
-/// <param name="ApiKey">API key of the integration.</param>
 /// <param name="Url">Base URL of the API.</param>
 internal sealed record OpsgenieOptions(ReceiverSecret ApiKey, Uri Url) : ReceiverOptions
 {

@@ -49,7 +49,6 @@ internal sealed class DeduplicationStage(
 }
 
 /// <summary>A delivery that this replica sends.</summary>
-/// <param name="Queued">The delivery in the queue.</param>
 /// <param name="Message">The delivery to send, with the incident key that the receiver knows.</param>
 internal sealed record ClaimedDelivery(QueuedDelivery Queued, Delivery Message);
 

@@ -95,10 +95,8 @@ internal sealed partial class DeliveryQueue(
 }
 
 /// <summary>A pending delivery.</summary>
-/// <param name="Store">Store that contains the delivery.</param>
 /// <param name="DueAt">Time from which it can be sent.</param>
 internal sealed record QueuedDelivery(IDeliveryStore Store, Delivery Delivery, DateTimeOffset DueAt)
 {
-    /// <summary>Key of the incident.</summary>
     public string Incident => Delivery.Event.Incident.Key;
 }

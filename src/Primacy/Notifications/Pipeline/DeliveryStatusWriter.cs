@@ -21,11 +21,9 @@ internal sealed class DeliveryStatusWriter
         : delivery.HeldBy is null ? RetryPolicy.DueAt(delivery.NextAttempt, now)
         : delivery.NextAttempt;
 
-    /// <summary>Marks a delivery as successful.</summary>
     public void MarkDelivered(QueuedDelivery queued) =>
         Write(queued.Store, queued.Delivery, DateTimeOffset.MaxValue, (store, id) => store.MarkDelivered(id));
 
-    /// <summary>Marks a delivery as made by another replica.</summary>
     public void MarkDeliveredBy(QueuedDelivery queued, string replica) =>
         Write(
             queued.Store,
@@ -34,15 +32,12 @@ internal sealed class DeliveryStatusWriter
             (store, id) => store.MarkDeliveredBy(id, replica)
         );
 
-    /// <summary>Schedules the next attempt after a failure.</summary>
     public void ScheduleRetry(QueuedDelivery queued, DateTimeOffset at, string reason) =>
         Write(queued.Store, queued.Delivery, at, (store, id) => store.ScheduleRetry(id, at, reason));
 
-    /// <summary>Gives a delivery up.</summary>
     public void Abandon(QueuedDelivery queued, string reason) =>
         Write(queued.Store, queued.Delivery, DateTimeOffset.MaxValue, (store, id) => store.Abandon(id, reason));
 
-    /// <summary>Holds a muted delivery back.</summary>
     public void Hold(QueuedDelivery queued, DateTimeOffset until, string reason) =>
         Write(queued.Store, queued.Delivery, until, (store, id) => store.Hold(id, until, reason));
 

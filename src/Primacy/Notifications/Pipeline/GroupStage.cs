@@ -103,5 +103,4 @@ internal sealed record GroupingOptions
 /// Identifies a group of deliveries that share a message. A group has one delivery attempt at a time.
 /// </summary>
 /// <param name="Incident">Key of the incident for a delivery on its own; null for a group by labels.</param>
-/// <param name="Labels">Labels that the incidents share.</param>
 internal readonly record struct GroupKey(string? Incident, EquatableArray<ClusterLabel> Labels);

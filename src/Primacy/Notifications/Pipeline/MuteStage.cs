@@ -13,11 +13,8 @@ namespace Primacy.Notifications.Pipeline;
 /// True if the receiver resolves incidents that are not sent again. Repeats are then sent despite mutes: they cause no
 /// new notification there, while their absence would cause a false one.
 /// </param>
-/// <param name="stores">All stores of deliveries.</param>
-/// <param name="status">Writes the status of deliveries.</param>
 /// <param name="mutes">Mutes of users; null if there are none.</param>
 /// <param name="replicas">Coordinates several replicas; null if there is only one.</param>
-/// <param name="metrics">Counts muted deliveries.</param>
 internal sealed class MuteStage(
     string receiver,
     bool needsResend,

@@ -20,7 +20,6 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
 
     readonly ConcurrentDictionary<string, QueuedDelivery> _repeats = new();
 
-    /// <summary>The scheduled notifications.</summary>
     public IEnumerable<QueuedDelivery> All => _repeats.Values;
 
     /// <summary>Restores the schedule after a restart or a reload of the configuration.</summary>
@@ -34,8 +33,6 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
     }
 
     /// <summary>Schedules the next repeat after a delivery, or none if the receiver needs no more.</summary>
-    /// <param name="store">Store that contains the delivery.</param>
-    /// <param name="deliveredAt">Time of the delivery.</param>
     /// <param name="isIncomplete">True if a part of the receiver was not reached and is tried again soon.</param>
     public void Schedule(IDeliveryStore store, Delivery delivery, DateTimeOffset deliveredAt, bool isIncomplete = false)
     {
@@ -78,7 +75,6 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
         }
     }
 
-    /// <summary>Schedules another attempt after a failure.</summary>
     public void ScheduleRetry(QueuedDelivery repeat, DateTimeOffset at) =>
         _repeats[repeat.Incident] = repeat with
         {

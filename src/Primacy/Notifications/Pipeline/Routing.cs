@@ -16,7 +16,6 @@ internal sealed class Routing
     readonly IReadOnlySet<string> _unnamed;
     readonly IReadOnlyDictionary<string, EquatableArray<ClusterLabel>> _clusters;
 
-    /// <param name="receivers">All receivers.</param>
     /// <param name="unnamed">
     /// Names of the receivers that get every notification because no route can refer to them.
     /// </param>
@@ -31,7 +30,6 @@ internal sealed class Routing
 
     public static Routing None { get; } = new([], [], [], new Dictionary<string, EquatableArray<ClusterLabel>>());
 
-    /// <summary>Names of all receivers.</summary>
     public IReadOnlyList<string> Receivers => [.. _receivers.Select(receiver => receiver.Name)];
 
     /// <summary>Returns the names of the receivers to notify of an event.</summary>
@@ -92,19 +90,15 @@ internal sealed record AlertRoute
     /// <summary>Patterns for the cluster's labels, all of which must match.</summary>
     public EquatableArray<LabelPattern> Labels { get; init; }
 
-    /// <summary>Minimum severity.</summary>
     public Severity MinimumSeverity { get; init; } = Severity.Warning;
 
-    /// <summary>Matching verdicts.</summary>
     public IReadOnlyList<VerdictCode> Verdicts { get; init; } = [];
 
-    /// <summary>Names of the receivers to notify.</summary>
     public required EquatableArray<string> Receivers { get; init; }
 
     /// <summary>Interval at which notifications of firing incidents are repeated; null for never.</summary>
     public TimeSpan? RepeatInterval { get; init; }
 
-    /// <summary>Returns true if the rule applies to a verdict on a cluster.</summary>
     public bool Matches(VerdictCode code, string cluster, EquatableArray<ClusterLabel> labels) =>
         (code is VerdictCode.Failover ? Verdicts.Count > 0 : code.Severity >= MinimumSeverity)
         && (Verdicts.Count == 0 || Verdicts.Contains(code))
@@ -118,5 +112,4 @@ internal sealed record Glob(string Pattern)
     public bool Matches(string text) => FileSystemName.MatchesSimpleExpression(Pattern, text, ignoreCase: false);
 }
 
-/// <summary>A cluster label with a pattern for its value.</summary>
 internal sealed record LabelPattern(string Name, Glob Value);

@@ -164,10 +164,8 @@ internal static class RetryPolicy
     /// <summary>Age at which a delivery is abandoned; long enough for a receiver that is down over a weekend.</summary>
     public static readonly TimeSpan GiveUpAfter = TimeSpan.FromDays(3);
 
-    /// <summary>Delay after the first failure.</summary>
     public static readonly TimeSpan InitialDelay = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Longest delay between attempts.</summary>
     public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(1);
 
     /// <summary>Longest delay that a receiver can ask for.</summary>
@@ -186,7 +184,6 @@ internal static class RetryPolicy
     /// <summary>
     /// Returns the delay after a failed attempt; a longer one that the receiver asked for wins, up to a limit.
     /// </summary>
-    /// <param name="outcome">Outcome of the attempt.</param>
     /// <param name="attempts">Number of failed attempts before this one.</param>
     /// <param name="draw">Random number from 0 to 1 for the jitter.</param>
     public static TimeSpan DelayAfter(DeliveryOutcome outcome, int attempts, double draw)

@@ -38,13 +38,11 @@ internal sealed class TelegramNotifier(TelegramOptions options, NotifierContext 
 }
 
 /// <summary>A Telegram chat, reached through a bot.</summary>
-/// <param name="Token">Token of the bot.</param>
 /// <param name="ChatId">Number of the chat, or the @name of a channel.</param>
 internal sealed record TelegramOptions(ReceiverSecret Token, string ChatId) : ReceiverOptions
 {
     static readonly Uri UrlDefault = new("https://api.telegram.org");
 
-    /// <summary>Base URL of the Bot API.</summary>
     public Uri Url { get; init; } = UrlDefault;
 
     /// <summary>Topic within a forum; null for none.</summary>

@@ -33,7 +33,6 @@ internal sealed record WebhookMessage(
 
     const string Firing = "firing";
 
-    /// <param name="group">Incidents to notify.</param>
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
     public static WebhookMessage Of(DeliveryGroup group, string receiver, Uri? page)
     {
@@ -142,7 +141,6 @@ internal static class AlertFingerprint
     }
 }
 
-/// <summary>An alert in a <see cref="WebhookMessage"/>.</summary>
 internal sealed record WebhookAlert(
     string Status,
     WebhookLabels Labels,

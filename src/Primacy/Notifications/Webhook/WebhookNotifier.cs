@@ -34,7 +34,6 @@ internal sealed record WebhookOptions(ReceiverSecret Address) : ReceiverOptions
     public WebhookOptions(Uri url)
         : this(ReceiverSecret.Of(url.OriginalString)) { }
 
-    /// <summary>Bearer token for the Authorization header; null for none.</summary>
     public ReceiverSecret? BearerToken { get; init; }
 
     /// <summary>

@@ -6,7 +6,6 @@ namespace Primacy.Postgres.Pipelining;
 /// <param name="name">A name that is unique among the queries that are sent together.</param>
 /// <param name="sql">The SQL text; of several statements, the first that returns rows counts.</param>
 /// <param name="onRow">Called for each row, which is only valid during the call.</param>
-/// <param name="budget">The time that the query may take.</param>
 internal sealed class PipelinedQuery(string name, string sql, Action<ResultRow> onRow, TimeBudget budget)
 {
     bool _wasRetried;
@@ -26,7 +25,6 @@ internal sealed class PipelinedQuery(string name, string sql, Action<ResultRow> 
     /// <summary>Called when the query has failed.</summary>
     public Action? OnFailure { get; init; }
 
-    /// <summary>The failure; null if there is none.</summary>
     public QueryFailure? Failure { get; private set; }
 
     /// <summary>True if the query is sent again, because it failed for a reason that the next attempt avoids.</summary>
@@ -40,7 +38,6 @@ internal sealed class PipelinedQuery(string name, string sql, Action<ResultRow> 
         onRow(row);
     }
 
-    /// <summary>Marks the query as completed.</summary>
     public void Complete() => IsRetryRequested = false;
 
     /// <summary>Requests another attempt, at most once and only if no row was processed.</summary>
@@ -67,16 +64,13 @@ internal sealed class TimeBudget(TimeSpan limit)
     public void Spend(TimeSpan time) => Spent += time;
 }
 
-/// <summary>The reason for which a query returned no result.</summary>
 internal sealed record QueryFailure(string Message)
 {
-    /// <summary>True if the query timed out.</summary>
     public bool IsTimeout { get; init; }
 
     /// <summary>True if the server may still execute the query, because it notices a closed connection late.</summary>
     public bool MayStillRun { get; init; }
 
-    /// <summary>True if the result exceeded the size limit.</summary>
     public bool IsTooLarge { get; init; }
 
     /// <summary>The scrape ended before the query could complete.</summary>

@@ -4,7 +4,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Acknowledgements of incidents.</summary>
 internal sealed class AcknowledgementRoutes(
     MuteService mutes,
     ActiveMutes active,
@@ -55,7 +54,6 @@ internal sealed class AcknowledgementRoutes(
         AcknowledgementReport.From(mutes.Unacknowledge(request.Id, request.Reason, request.Actor).OrThrow());
 }
 
-/// <summary>Request body that acknowledges an incident.</summary>
 internal sealed record AcknowledgementBody
 {
     public required string Why { get; init; }
@@ -63,10 +61,8 @@ internal sealed record AcknowledgementBody
     public required DateTimeOffset Until { get; init; }
 }
 
-/// <summary>An acknowledged incident as the API returns it.</summary>
 internal sealed record AcknowledgementReport
 {
-    /// <summary>The incident's key.</summary>
     public required string Incident { get; init; }
 
     public required string By { get; init; }

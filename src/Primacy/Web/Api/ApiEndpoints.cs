@@ -2,7 +2,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Maps the API and its description.</summary>
 internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
 {
     /// <summary>All operations, in the order of the description.</summary>

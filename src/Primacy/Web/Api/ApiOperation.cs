@@ -9,17 +9,14 @@ namespace Primacy.Web.Api;
 /// <summary>
 /// An operation of the API. Both the endpoint and its description are made from it, so they always agree.
 /// </summary>
-/// <param name="Method">The HTTP method.</param>
 /// <param name="Path">The route, with parameters between braces.</param>
 /// <param name="Id">The name of the operation in generated clients.</param>
-/// <param name="Summary">The description.</param>
 internal sealed record ApiOperation(string Method, string Path, string Id, string Summary)
 {
     const long BodyBytesMax = 64 * 1024;
 
     public IReadOnlyList<ApiParameter> Parameters { get; private init; } = [];
 
-    /// <summary>The type of the request body; null without one.</summary>
     public JsonTypeInfo? Body { get; private init; }
 
     /// <summary>The type of the response body; null for plain text.</summary>
@@ -159,7 +156,6 @@ internal sealed class ApiRequest(HttpContext context, Actor? actor)
 /// <param name="Name">The name, in the path between braces or in the query string.</param>
 /// <param name="Location">"path" or "query".</param>
 /// <param name="Type">"string", "integer" or "boolean".</param>
-/// <param name="Description">The meaning.</param>
 internal sealed record ApiParameter(string Name, string Location, string Type, string Description)
 {
     public static ApiParameter Cluster { get; } = new("name", "path", "string", "The cluster's name.");

@@ -3,7 +3,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>The audit log.</summary>
 internal static class AuditRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =

@@ -42,7 +42,6 @@ internal sealed record ClusterReport
 
     public required IReadOnlyList<DivergenceReport> Divergences { get; init; }
 
-    /// <summary>Results of comparing the WAL of two instances.</summary>
     public required IReadOnlyList<ComparisonReport> Comparisons { get; init; }
 
     /// <summary>Reports of HA managers.</summary>
@@ -103,7 +102,6 @@ internal sealed record ClusterReport
 }
 
 /// <summary>The state of one server as an HA manager reports it.</summary>
-/// <param name="Name">The manager's name for it.</param>
 /// <param name="Instance">The matching instance; null if none or several match.</param>
 /// <param name="Role">primary or standby; null if the manager reports neither.</param>
 /// <param name="State">The state in the manager's own words.</param>
@@ -117,7 +115,6 @@ internal sealed record ClaimedMemberReport(string Name, string? Instance, string
 /// <param name="Manager">The manager's name, "Patroni".</param>
 /// <param name="Source">The endpoint or server that was queried.</param>
 /// <param name="At">The time of the answer, or when the query was given up.</param>
-/// <param name="Quorum">True if the report is backed by a quorum.</param>
 /// <param name="Paused">True if automatic failover is paused.</param>
 /// <param name="Fault">The reason why there is no answer; null if there is one.</param>
 /// <param name="Members">The servers that the manager knows.</param>
@@ -144,13 +141,9 @@ internal sealed record ManagerViewReport(
 }
 
 /// <summary>The result of comparing the WAL of two instances.</summary>
-/// <param name="One">The first instance.</param>
-/// <param name="Other">The second instance.</param>
 /// <param name="At">The end of the comparison.</param>
 /// <param name="Found">unknown, same, forked or apart.</param>
 /// <param name="Fork">The end of the common WAL; only a bound if apart.</param>
-/// <param name="From">The start of the compared range.</param>
-/// <param name="To">The end of the compared range.</param>
 /// <param name="Why">The reason why part of the result is unknown.</param>
 internal sealed record ComparisonReport(
     string One,
@@ -215,7 +208,6 @@ internal sealed record DivergenceReport(
 /// <summary>
 /// A member with WAL that the branch of another primary lacks, until it is proven to be rewound or rebuilt.
 /// </summary>
-/// <param name="Instance">The member.</param>
 /// <param name="Against">The primary that lacks this WAL.</param>
 /// <param name="Fork">The fork point; an upper bound unless exact.</param>
 /// <param name="Reached">The last position that it reached on its own branch.</param>

@@ -3,7 +3,6 @@ using Primacy.Topology;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Observed clusters.</summary>
 internal sealed class ClusterRoutes(ClusterLookup clusters, ClusterHistory history, TimeProvider time)
 {
     const string Path = "/api/v1/clusters";

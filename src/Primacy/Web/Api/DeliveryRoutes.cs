@@ -2,7 +2,6 @@ using Primacy.Notifications;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Notifications and their delivery.</summary>
 internal static class DeliveryRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
@@ -33,7 +32,6 @@ internal sealed record DeliveryReport
     /// <summary>An ascending number, used for paging.</summary>
     public required long Id { get; init; }
 
-    /// <summary>The incident's key.</summary>
     public required string Incident { get; init; }
 
     public required string Cluster { get; init; }

@@ -59,10 +59,8 @@ internal sealed record ExplanationReport
 }
 
 /// <summary>A statement of an explanation with its supporting statements.</summary>
-/// <param name="Text">The statement as a sentence.</param>
 /// <param name="Mark">plain, good, doubtful or grave.</param>
 /// <param name="Instance">The instance concerned; null if it is about several or the whole cluster.</param>
-/// <param name="Below">The supporting statements.</param>
 internal sealed record StatementReport(string Text, string Mark, string? Instance, IReadOnlyList<StatementReport> Below)
 {
     public static StatementReport From(ExplanationNode statement) =>

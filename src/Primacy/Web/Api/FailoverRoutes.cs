@@ -3,7 +3,6 @@ using Primacy.Timelines;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Recorded failovers.</summary>
 internal static class FailoverRoutes
 {
     public static IReadOnlyList<ApiOperation> All { get; } =

@@ -6,7 +6,6 @@ using Primacy.Timelines;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Incidents of all clusters.</summary>
 internal sealed class IncidentRoutes(
     IncidentHistory history,
     IncidentLookup incidents,
@@ -118,7 +117,6 @@ internal sealed record IncidentReport
     /// <summary>The mute that holds back notifications; null if there is none.</summary>
     public MuteReport? Muted { get; init; }
 
-    /// <summary>The active acknowledgement; null if there is none.</summary>
     public AcknowledgementReport? Acknowledgement { get; init; }
 
     public static IncidentReport From(Incident incident)

@@ -4,7 +4,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Maintenance windows.</summary>
 internal sealed class MaintenanceRoutes(MuteService mutes, TimeProvider time)
 {
     const string Path = "/api/v1/maintenance";
@@ -64,7 +63,6 @@ internal sealed class MaintenanceRoutes(MuteService mutes, TimeProvider time)
         MaintenanceReport.Of(window, isRecurring: false, time.GetUtcNow());
 }
 
-/// <summary>Request body that schedules a maintenance window.</summary>
 internal sealed record MaintenanceBody
 {
     public required string Cluster { get; init; }

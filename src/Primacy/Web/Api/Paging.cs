@@ -7,7 +7,6 @@ internal sealed class Paging(ApiRequest request)
 {
     public const int LimitMax = 1000;
 
-    /// <summary>The maximum number of items.</summary>
     public int Limit { get; } = ParseLimit(request.Query("limit"));
 
     /// <summary>The key of the item before the page; null for the first page.</summary>

@@ -19,7 +19,6 @@ internal sealed record PlanReport
     /// <summary>The reason why no plan may run now; null if one may.</summary>
     public required string? Objection { get; init; }
 
-    /// <summary>The plan; null if there is none.</summary>
     public required PlanContentReport? Plan { get; init; }
 
     /// <summary>The reasons why there is no plan; empty if there is one.</summary>
@@ -54,10 +53,8 @@ internal sealed record PlanReport
         };
 }
 
-/// <summary>A repair plan as the API returns it.</summary>
 internal sealed record PlanContentReport
 {
-    /// <summary>The incident's key.</summary>
     public required string Incident { get; init; }
 
     public required string Keep { get; init; }
@@ -206,8 +203,6 @@ internal sealed record RunReport
 /// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
 /// <param name="Means">The fence's name; null if the step uses none.</param>
 /// <param name="State">waiting, begun, done or failed.</param>
-/// <param name="BegunAt">The start; null before that.</param>
-/// <param name="EndedAt">The end; null before that.</param>
 /// <param name="Outcome">The result; null before the end.</param>
 internal sealed record RunStepReport(
     string Kind,

@@ -2,7 +2,6 @@ using Primacy.Timelines;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Incident reports for postmortems.</summary>
 internal sealed class PostmortemRoutes(TimelineBuilder timelines, ClusterLookup clusters, IncidentRoutes incidents)
 {
     const string Path = "/api/v1/incidents/{id}/report";
@@ -51,7 +50,6 @@ internal sealed class PostmortemRoutes(TimelineBuilder timelines, ClusterLookup 
     }
 }
 
-/// <summary>One entry of an incident's timeline.</summary>
 internal sealed record TimelineEntryReport
 {
     public required DateTimeOffset At { get; init; }
@@ -77,7 +75,6 @@ internal sealed record TimelineEntryReport
         };
 }
 
-/// <summary>An incident with its timeline, for a postmortem.</summary>
 internal sealed record IncidentTimelineReport
 {
     public required IncidentReport Incident { get; init; }

@@ -6,7 +6,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Tests of notification receivers.</summary>
 internal sealed class ReceiverRoutes(ReceiverTester tester, MuteService mutes)
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
@@ -51,7 +50,6 @@ internal sealed class ReceiverRoutes(ReceiverTester tester, MuteService mutes)
     }
 }
 
-/// <summary>The response of a receiver to a test.</summary>
 internal sealed record ReceiverTestReport
 {
     public required string Receiver { get; init; }

@@ -56,7 +56,6 @@ internal sealed class RepairControlRoutes(
         new((await controls.ApplyAsync(request)).OrThrow());
 }
 
-/// <summary>Request body of an instruction about repairs.</summary>
 internal sealed record RepairControlBody
 {
     /// <summary>The reason, for the audit log.</summary>
@@ -71,7 +70,6 @@ internal sealed record RepairControlReport(string Effect);
 
 /// <summary>The state of automatic repair, as the API returns it.</summary>
 /// <param name="State">armed, shadow, waiting, pending, running, declined, blocked or disarmed.</param>
-/// <param name="Summary">The explanation.</param>
 internal sealed record AutomationReport(string State, string Summary)
 {
     /// <summary>The reasons why it does not act now.</summary>
@@ -91,11 +89,9 @@ internal sealed record AutomationReport(string State, string Summary)
 
 /// <summary>A reason why automation does not act, as the API returns it.</summary>
 /// <param name="Code">A code for programs, "manager-paused".</param>
-/// <param name="Why">The reason.</param>
 /// <param name="Transient">True if it is expected to pass without an operator.</param>
 internal sealed record ObjectionReport(string Code, string Why, bool Transient);
 
-/// <summary>The readiness of a cluster for repairs, as the API returns it.</summary>
 internal sealed record RepairReadinessReport(
     string Cluster,
     DateTimeOffset At,
@@ -136,7 +132,6 @@ internal sealed record RepairReadinessReport(
 internal sealed record SplitOutlookReport(string Kind, bool Acts, string Detail);
 
 /// <summary>A requirement of a repair for one member as the losing primary.</summary>
-/// <param name="Instance">The member.</param>
 /// <param name="Name">The requirement, such as "fence".</param>
 /// <param name="State">ok, advice or missing.</param>
 /// <param name="Detail">The finding and the remedy.</param>

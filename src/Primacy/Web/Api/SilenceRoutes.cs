@@ -4,7 +4,6 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>Silences.</summary>
 internal sealed class SilenceRoutes(MuteService mutes, TimeProvider time)
 {
     const string Path = "/api/v1/silences";

@@ -36,7 +36,6 @@ internal sealed record SplitReport
             };
 }
 
-/// <summary>One primary's side of a split.</summary>
 internal sealed record SideReport
 {
     public required string Instance { get; init; }
