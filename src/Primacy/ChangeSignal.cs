@@ -11,6 +11,8 @@ internal sealed class ChangeSignal
 
     public void Set() => _channel.Writer.TryWrite(true);
 
+    public async Task WaitAsync(CancellationToken cancellation) => await _channel.Reader.ReadAsync(cancellation);
+
     /// <summary>Waits for a signal or until the timeout has passed.</summary>
     public async Task WaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {

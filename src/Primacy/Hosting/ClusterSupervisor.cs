@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 
@@ -16,9 +15,7 @@ internal sealed partial class ClusterSupervisor(
     ILogger<ClusterSupervisor> logger
 ) : DeferredService(lifetime)
 {
-    readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
-    );
+    readonly ChangeSignal _changed = new();
     readonly Dictionary<string, RunningWatcher> _running = [];
     IReadOnlyList<ClusterOptions> _clusters = [];
 
@@ -29,7 +26,7 @@ internal sealed partial class ClusterSupervisor(
     public void SetClusters(IReadOnlyList<ClusterOptions> clusters)
     {
         Volatile.Write(ref _clusters, clusters);
-        _changes.Writer.TryWrite(true);
+        _changed.Set();
     }
 
     protected override ILogger Logger => logger;
@@ -42,7 +39,7 @@ internal sealed partial class ClusterSupervisor(
             while (true)
             {
                 await ApplyAsync(Clusters, stoppingToken);
-                await _changes.Reader.ReadAsync(stoppingToken);
+                await _changed.WaitAsync(stoppingToken);
             }
         }
         finally

@@ -23,7 +23,7 @@ internal sealed partial class DiscoveryService(
 
     static readonly TimeSpan LoginInterval = TimeSpan.FromSeconds(5);
 
-    readonly SemaphoreSlim _changed = new(0);
+    readonly ChangeSignal _changed = new();
     readonly Lock _gate = new();
     KubernetesOptions? _options;
     ClusterDiscovery? _discovery;
@@ -55,7 +55,7 @@ internal sealed partial class DiscoveryService(
         if (options == Volatile.Read(ref _options))
             return;
         Volatile.Write(ref _options, options);
-        _changed.Release();
+        _changed.Set();
     }
 
     /// <summary>Sets the names under which manager reports are requested.</summary>
@@ -168,12 +168,6 @@ internal sealed partial class DiscoveryService(
 
             bool CanSwitch(ClusterTarget cluster) => cluster.Credentials is not null && rejected.Contains(cluster.Key);
         }
-    }
-
-    public override void Dispose()
-    {
-        _changed.Dispose();
-        base.Dispose();
     }
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Kubernetes: discovering clusters through {Server}")]

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
-using System.Threading.Channels;
 
 namespace Primacy.Notifications.Pipeline;
 
@@ -29,9 +28,7 @@ internal sealed class ReceiverWorker(
 {
     const int ConcurrencyMax = 8;
 
-    readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
-    );
+    readonly ChangeSignal _wake = new();
     readonly ConcurrentDictionary<GroupKey, bool> _sending = new();
     ExceptionDispatchInfo? _exception;
 
@@ -41,7 +38,7 @@ internal sealed class ReceiverWorker(
     public string Receiver => receiver;
 
     /// <summary>Makes the worker check the queue now.</summary>
-    public void Wake() => _wake.Writer.TryWrite(true);
+    public void Wake() => _wake.Set();
 
     /// <summary>Runs until it is stopped, and then waits for the attempts in progress.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -53,14 +50,14 @@ internal sealed class ReceiverWorker(
             while (!stop.IsCancellationRequested && _exception is null)
             {
                 timer.Change(StartDueGroups(), Timeout.InfiniteTimeSpan);
-                await _wake.Reader.ReadAsync(CancellationToken.None);
+                await _wake.WaitAsync(CancellationToken.None);
             }
         }
         finally
         {
             // An attempt in progress still uses the notifier, and the next worker must not send the same again.
             while (!_sending.IsEmpty)
-                await _wake.Reader.ReadAsync(CancellationToken.None);
+                await _wake.WaitAsync(CancellationToken.None);
         }
         queue.WriteStatus();
         Interlocked.Exchange(ref _exception, null)?.Throw();
