@@ -33,6 +33,10 @@ if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     systemctl try-restart primacy.service
 fi
+if [ ! -e /etc/primacy/primacy.yaml ]; then
+    echo "Next, as root: primacy init 'host=PRIMARY user=postgres' --apply"
+    echo "To write /etc/primacy/primacy.yaml yourself, see /usr/share/primacy/primacy.example.yaml"
+fi
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then

@@ -1,6 +1,7 @@
 using Primacy.Cli;
 using Primacy.Hosting;
 
+args = CommandLine.Normalize(args);
 if (LabProgram.Handles(args))
     return LabProgram.Run(args, Console.Error);
 

@@ -20,17 +20,29 @@ internal static class CommandLine
         new(
             "Examples",
             """
+            primacy init 'host=db1 user=postgres'             set up Primacy for a cluster
             primacy check 'host=db1,db2,db3 user=primacy'     check a cluster once
             primacy watch 'host=db1,db2,db3 user=primacy'     monitor a cluster and send alerts
             primacy lab split-brain                           demonstrate the repair of a split brain
             primacy watch --help                              show help for a command
             """
         ),
+        new("Environment", "PRIMACY_URL and PRIMACY_TOKEN_FILE are the defaults of --url and --token-file."),
+    ];
+
+    static readonly (string Purpose, string[] Names)[] Groups =
+    [
+        ("to set up", ["init", "config", "notify", "discover"]),
+        ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
+        ("to repair", ["plan", "divergence", "rejoin", "guard"]),
+        ("to mute alerts", ["ack", "silence", "maintenance"]),
+        ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
 
     public static RootCommand Create(CliServices services)
     {
         var root = CreateRoot(
+            InitCommand.Create(services),
             WatchCommand.Create(services),
             CheckCommand.Create(services),
             StatusCommand.Create(),
@@ -66,7 +78,13 @@ internal static class CommandLine
         };
         foreach (var command in commands)
             root.Add(command);
-        var help = new CommandHelpAction(Sections);
+        var groups =
+            from one in Groups
+            from command in commands.Where(command => one.Names.Contains(command.Name))
+            group $"{command.Name, -13}{command.Description}" by one.Purpose into lines
+            select new HelpSection($"Commands {lines.Key}", string.Join('\n', lines));
+        HelpSection usage = new("Usage", "primacy COMMAND [options]\nprimacy [COMMAND] --help\nprimacy --version");
+        var help = new CommandHelpAction([new("Description", root.Description!), usage, .. groups, .. Sections]);
         foreach (var option in root.Options.OfType<HelpOption>().ToArray())
             root.Options.Remove(option);
         root.Options.Add(new HelpOption("--help", "-h") { Description = "Show this help.", Action = help });
@@ -82,7 +100,13 @@ internal static class CommandLine
     {
         // Without response files and bundled short options, a word that begins with "@" or "-" is taken literally.
         var parser = new ParserConfiguration { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
-        var parsed = root.Parse(arguments, parser);
+        var parsed = root.Parse(Normalize(arguments), parser);
+        if (parsed.CommandResult.Command is { Arguments: [{ Name: "CONNINFO" }], Name: var name } && IsPsql(parsed))
+        {
+            error.WriteLine("primacy: -h, -p, -U and -d are options of psql. Use a connection string instead:");
+            error.WriteLine($"  primacy {name} 'host=db1,db2,db3 port=5432 user=USER'");
+            return FailureCodeFor(parsed);
+        }
         if (parsed.Action is ParseErrorAction || IsHelpForUnknownCommand(parsed))
             return ReportParseError(parsed, error);
         var invocation = new InvocationConfiguration
@@ -113,6 +137,19 @@ internal static class CommandLine
             return FailureCodeFor(parsed);
         }
     }
+
+    /// <summary>Accepts <c>help COMMAND</c>, and <c>--config</c> before the file of <c>config check</c>.</summary>
+    public static string[] Normalize(string[] arguments) =>
+        arguments is ["help", .. var words] ? [.. words, "--help"]
+        : arguments is ["config", ..] ? [.. arguments.Where(word => word is not ("--config" or "-c"))]
+        : arguments;
+
+    /// <summary><c>check -h HOST</c> would print the help and exit with 0, which Nagios shows as OK.</summary>
+    static bool IsPsql(ParseResult parsed) =>
+        parsed
+            .Tokens.SkipWhile(token => token.Type is not TokenType.Command)
+            .SkipLast(1)
+            .Any(token => token.Value is "-h" or "-H" or "-p" or "-U" or "-d" or "--host" or "--port" or "--username");
 
     /// <summary>Returns the error for a word that a command does not accept, and suggests a similar one.</summary>
     public static string UnknownWord(string word, Command command)
@@ -175,7 +212,8 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
     {
         var output = parseResult.InvocationConfiguration.Output;
         var width = ConsoleOutput.IsTerminal(output) ? Math.Min(ConsoleOutput.TerminalWidth, WidthMax) : WidthMax;
-        new HelpAction { MaxWidth = width }.Invoke(parseResult);
+        if (parseResult.CommandResult.Command is not RootCommand)
+            new HelpAction { MaxWidth = width }.Invoke(parseResult);
         foreach (var section in SectionsOf(parseResult.CommandResult.Command))
         {
             output.WriteLine($"{section.Title}:");
@@ -213,6 +251,9 @@ internal sealed record CliServices
     /// <summary>Probes a cluster once.</summary>
     public required Func<ClusterOptions, TimeProvider, CancellationToken, Task<ClusterSnapshot>> Check { get; init; }
 
+    /// <summary>Reads a line from the terminal; null without a terminal.</summary>
+    public Func<string?>? ReadLine { get; init; }
+
     /// <summary>True if the program was started as <c>kubectl primacy</c>.</summary>
     public bool IsKubectlPlugin { get; init; }
 
@@ -225,6 +266,7 @@ internal sealed record CliServices
             Time = TimeProvider.System,
             Watch = (source, cancellation) => WatchService.RunAsync(source, reload, cancellation),
             Check = new SingleCheck().RunAsync,
+            ReadLine = Console.IsInputRedirected ? null : Console.ReadLine,
             IsKubectlPlugin = KubectlPlugin.IsStartedAsPlugin(),
         };
 

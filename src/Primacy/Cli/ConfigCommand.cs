@@ -11,7 +11,7 @@ internal static class ConfigCommand
 
     static readonly Option<bool> Connect = new("--connect")
     {
-        Description = "Also connect to every server, and check that the configured repairs would work.",
+        Description = "Also try the alerts, the access to rows, the fence and the rejoin.",
     };
 
     static readonly HelpSection Examples = new(
@@ -19,6 +19,8 @@ internal static class ConfigCommand
         """
         primacy config check primacy.yaml
             Print every error with its line and column. Exit with 0 if there are none, else with 1.
+        primacy config check --connect /etc/primacy/primacy.yaml
+            Also print a checklist. Receivers get the end of a test incident, which pages no one.
         """
     );
 
@@ -35,32 +37,7 @@ internal static class ConfigCommand
 
     static readonly HelpSection Keys = new(
         "Keys",
-        """
-        listen: 127.0.0.1:9432           address of the web UI, API and metrics, or none
-        webConfigFile: web.yaml          its TLS and passwords, in the format of Prometheus exporters
-        state: /var/lib/primacy          directory of the journal
-        notify: [{webhook: URL}]         webhooks that receive all alerts
-        receivers: [{name: N, slack: URL}]
-                                         further receivers: webhook, alertmanager, slack, teams,
-                                         mattermost, discord, telegram, pagerDuty,
-                                         jiraServiceManagement, opsgenie, email, command or http
-        routes: [{clusters: or*, severity: critical, receivers: N, repeat: 1h}]
-                                         alerts by receiver; without routes, all receive everything
-        externalUrl: URL                 URL of the web UI, for links in notifications
-        defaults:                        settings that clusters inherit
-        clusters:                        a list; each cluster has a name and either
-          connection: CONNINFO           a libpq connection string, or
-          instances: [db1, db2:5433, {name: third, host: db3, port: 5434}], or
-          host: db1,db2                  and, optionally, also under defaults:
-          port, user, database, password, passwordFile, passFile, sslmode, sslrootcert, sslcert, sslkey
-          interval: 200ms                time between probes
-          timeout: 2s                    timeout of a probe
-          switchoverTolerance: 5s        longest expected duration of a switchover
-          keepFiringFor: 5s              time without the condition before an incident resolves
-          for: {no-primary: 10s}         time with the condition before an incident fires;
-                                         both accept one duration, or durations by verdict
-        Relative paths are relative to the directory of the file.
-        """
+        "'primacy init' writes a file. The manual's reference has all keys."
     );
 
     public static Command Create(CliServices services)
@@ -86,15 +63,19 @@ internal static class ConfigCommand
                 + $"{HumanReadable.Count(instances, "instance")}"
         );
         var screen = new ConsoleOutput(arguments.InvocationConfiguration.Output);
-        if (options.Kubernetes is not null && arguments.GetValue(Connect))
+        if (options is { Webhooks: [], Notifications.Receivers.Count: 0 } && !arguments.GetValue(Connect))
+            arguments.InvocationConfiguration.Error.WriteLine($"primacy: {path}: {SetupChecklist.NoReceiver}");
+        if (!arguments.GetValue(Connect))
+            return ExitCodes.Success;
+        if (options.Kubernetes is not null)
             screen.Line(
                 "Clusters in Kubernetes are not checked here. List them with 'primacy discover', and check each with "
                     + "'primacy plan CLUSTER --readiness'."
             );
-        return
-            !arguments.GetValue(Connect)
-            || await RepairReadinessOutput.CheckAsync(screen, options, services.Time, cancellation)
-            ? ExitCodes.Success
-            : ExitCodes.Failed;
+        var isReady = await new SetupChecklist(screen, options, services.Time).RunAsync(
+            firesAlert: false,
+            cancellation
+        );
+        return isReady ? ExitCodes.Success : ExitCodes.Failed;
     }
 }

@@ -60,20 +60,14 @@ internal static class SharedOptions
         {
             Description = "Connect to the Primacy service at this URL.",
             HelpName = "URL",
-            DefaultValueFactory = _ => new Uri("http://127.0.0.1:9432"),
-            CustomParser = result =>
-            {
-                if (HttpUrl.Parse(result.Tokens[0].Value) is { } url)
-                {
-                    // Every local user can read the command line of a process.
-                    if (url.UserInfo.Contains(':', StringComparison.Ordinal))
-                        result.AddError("--url must not contain a password: use --password-file FILE");
-                    return url;
-                }
-                result.AddError("--url must start with http:// or https://, such as http://127.0.0.1:9432");
-                return null;
-            },
+            DefaultValueFactory = result =>
+                Environment.GetEnvironmentVariable("PRIMACY_URL") is { Length: > 0 } text
+                    ? ParseUrl("PRIMACY_URL", text, result)
+                    : UrlDefault,
+            CustomParser = result => ParseUrl("--url", result.Tokens[0].Value, result),
         };
+
+    static Uri UrlDefault => new("http://127.0.0.1:9432");
 
     public static bool IsJson(ParseResult arguments) => arguments.GetValue(Output) == "json";
 
@@ -89,6 +83,19 @@ internal static class SharedOptions
         output.Validators.Add(result => AllowedValues.Check("--output", result.Tokens, result, formats));
         output.CompletionSources.Add(formats);
         return output;
+    }
+
+    /// <summary>Returns the default after an error, because the help prints the result.</summary>
+    static Uri ParseUrl(string name, string text, ArgumentResult result)
+    {
+        if (HttpUrl.Parse(text) is not { } url)
+            result.AddError($"{name} must start with http:// or https://, such as http://127.0.0.1:9432");
+        // Every local user can read the command line of a process.
+        else if (url.UserInfo.Contains(':', StringComparison.Ordinal))
+            result.AddError($"{name} must not contain a password: use --password-file FILE");
+        else
+            return url;
+        return UrlDefault;
     }
 
     /// <summary>

@@ -52,7 +52,7 @@ internal static class WatchCommand
             Monitor two clusters and name them orders and stock.
         primacy watch 'host=db1,db2' --webhook http://alerts:9093/hook --listen :9432
             Send alerts to a webhook, and serve the web UI and metrics on all interfaces.
-        primacy watch --config /etc/primacy.yaml
+        primacy watch --config /etc/primacy/primacy.yaml
             Monitor the clusters of a configuration file. Send SIGHUP to reload it.
         """
     );

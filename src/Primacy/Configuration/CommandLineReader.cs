@@ -50,7 +50,14 @@ internal sealed class CommandLineReader(CommandLineSettings settings, ProcessEnv
     ConnectionStringCluster Given(string text, int index)
     {
         var at = Source(index);
+        if (!text.AsSpan().ContainsAny('=', ':') && Path.GetExtension(text) is ".yaml" or ".yml")
+        {
+            problems.Add(at, $"'{text}' is not a connection string: use --config {text}");
+            text = "";
+        }
         var layer = ConnectionLayer.FromString(new Setting(text, at with { Column = 1, IsExact = true }), problems);
+        if (index > 0 && settings.Names is [] && layer.Keywords.ToArray() is [not ("host" or "hostaddr" or "service")])
+            problems.Add(at, "each argument is a cluster: put a connection string in quotes, as in 'host=a user=b'");
         return new ConnectionStringCluster(
             [layer.AddService(environment, problems)],
             at,

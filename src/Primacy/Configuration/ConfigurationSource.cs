@@ -47,7 +47,7 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
         if (file is { IsRepairOff: false } && file.ProposesRepairs && !access.HasApprover)
             problems.Warn(
                 new SourceLocation(File!),
-                "no user may approve the repairs of 'repair: propose': add 'tokens' or 'approvers' to 'web'"
+                "no user may approve repairs: add 'tokens' or 'approvers' to 'web'"
             );
         FilePermissions.WarnAboutPasswordFiles(clusters, file?.Discovered, problems);
         if (problems.Any)

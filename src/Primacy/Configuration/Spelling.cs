@@ -9,6 +9,17 @@ internal static class Spelling
 
     public static string? Closest(string word, IEnumerable<string> known)
     {
+        // Words of libpq and other tools, whose spelling is closer to keys with another meaning.
+        if (
+            (
+                word is "dbname" ? "database"
+                : word is "username" ? "user"
+                : null
+            )
+                is { } key
+            && known.Contains(key)
+        )
+            return key;
         var allowed = Math.Max(1, word.Length / 3);
         return known
             .Select(candidate => (Candidate: candidate, Distance: Distance(word, candidate)))

@@ -12,6 +12,9 @@ internal sealed class ReceiverTester(TimeProvider time)
 {
     (IReadOnlyList<Receiver> Receivers, Uri? Page) _current = ([], null);
 
+    /// <summary>True to send only the resolved notification, which pages no one, to receivers that take it.</summary>
+    public bool IsQuiet { get; init; }
+
     /// <summary>The receivers of the current configuration.</summary>
     public IReadOnlyList<string> Names => [.. _current.Receivers.Select(receiver => receiver.Name)];
 
@@ -49,11 +52,14 @@ internal sealed class ReceiverTester(TimeProvider time)
         };
         using var notifier = receiver.Options.Open(context);
         var firing = TestIncident.Create(by, time.GetUtcNow());
+        if (IsQuiet)
+            return receiver.SendsResolved ? [await SendAsync(IncidentEventKind.Resolved, Ended())] : [];
         var first = await SendAsync(IncidentEventKind.Fired, firing);
         if (!receiver.SendsResolved || !first.IsAccepted)
             return [first];
-        var ended = firing with { Phase = IncidentPhase.Resolved, ResolvedAt = time.GetUtcNow() };
-        return [first, await SendAsync(IncidentEventKind.Resolved, ended)];
+        return [first, await SendAsync(IncidentEventKind.Resolved, Ended())];
+
+        Incident Ended() => firing with { Phase = IncidentPhase.Resolved, ResolvedAt = time.GetUtcNow() };
 
         async Task<ReceiverTestResult> SendAsync(IncidentEventKind kind, Incident incident)
         {

@@ -158,7 +158,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         var former = await File.ReadAllTextAsync(rules, Cancellation);
         await File.WriteAllTextAsync(rules, $"host Other primacy all reject\n{former}", Cancellation);
         await _lab.ExecuteAsync(3, "SELECT pg_reload_conf()", Cancellation);
-        await service.PlanShowsAsync("host all primacy ADDRESS scram-sha-256", "--readiness");
+        await service.PlanShowsAsync("host all primacy 127.0.0.1/32 scram-sha-256", "--readiness");
         Assert.Matches("advice +rows", (await service.PlanAsync("--readiness")).Out);
 
         async Task AssertRemedyAsync(string sql)

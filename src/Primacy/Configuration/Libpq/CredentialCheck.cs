@@ -34,6 +34,8 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
     void CheckInlinePassword(Setting password)
     {
         CheckPassword(password);
+        if (password is { At.Line: not null, Value: ['$', '{', .., '}'] })
+            problems.Warn(password.At, "variables are not expanded, so this is the password itself: use passwordFile");
         if (password.At is { Line: not null, Source: var file })
             FilePermissions.WarnIfWorldReadable(
                 file,
@@ -61,7 +63,10 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
     {
         try
         {
-            CheckPassword(file with { Value = CredentialFiles.ReadPassword(file.Value) });
+            var password = CredentialFiles.ReadPassword(file.Value);
+            CheckPassword(file with { Value = password });
+            if (password != password.Trim() || password.Contains('\n'))
+                problems.Warn(file.At, $"spaces or further lines in {file.Value} count as part of the password");
         }
         catch (ConnectionFailureException fault)
         {

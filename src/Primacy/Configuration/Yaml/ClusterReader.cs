@@ -1,5 +1,6 @@
 using Primacy.Configuration.Libpq;
 using Primacy.Monitoring;
+using Primacy.Repair;
 
 namespace Primacy.Configuration.Yaml;
 
@@ -26,7 +27,9 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         var name = ReadName(reader);
         var connection = ReadConnection(reader);
         var (parts, timings, repair) = ClusterDefaults.Read(reader, defaults);
-        if (reader.TakeText("host") is { } host)
+        if (reader.Take("host") is YamlNode.Sequence hosts)
+            problems.Add(hosts.At, "'host' must not be a list: write 'host: db1,db2' or 'instances: [db1, db2]'");
+        else if (reader.TakeText("host") is { } host)
             parts.Set("host", host);
         ConnectionKeysReader.ReportDuplicates(parts, connection, problems);
         ConnectionKeysReader.ResolvePaths(connection, reader.Directory);
@@ -52,6 +55,8 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
             RepairLogin = repair.Login,
             RepairOptions = repair.Options,
         };
+        if (cluster is { Repair: RepairMode.Rejoin, RepairOptions.RejoinCommand.Count: 0, Managers.Patroni: null })
+            problems.Warn(reader.At, "the mode 'rejoin' cannot rejoin a server: set 'rejoinCommand' under 'repair'");
         if (name is not null)
             clusters.Add(cluster, name.At);
     }
@@ -82,7 +87,8 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         // A connection string without a host means libpq's default host.
         if (host is { } || reader.Has("connection"))
             return ServerAddressReader.Read(layers, problems);
-        problems.Add(reader.At, "the cluster has no members: set 'connection', 'instances' or 'host'");
+        if (!reader.Has("host"))
+            problems.Add(reader.At, "the cluster has no members: set 'connection', 'instances' or 'host'");
         return [];
     }
 

@@ -73,7 +73,12 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
         var webhooks = new List<WebhookOptions>();
         foreach (var entry in reader.TakeMappings("notify"))
         {
-            if (entry.TakeRequired("webhook", "the URL that receives alerts") is { } url)
+            if (ReceiverKinds.All.FirstOrDefault(one => one.Key != "webhook" && entry.Has(one.Key)) is { } kind)
+                problems.Add(
+                    entry.Take(kind.Key)!.At,
+                    $"'notify' only takes webhooks: use 'receivers: [{{name: NAME, {kind.Key}: ...}}]'"
+                );
+            else if (entry.TakeRequired("webhook", "the URL that receives alerts") is { } url)
                 WebhookReader.Add(webhooks, url, problems);
         }
         return webhooks;

@@ -55,10 +55,14 @@ internal static class NotificationsReader
 /// <summary>Reads webhook URLs. They may contain secrets, so messages never show them.</summary>
 internal static class WebhookReader
 {
+    public const string SlackHost = "hooks.slack.com";
+
     public static void Add(List<WebhookOptions> webhooks, Setting url, Problems problems)
     {
         if (NotificationsReader.ParseUrl("webhook", url, problems) is not { } uri)
             return;
+        if (uri.Host is SlackHost)
+            problems.Warn(url.At, "Slack rejects the format of webhooks: use 'receivers: [{name: NAME, slack: URL}]'");
         if (webhooks.Contains(new WebhookOptions(uri)))
             problems.Add(url.At, "duplicate webhook");
         else

@@ -7,7 +7,9 @@ namespace Primacy.Repair.Readiness;
 /// <summary>Runs <c>rejoinCommand</c> as a dry run, and reuses the result: every reader may request a check.</summary>
 internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
 {
-    const string Name = "dry-run";
+    public const string Name = "dry-run";
+
+    public const string Failed = "'rejoinCommand' with --dry-run failed.";
 
     static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
@@ -65,7 +67,7 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
             : isPrimary && (Has(KeptPrimary.NotAPrimary) || Has(KeptPrimary.IsLocalServer))
                 ? $"It has read the data directory and logged in. It checks no more while {member} is the primary."
             : null;
-        return new(Name, finding is not null, finding ?? $"'rejoinCommand' with --dry-run failed. {result.Outcome}");
+        return new(Name, finding is not null, finding ?? $"{Failed} {result.Outcome}");
     }
 
     static RepairRequirement[] NotTried(string reason) =>

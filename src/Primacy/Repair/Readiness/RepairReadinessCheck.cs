@@ -159,14 +159,11 @@ internal sealed class RepairReadinessCheck(
                     ? new("rewind", true, "It has checksums or wal_log_hints.")
                     : Advice(
                         "rewind",
-                        $"A rejoin needs a new copy. For pg_rewind, set wal_log_hints = on for {member.Instance} and restart it."
+                        "A rejoin needs a new copy. For pg_rewind, set wal_log_hints = on and restart the server."
                     ),
                 row[1] != "0"
                     ? new("retention", true, $"It keeps {row[1]} of WAL.")
-                    : Advice(
-                        "retention",
-                        $"A checkpoint may remove WAL before it is recorded. Set wal_keep_size for {member.Instance}."
-                    ),
+                    : Advice("retention", "A checkpoint may remove WAL before it is recorded. Set wal_keep_size."),
             ];
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))

@@ -1,3 +1,4 @@
+using System.Net;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Readiness;
@@ -62,9 +63,7 @@ internal static class RowAccessCheck
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
-            var remedy = fault is ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification }
-                ? $" Add to its pg_hba.conf, with Primacy's address: host all {role} ADDRESS scram-sha-256"
-                : "";
+            var remedy = HbaLine.For(fault, settings, role) is { } line ? $" Add to its pg_hba.conf: {line}" : "";
             return Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");
         }
     }
@@ -79,4 +78,25 @@ internal static class RowAccessCheck
         };
 
     static RepairRequirement[] Missing(string detail) => [new(Name, false, detail)];
+}
+
+/// <summary>Derives the line of pg_hba.conf that a server lacks from its refusal.</summary>
+internal static class HbaLine
+{
+    /// <summary>Returns null for other errors. Only the server knows Primacy's address behind a NAT.</summary>
+    public static string? For(Exception? fault, ConnectionSettings settings, string roles)
+    {
+        if (fault is not ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification } refusal)
+            return null;
+        // The same code stands for a role that does not exist or may not log in.
+        if (refusal.Routine is "InitializeSessionUserId")
+            return null;
+        var address = refusal
+            .MessageText.Split(['"', ' ', '«', '»'])
+            .FirstOrDefault(word => word.AsSpan().ContainsAny('.', ':') && IPAddress.TryParse(word, out _));
+        var network = address is null ? "ADDRESS" : $"{address}/{(address.Contains(':') ? 128 : 32)}";
+        return settings.IsSocket
+            ? $"local all {roles} scram-sha-256"
+            : $"{(settings.SslMode >= SslMode.Require ? "hostssl" : "host")} all {roles} {network} scram-sha-256";
+    }
 }

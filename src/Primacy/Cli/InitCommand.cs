@@ -1,0 +1,178 @@
+using System.CommandLine;
+using Primacy.Configuration;
+using Primacy.Configuration.Setup;
+using Primacy.Notifications.Http;
+using Primacy.Postgres;
+using Primacy.Repair;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy init</c> sets up the files and roles for a cluster, and tries them.</summary>
+internal sealed class InitCommand(ParseResult arguments, CliServices services, CancellationToken cancellation)
+{
+    static readonly Argument<string[]> Connection = SharedOptions.Connection("One member, with a superuser.");
+    static readonly Option<bool> Apply = new("--apply") { Description = "Run the SQL on the primary." };
+    static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Ask nothing, and use the defaults." };
+    static readonly Option<string?> Dir = Text("--dir", "DIR", "Default: /etc/primacy, or ~/.config/primacy.");
+    static readonly Option<string?> Name = Text("--name", "NAME", "Name the cluster. Default: main.");
+    static readonly Option<string?> Webhook = Text("--webhook", "URL", "Send alerts to this webhook or to Slack.");
+    static readonly Option<string?> Repair = Text("--repair", "MODE", "Select observe, propose (default) or protect.");
+    static readonly Option<string?> Rows = Text("--rows", "yes|no", "Let Primacy read all tables. Default: yes.");
+
+    static readonly HelpSection Examples = new(
+        "Examples",
+        """
+        primacy init 'host=db1 user=postgres' --apply
+            Find the members, ask three questions, write the files, create the roles, send a test alert
+            and print a checklist. Exit with 0 if nothing is missing. A second run keeps all files.
+        primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
+            Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
+        """
+    );
+
+    readonly ConsoleOutput _screen = new(arguments.InvocationConfiguration.Output);
+    readonly TextWriter _error = arguments.InvocationConfiguration.Error;
+
+    bool MayAsk => services.ReadLine is not null && !arguments.GetValue(Yes);
+
+    public static Command Create(CliServices services)
+    {
+        var command = new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples);
+        command.Add(Connection);
+        command.Add([Apply, Yes, Dir, Name, Webhook, Repair, Rows]);
+        command.SetAction((arguments, cancellation) => new InitCommand(arguments, services, cancellation).RunAsync());
+        return command;
+    }
+
+    static Option<string?> Text(string name, string value, string description) =>
+        new(name) { HelpName = value, Description = description };
+
+    async Task<int> RunAsync()
+    {
+        try
+        {
+            return await SetUpAsync() ? ExitCodes.Success : ExitCodes.Failed;
+        }
+        catch (Exception fault) when (fault is SetupException || ConnectionErrors.IsExpected(fault))
+        {
+            _error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
+            return ExitCodes.Failed;
+        }
+    }
+
+    async Task<bool> SetUpAsync()
+    {
+        if (arguments.GetValue(Connection) is not [var conninfo])
+            throw new SetupException("one connection string is required, in quotes: 'host=db1 user=postgres'");
+        if (services.Load(new() { Connections = [conninfo] }, _error) is not { Clusters: [var given] })
+            return false;
+        ConnectionSettings[] logins = [.. given.Instances.Select(one => one.Connection)];
+        if (await AskPasswordAsync(logins[0]) is { } password)
+            logins = [.. logins.Select(one => one with { Password = password })];
+        var survey = await ClusterSurvey.RunAsync(logins, cancellation);
+        foreach (var one in survey.Members)
+            _screen.Line($"Found {survey.NameOf(one)} at {one}{(one == survey.Primary ? ", the primary" : "")}");
+        _screen.Line("A standby that does not stream now is not found. Add it to 'instances' in the file.");
+        var files = await WriteFilesAsync(survey);
+        if (services.Load(new() { ConfigFile = files.Configuration }, _error) is not { } options)
+            return false;
+        var cluster =
+            options.Clusters.FirstOrDefault(one => one.Instances.Any(member => survey.Has(member.Instance)))
+            ?? throw new SetupException($"no cluster in the file has {survey.Primary}: add one, and run this again");
+        string?[] secrets = [cluster.Instances[0].Connection.PasswordFile, cluster.RepairLogin?.PasswordFile];
+        foreach (var path in secrets.OfType<string>())
+            await files.CreateAsync(path);
+
+        var script = new SetupScript(survey.Primary);
+        var readsRows = options.Splits.ExportsRows ?? cluster.Repair is RepairMode.Protect;
+        await script.PrepareAsync(cluster, readsRows, cancellation);
+        var title = arguments.GetValue(Apply) ? "Running this" : "Add --apply, or run this in psql as a superuser";
+        _screen.Section($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
+        if (arguments.GetValue(Apply))
+            await script.ApplyAsync(services.Time, cancellation);
+        return await CheckAsync(files, options with { Clusters = [cluster] });
+    }
+
+    async Task<SetupFiles> WriteFilesAsync(ClusterSurvey survey)
+    {
+        var (environment, name) = (services.Environment, arguments.GetValue(Name) ?? "main");
+        var usual = environment.IsRoot ? "/etc/primacy" : Path.Combine(environment.HomeDirectory, ".config/primacy");
+        var files = new SetupFiles(
+            Path.GetFullPath(arguments.GetValue(Dir) ?? usual),
+            environment.IsRoot,
+            _screen.Line
+        );
+        if (File.Exists(files.Configuration))
+        {
+            _screen.Line($"Kept {files.Configuration}. For other choices, edit it, or remove it and run this again.");
+            return files;
+        }
+        if (ClusterNames.FindError(name) is { } error)
+            throw new SetupException($"--name: {error}");
+        const string Modes =
+            "In a split: only alert (observe), repair on approval (propose), or fence at once (protect)?";
+        var webhook = await ChooseAsync(Webhook, "Send alerts to which URL, of Slack or a webhook?", "none", "URL");
+        var mode = await ChooseAsync(Repair, Modes, "propose", "observe", "protect");
+        string[] answers = mode is "protect" ? ["yes"] : ["yes", "no"];
+        var rows = await ChooseAsync(Rows, "May Primacy read all tables, to save the rows of a split?", answers);
+        await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes");
+        return files;
+    }
+
+    async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)
+    {
+        var file = ConsoleOutput.ShellQuoted(files.Configuration);
+        var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
+        _screen.Line();
+        var checklist = new SetupChecklist(_screen, options, services.Time);
+        for (var isFirst = true; !await checklist.RunAsync(firesAlert: isFirst, cancellation); isFirst = false)
+        {
+            if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
+                continue;
+            _screen.Section("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
+            return false;
+        }
+        _screen.Section("Nothing is missing. Start the service:", [start]);
+        if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
+            _screen.Line($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
+        return true;
+    }
+
+    /// <summary>Returns the value of an option, or else the answer. The first choice is the default.</summary>
+    async Task<string> ChooseAsync(Option<string?> option, string question, params string[] choices)
+    {
+        var given = arguments.GetValue(option) ?? (arguments.GetValue(Yes) ? "" : null);
+        while ((given ?? await AskAsync($"{question} [{string.Join('/', choices)}]")) is { } answer)
+        {
+            if (answer is "" || choices.Any(one => one is "URL" ? HttpUrl.Parse(answer) is not null : one == answer))
+                return answer is "" ? choices[0] : answer;
+            if (given is not null)
+                throw new SetupException($"{option.Name} must be {string.Join(" or ", choices)}");
+        }
+        throw new SetupException($"without a terminal, set {option.Name} or use the defaults with --yes");
+    }
+
+    async Task<string?> AskPasswordAsync(ConnectionSettings login)
+    {
+        if (!MayAsk || !(await SurveyedServer.ReadAsync(login, cancellation)).LacksPassword)
+            return null;
+        _error.Write($"Password for {login.User}: ");
+        var text = "";
+        while (await ReadAsync(() => Console.ReadKey(intercept: true)) is { Key: not ConsoleKey.Enter } key)
+            text = key.Key is ConsoleKey.Backspace ? text[..Math.Max(text.Length - 1, 0)] : text + key.KeyChar;
+        _error.WriteLine();
+        return text;
+    }
+
+    /// <summary>Returns null if no one can be asked.</summary>
+    async Task<string?> AskAsync(string question)
+    {
+        if (!MayAsk)
+            return null;
+        arguments.InvocationConfiguration.Output.Write($"\n{question} ");
+        return (await ReadAsync(services.ReadLine!))?.Trim();
+    }
+
+    /// <summary>Reading a terminal cannot be cancelled, so it has a thread of its own.</summary>
+    Task<T> ReadAsync<T>(Func<T> read) => Task.Run(read, cancellation).WaitAsync(cancellation);
+}

@@ -1,0 +1,143 @@
+using Primacy.Configuration;
+using Primacy.Hosting;
+using Primacy.Monitoring;
+using Primacy.Notifications;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Repair.Readiness;
+using Primacy.Topology;
+
+namespace Primacy.Cli;
+
+/// <summary>Tries what Primacy needs in a split, and prints a line for each point with its remedy.</summary>
+internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options, TimeProvider time)
+{
+    public const string NoReceiver = "No alert is sent, because there is no receiver. Add 'notify: [{webhook: URL}]'.";
+
+    /// <summary>The points that are always listed. Most others are only listed if they are open.</summary>
+    static readonly string[] Points = ["rows", "fence", "rejoin"];
+
+    bool _isReady;
+
+    /// <summary>Returns true if nothing is missing.</summary>
+    /// <param name="firesAlert">False to send only the end of the test incident.</param>
+    public async Task<bool> RunAsync(bool firesAlert, CancellationToken cancellation)
+    {
+        _isReady = true;
+        var tester = new ReceiverTester(time) { IsQuiet = !firesAlert };
+        var notifications = options.Notifications;
+        tester.Use([.. ReceiverNames.Named(options.Webhooks), .. notifications.Receivers], notifications.ExternalUrl);
+        var results = (await tester.RunAsync(null, Environment.UserName))!.ToLookup(one => one.Receiver);
+        if (tester.Names is [])
+            Write(Advice("alerts", NoReceiver));
+        foreach (var name in tester.Names)
+            Write(
+                results[name].LastOrDefault() switch
+                {
+                    null => Advice("alerts", $"{name} is not tried, as that would page. Use 'primacy notify test'."),
+                    { IsAccepted: true } => new("alerts", true, $"{name} has accepted a test."),
+                    var failed => new("alerts", false, $"{name} {failed.Answer}. Correct it in the configuration."),
+                }
+            );
+        await using var services = RepairServices.CreateForChecks(options, time);
+        foreach (var cluster in options.Clusters)
+            await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
+        return _isReady;
+    }
+
+    async Task CheckAsync(ClusterOptions cluster, RepairReadinessCheck check, CancellationToken cancellation)
+    {
+        var view = (await new SingleCheck().RunAsync(cluster, time, cancellation)).View;
+        var answering = view.Members.Count(member => member.State is not null);
+        screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers answer");
+        var logins = await Task.WhenAll(view.Members.Select(member => LogInAsync(cluster, member, cancellation)));
+        var readiness = await check.RunAsync(view, cluster.Repair is not RepairMode.Observe, cancellation);
+        var found = readiness
+            .Members.Zip(logins)
+            .SelectMany(pair =>
+                (pair.Second is { } problem ? [new("login", false, problem)] : Select(cluster, pair.First)).Select(
+                    point => (pair.First.Instance, Point: point)
+                )
+            )
+            .ToLookup(one => one.Point.Name);
+        foreach (var name in Points.Prepend("login").Union(found.Select(group => group.Key)))
+        {
+            var open = found[name].Where(one => !one.Point.IsMet).GroupBy(one => one.Point, one => one.Instance);
+            foreach (var same in open)
+                Write(same.Key with { Detail = $"{string.Join(", ", same)}: {same.Key.Detail}" });
+            if (!open.Any() && found.Contains(name) && name is not ("record" or "rewind" or "retention"))
+                Write(found[name].Last().Point);
+            if (!found.Contains(name) && Points.Contains(name))
+                Write(
+                    cluster.Repair is RepairMode.Observe && name is not "rows"
+                        ? Advice(name, "Repairs are off. Allow them with 'repair: propose'.")
+                        : Advice(name, "It is tried when a login works.")
+                );
+        }
+        foreach (var report in view.Evidence.ManagerReports.Where(one => one.Error is not null && answering > 0))
+            Write(
+                new("manager", false, $"{report.DisplayName} {report.Error}.")
+                {
+                    IsOptional = cluster.Repair < RepairMode.Fence,
+                }
+            );
+        if (cluster.Repair >= RepairMode.Fence && _isReady)
+            foreach (var kind in readiness.Outlook)
+                screen.Line($"  {(kind.Acts ? "acts" : "no"), -8} {kind.Kind}: {kind.Detail}");
+    }
+
+    /// <summary>Returns the points of a member. A dry run stands for the rejoin, which fails if that does.</summary>
+    IEnumerable<RepairRequirement> Select(ClusterOptions cluster, MemberRepairReadiness member) =>
+        from one in member.Requirements
+        let isOff = cluster.Repair is RepairMode.Observe
+        where !isOff || one.Name is "rows" or "record"
+        where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
+        where one is not { Name: "host", IsOptional: true }
+        let isNeeded = one.Detail.Contains(RejoinDryRun.Failed, StringComparison.Ordinal)
+            || (one.Name is "rows" && options.Splits.ExportsRows is true)
+        select one with
+        {
+            Name = one.Name is RejoinDryRun.Name ? "rejoin" : one.Name,
+            IsOptional = (one.IsOptional || isOff) && !isNeeded,
+        };
+
+    /// <summary>Returns why a member does not admit all roles, with the remedy; null if it does.</summary>
+    static async Task<string?> LogInAsync(ClusterOptions cluster, Member member, CancellationToken cancellation)
+    {
+        var own = cluster.Instances.First(one => one.Instance.Id == member.Id).Connection;
+        ConnectionSettings[] logins = cluster is { RepairLogin: { } repair, Repair: not RepairMode.Observe }
+            ? [own, repair.ApplyTo(own)]
+            : [own];
+        var patroni = cluster.Managers.Patroni is null ? "" : " Patroni writes that file from postgresql.pg_hba.";
+        foreach (var login in logins)
+        {
+            try
+            {
+                await using var session = await PostgresConnection.OpenAsync(login, cluster.Timeout, cancellation);
+            }
+            catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+            {
+                if (HbaLine.For(fault, login, string.Join(',', logins.Select(one => one.QuotedUser))) is { } line)
+                    return $"Add this first in pg_hba.conf, and run SELECT pg_reload_conf();{patroni}\n{line}";
+                var remedy = fault is ServerErrorException { SqlState: ['2', '8', ..] }
+                    ? $"\nRun the SQL of 'primacy init'. If the role exists, put its password in {login.PasswordFile ?? "'passwordFile'"}."
+                    : "";
+                return $"{ConnectionErrors.Describe(fault)}.{remedy}";
+            }
+        }
+        return member.State is null ? member.NoAnswerReason : null;
+    }
+
+    void Write(RepairRequirement point)
+    {
+        var state =
+            point.IsMet ? "ok"
+            : point.IsOptional ? "advice"
+            : "missing";
+        _isReady &= point.IsMet || point.IsOptional;
+        foreach (var (index, line) in point.Detail.Split('\n').Index())
+            screen.Line($"{(index == 0 ? $"  {state, -8} {point.Name}" : ""), -21}{ConsoleOutput.Sanitize(line)}");
+    }
+
+    static RepairRequirement Advice(string name, string detail) => new(name, false, detail) { IsOptional = true };
+}

@@ -1,0 +1,150 @@
+using System.Globalization;
+using System.Net;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Configuration.Setup;
+
+/// <summary>The members of a cluster, as a superuser finds them. Only the primary has to admit that user.</summary>
+internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, SurveyedServer Primary)
+{
+    const string ListAll = "list all members in CONNINFO, as in 'host=db1,db2,db3 port=5432,5432,5433'";
+
+    /// <summary>Finds the other members from one server. Several servers are taken as the whole cluster.</summary>
+    /// <exception cref="SetupException">The members or the primary cannot be determined.</exception>
+    public static async Task<ClusterSurvey> RunAsync(ConnectionSettings[] given, CancellationToken cancellation)
+    {
+        List<SurveyedServer> servers =
+        [
+            .. await Task.WhenAll(given.Select(one => SurveyedServer.ReadAsync(one, cancellation))),
+        ];
+        if (servers.TrueForAll(one => one.Fault is not null))
+            throw new SetupException(
+                $"cannot log in to {servers[0]}: {ConnectionErrors.Describe(servers[0].Fault!)}. "
+                    + "The primary's pg_hba.conf must admit a superuser, whose password is in PGPASSWORD or ~/.pgpass"
+            );
+        if (given.Length == 1)
+            servers = await DiscoverAsync(servers[0], cancellation);
+        if (servers.Select(one => one["system"]).OfType<string>().Distinct().Count() > 1)
+            throw new SetupException($"{string.Join(", ", servers)} are not of the same cluster: {ListAll}");
+        if (servers.Sum(one => one.Standbys.Count) >= servers.Count)
+            throw new SetupException($"the cluster has more standbys than are listed: {ListAll}");
+        return servers.FindAll(one => one["is_standby"] is "f") is [var primary]
+            ? new(servers, primary)
+            : throw new SetupException(
+                $"exactly one of {string.Join(", ", servers)} must be a primary that admits the user"
+            );
+    }
+
+    public bool Has(Instance instance) =>
+        Members.Any(one => (one.Host, one.Login.Port) == (instance.Host, instance.Port));
+
+    /// <summary>Returns the name of a member: its name in replication, else its host, else its address.</summary>
+    public string NameOf(SurveyedServer member)
+    {
+        // Patroni has the same cluster_name on all members.
+        string? Own(SurveyedServer one) =>
+            one.ApplicationName
+            ?? (IPAddress.TryParse(one.Host, out _) && Primary["has_patroni"] is "f" ? one["cluster_name"] : null);
+        return Own(member) is { } name and not "walreceiver"
+            && ClusterNames.FindError(name) is null
+            && Members.Count(one => Own(one) == name || one.Host == name) == 1
+                ? name
+            : Members.Count(one => one.Host == member.Host) == 1 ? member.Host
+            : member.ToString();
+    }
+
+    static async Task<List<SurveyedServer>> DiscoverAsync(SurveyedServer top, CancellationToken cancellation)
+    {
+        for (var hops = 0; hops < 10 && top["sender_host"] is { } host; hops++)
+        {
+            var port = int.Parse(top["sender_port"]!, CultureInfo.InvariantCulture);
+            var upstream = await top.ReadOtherAsync(host, port, cancellation);
+            top = upstream.Fault is not { } fault
+                ? upstream
+                : throw new SetupException(
+                    $"{top} is a standby of {upstream}, where the login fails: {ConnectionErrors.Describe(fault)}"
+                );
+        }
+        List<SurveyedServer> servers = [top];
+        for (var i = 0; i < servers.Count; i++)
+        {
+            foreach (var link in servers[i].Standbys)
+            {
+                // PostgreSQL does not know the port of a standby.
+                var standby = await servers[i].ReadOtherAsync(link[0] ?? "localhost", top.Login.Port, cancellation);
+                var isKnown = servers.Exists(one =>
+                    $"{one}" == $"{standby}" || (one["identity"] is { } identity && identity == standby["identity"])
+                );
+                if (isKnown || !(standby.Fault is null or ServerErrorException || standby.LacksPassword))
+                    throw new SetupException($"the standby {link[1]} does not answer at {standby}: {ListAll}");
+                servers.Add(standby with { ApplicationName = link[1] });
+            }
+        }
+        return servers;
+    }
+}
+
+/// <summary>A server with its answers to a superuser, or with the error of the login.</summary>
+internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Facts, Exception? Fault)
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
+
+    const string Sql = """
+        SELECT pg_is_in_recovery() AS is_standby, system_identifier AS system, sender_host, sender_port,
+               pg_postmaster_start_time() || current_setting('data_directory') AS identity,
+               current_setting('cluster_name') AS cluster_name, current_setting('data_directory') AS directory,
+               current_setting('server_version_num') AS version,
+               current_setting('shared_preload_libraries') ~ 'pgautofailover' AS has_monitor,
+               EXISTS (SELECT FROM pg_stat_activity WHERE application_name LIKE 'Patroni%') AS has_patroni,
+               coalesce((SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgrd'),
+                        (SELECT datname::text FROM pg_database WHERE datname = 'repmgr')) AS repmgr
+          FROM pg_control_system() LEFT JOIN pg_stat_wal_receiver ON true
+        """;
+
+    /// <summary>Subscriptions have a database, and backup tools replay nothing.</summary>
+    const string StandbysSql = """
+        SELECT coalesce(r.client_hostname, host(r.client_addr)), r.application_name, r.usename
+          FROM pg_stat_replication AS r JOIN pg_stat_activity AS a USING (pid)
+         WHERE a.datid IS NULL AND r.replay_lsn IS NOT NULL ORDER BY 2, 1
+        """;
+
+    /// <summary>The address, the application_name and the role of each standby.</summary>
+    public IReadOnlyList<string?[]> Standbys { get; init; } = [];
+
+    /// <summary>The name under which its upstream lists it; null if it was not discovered there.</summary>
+    public string? ApplicationName { get; init; }
+
+    /// <summary>The host for Primacy's roles, which do not use the superuser's socket.</summary>
+    public string Host => Login.IsSocket ? Dns.GetHostName() : Login.ServerName;
+
+    public bool LacksPassword => Fault is ConnectionFailureException { Failure: ProbeFailure.Authentication };
+
+    /// <summary>Returns a column of the query; null without a login.</summary>
+    public string? this[string column] => Facts?.Get(Facts.Rows[0], column);
+
+    /// <exception cref="SetupException">The role is not a superuser.</exception>
+    public static async Task<SurveyedServer> ReadAsync(ConnectionSettings login, CancellationToken cancellation)
+    {
+        try
+        {
+            await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
+            if (await session.QueryRowAsync("SHOW is_superuser") is not ["on"])
+                throw new SetupException($"{login.User} is not a superuser: use one, as in 'host=db1 user=postgres'");
+            var facts = await session.QueryAsync(Sql);
+            return new(login, facts, null) { Standbys = (await session.QueryAsync(StandbysSql)).Rows };
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+        {
+            return new(login, null, fault);
+        }
+    }
+
+    public Task<SurveyedServer> ReadOtherAsync(string host, int port, CancellationToken cancellation) =>
+        ReadAsync(Login with { Host = host, HostName = null, Port = port }, cancellation);
+
+    public override string ToString() => $"{Host}:{Login.Port}";
+}
+
+/// <summary>An error that ends <c>primacy init</c>. Its message includes the remedy.</summary>
+internal sealed class SetupException(string message) : Exception(message);

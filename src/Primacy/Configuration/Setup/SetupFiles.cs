@@ -1,0 +1,101 @@
+using System.Security.Cryptography;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Primacy.Configuration.Yaml;
+using Primacy.Postgres;
+using Primacy.Programs;
+using Primacy.Repair;
+
+namespace Primacy.Configuration.Setup;
+
+/// <summary>Writes a configuration and its secrets. It never replaces a file.</summary>
+/// <param name="isRoot">True to let the group of the directory read the files: it is that of the service.</param>
+internal sealed class SetupFiles(string directory, bool isRoot, Action<string> report)
+{
+    public string Configuration => Path.Combine(directory, "primacy.yaml");
+
+    public string Token => Path.Combine(directory, "admin.token");
+
+    public async Task WriteAsync(ClusterSurvey survey, string name, Uri? webhook, string mode, bool readsRows)
+    {
+        var (primary, kind) = (survey.Primary, webhook?.Host is WebhookReader.SlackHost ? "slack" : "webhook");
+        var receivers = $"receivers: [{{ name: on-call, {kind}: {Quote(webhook?.OriginalString ?? "URL")} }}]";
+        var tls =
+            from key in (string[])["sslmode", "sslrootcert"]
+            let value = Conninfo.Find(Conninfo.Write(primary.Login), key)
+            where value is not (null or "prefer")
+            select $"\n    {key}: {Quote(File.Exists(value) ? Path.GetFullPath(value) : value)}";
+        var members = survey.Members.Select(one =>
+            $"\n      - {{ name: {Quote(survey.NameOf(one))}, host: {Quote(one.Host)}, port: {one.Login.Port} }}"
+        );
+        var urls = survey.Members.Select(one => Quote($"{new UriBuilder("http", one.Host, 8008)}")).Distinct();
+        var managers =
+            primary["has_patroni"] is "t" ? $"managers: {{ patroni: [{string.Join(", ", urls)}] }}"
+            : primary["repmgr"] is { } database ? $"managers: {{ repmgr: {{ database: {Quote(database)} }} }}"
+            : primary["has_monitor"] is "t" ? "# managers: { pgAutoFailover: host=MONITOR }"
+            : "managers: none";
+        var text = $$"""
+            # After a change: primacy config check --connect FILE, then systemctl reload primacy
+            listen: 127.0.0.1:9432
+            externalUrl: http://localhost:9432   # the beginning of links in alerts
+            web: { tokens: [{ name: admin, file: admin.token }] }
+            {{(webhook is null ? "# " : "") + receivers}}
+            splits: { exportRows: {{(readsRows ? "true" : "false")}} }
+            clusters:
+              - name: {{name}}
+                user: primacy
+                passwordFile: {{name}}.password{{string.Concat(tls)}}
+                instances:{{string.Concat(members)}}
+                {{managers}}
+                repair:
+                  mode: {{mode}}   # observe, propose or protect
+                  user: primacy_repair
+                  passwordFile: {{name}}-repair.password{{(primary["has_patroni"] is "t" ? "" : Rejoin(primary))}}
+            """;
+        Directory.CreateDirectory(directory);
+        await CreateAsync(Token);
+        await CreateAsync(Path.Combine(directory, $"{name}.password"));
+        await CreateAsync(Configuration, text);
+    }
+
+    /// <summary>Creates a file unless it exists. Without a text, it gets a new secret.</summary>
+    public async Task CreateAsync(string path, string? text = null)
+    {
+        if (File.Exists(path))
+            return;
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        await using (var file = new StreamWriter(path, options))
+            await file.WriteLineAsync(text ?? RandomNumberGenerator.GetHexString(48, lowercase: true));
+        var share = new ProgramCall(
+            "sh",
+            ["-c", """chgrp --reference="$0" "$1" && chmod 640 "$1" """, directory, path]
+        );
+        if (isRoot && await share.RunAsync(CancellationToken.None) is { IsSuccess: false } result)
+            throw new SetupException($"cannot let the service read {path}: {result.Errors}");
+        report($"Wrote {path}");
+    }
+
+    /// <summary>Returns the commands as comments, as they need ssh. The standbys' role is admitted already.</summary>
+    static string Rejoin(SurveyedServer primary)
+    {
+        const string Ssh = """[ssh, -oBatchMode=yes, -oServerAliveInterval=10, "postgres@{host}", """;
+        var user = Conninfo.Quote(primary.Standbys is [[.., { } role], ..] ? role : "postgres");
+        var source = $"host={{primaryHost}} port={{primaryPort}} user={user}";
+        var line = primary["repmgr"] is { } database
+            ? $"repmgr node rejoin --force-rewind -d {Shell($"{source} dbname={Conninfo.Quote(database)}")}"
+            : $"primacy rejoin --no-copy -D {Shell(primary["directory"]!)} --primary {Shell(source)}";
+        return "\n      # For a rejoin, the service's user needs ssh to each member, which has the program installed:"
+            + (primary["repmgr"] is null ? "" : $"\n      # stopCommand: {Ssh}repmgr node service --action=stop]")
+            + $"\n      # rejoinCommand: {Ssh}{Quote(line)}]";
+
+        static string Shell(string word) => RepairCommand.Quote(word);
+    }
+
+    /// <summary>A string of JSON is also one of YAML.</summary>
+    static string Quote(string text) =>
+        text is [not '-', ..] && text.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_' or '/')
+            ? text
+            : $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+}

@@ -1,0 +1,98 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Repair;
+using static Primacy.Postgres.SqlText;
+
+namespace Primacy.Configuration.Setup;
+
+/// <summary>The roles and grants that a cluster's configuration needs. It changes no existing password.</summary>
+internal sealed class SetupScript(SurveyedServer primary)
+{
+    const string DatabasesSql = """
+        SELECT datname, has_database_privilege('public', d.oid, 'CONNECT'), rolname, rolsuper OR datistemplate
+          FROM pg_database AS d JOIN pg_roles AS r ON r.oid = datdba WHERE datallowconn ORDER BY 1
+        """;
+
+    readonly List<(string Database, string Sql)> _statements = [];
+
+    /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
+    public IEnumerable<string> Lines =>
+        from one in _statements.GroupBy(one => one.Database, one => one.Sql)
+        from line in one.Prepend($@"\connect -reuse-previous=on {QuoteIdentifier($"dbname={Conninfo.Quote(one.Key)}")}")
+        select line;
+
+    int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
+
+    public async Task PrepareAsync(ClusterOptions cluster, bool readsRows, CancellationToken cancellation)
+    {
+        await using var session = await OpenAsync(primary.Login.Database, cancellation);
+        var databases = (await session.QueryAsync(DatabasesSql)).Rows;
+        var (own, repmgr) = (cluster.Instances[0].Connection, cluster.Managers.Repmgr?.Database);
+        var role = own.QuotedUser;
+        await AddRoleAsync(own, "LOGIN REPLICATION", name => readsRows || name == own.Database || name == repmgr);
+        // Version 13 needs grants on each schema, which the checklist names.
+        if (readsRows && Major >= 14)
+            Add($"GRANT pg_read_all_data TO {role};");
+        if (repmgr is not null)
+            foreach (var right in (string[])["USAGE ON SCHEMA repmgr", "SELECT ON repmgr.nodes, repmgr.events"])
+                _statements.Add((repmgr, $"GRANT {right} TO {role};"));
+        if (cluster.Repair is RepairMode.Observe)
+            return;
+        role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
+        if (cluster.RepairLogin is { } repair)
+            await AddRoleAsync(repair.ApplyTo(own), "LOGIN", name => name == own.Database);
+        Add($"GRANT pg_signal_backend TO {role};");
+        if (Major >= 15)
+        {
+            Add($"GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {role};");
+            Add($"GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {role};");
+            return;
+        }
+        // Older versions are fenced by closing the databases. A member of a superuser could become one.
+        foreach (var owner in databases.Where(row => row[3] is "f").Select(row => row[2]!).Distinct())
+            Add($"GRANT {QuoteIdentifier(owner)} TO {role};");
+
+        void Add(string sql) => _statements.Add((own.Database, sql));
+
+        async Task AddRoleAsync(ConnectionSettings login, string attributes, Func<string, bool> connectsTo)
+        {
+            var found = await session.QueryAsync($"SELECT FROM pg_roles WHERE rolname = {QuoteLiteral(login.User)}");
+            var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
+            var secret = found.Rows is [] && password is not null ? $" PASSWORD '{Verifier(password)}'" : "";
+            Add($"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {attributes}{secret};");
+            Add($"GRANT pg_monitor TO {login.QuotedUser};");
+            foreach (var closed in databases.Where(row => row[1] is "f" && connectsTo(row[0]!)))
+                Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");
+        }
+    }
+
+    /// <summary>Runs a transaction for each database, and gives the standbys time to replay them.</summary>
+    public async Task ApplyAsync(TimeProvider time, CancellationToken cancellation)
+    {
+        foreach (var group in _statements.GroupBy(one => one.Database, one => one.Sql))
+        {
+            await using var own = await OpenAsync(group.Key, cancellation);
+            await own.QueryAsync(string.Join('\n', group));
+        }
+        await using var session = await OpenAsync(primary.Login.Database, cancellation);
+        var end = QuoteLiteral((await session.QueryRowAsync("SELECT pg_current_wal_lsn()"))[0]);
+        var behind = $"SELECT FROM pg_stat_replication WHERE replay_lsn < {end}";
+        for (var tries = 0; tries < 200 && (await session.QueryAsync(behind)).Rows.Count > 0; tries++)
+            await Task.Delay(TimeSpan.FromMilliseconds(50), time, cancellation);
+    }
+
+    Task<PostgresConnection> OpenAsync(string database, CancellationToken cancellation) =>
+        PostgresConnection.OpenAsync(primary.Login with { Database = database }, SurveyedServer.Timeout, cancellation);
+
+    /// <summary>Returns a password as PostgreSQL stores it (RFC 5803), to keep it out of terminals and logs.</summary>
+    static string Verifier(string password)
+    {
+        var salt = RandomNumberGenerator.GetBytes(16);
+        var salted = Rfc2898DeriveBytes.Pbkdf2(password, salt, 4096, HashAlgorithmName.SHA256, outputLength: 32);
+        var stored = Convert.ToBase64String(SHA256.HashData(HMACSHA256.HashData(salted, "Client Key"u8)));
+        var server = Convert.ToBase64String(HMACSHA256.HashData(salted, "Server Key"u8));
+        return $"SCRAM-SHA-256$4096:{Convert.ToBase64String(salt)}${stored}:{server}";
+    }
+}
