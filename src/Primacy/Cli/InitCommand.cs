@@ -156,6 +156,8 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
     {
         if (!MayAsk || !(await SurveyedServer.ReadAsync(login, cancellation)).LacksPassword)
             return null;
+        // This turns the terminal's echo off before the first key.
+        _ = Console.KeyAvailable;
         _error.Write($"Password for {login.User}: ");
         var text = "";
         while (await ReadAsync(() => Console.ReadKey(intercept: true)) is { Key: not ConsoleKey.Enter } key)

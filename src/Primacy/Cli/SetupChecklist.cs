@@ -70,7 +70,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             if (!found.Contains(name) && Points.Contains(name))
                 Write(
                     cluster.Repair is RepairMode.Observe && name is not "rows"
-                        ? Advice(name, "Repairs are off. Allow them with 'repair: propose'.")
+                        ? Advice(name, "Repairs are off. Set their mode to 'propose', and run 'primacy init'.")
                         : Advice(name, "It is tried when a login works.")
                 );
         }

@@ -10,7 +10,7 @@ public sealed class ConfigCommandTests
         var path = Path.GetTempFileName();
         await File.WriteAllTextAsync(
             path,
-            "clusters: [{name: a, host: 'h,i'}, {name: b, host: j}]",
+            "notify: [{webhook: 'http://127.0.0.1/'}]\nclusters: [{name: a, host: 'h,i'}, {name: b, host: j}]",
             TestContext.Current.CancellationToken
         );
 

@@ -9,6 +9,7 @@ public sealed class HelpTests
 {
     [Theory]
     [InlineData("")]
+    [InlineData("init")]
     [InlineData("watch")]
     [InlineData("check")]
     [InlineData("status")]
@@ -90,6 +91,22 @@ public sealed class HelpTests
         )
             Assert.Contains(command.Sections, section => section.Title == "Examples");
     }
+
+    [Fact]
+    public async Task Help_OfTheProgram_ListsEachCommandOnce()
+    {
+        var help = (await CliRun.Of("--help")).Out;
+
+        Assert.All(
+            CommandLine.Create(CliServices.Create(reload: null)).Subcommands,
+            command =>
+                Assert.Single(help.Split('\n'), line => line.StartsWith($"  {command.Name} ", StringComparison.Ordinal))
+        );
+    }
+
+    [Fact]
+    public async Task Help_AsACommand_IsThatOfTheOption() =>
+        Assert.Equal(await CliRun.Of("plan --help"), await CliRun.Of("help plan"));
 
     [Fact]
     public async Task Help_InvalidOption_IsShown()

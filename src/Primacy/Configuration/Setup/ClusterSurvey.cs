@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Primacy.Postgres;
+using Primacy.Repair.Readiness;
 using Primacy.Topology;
 
 namespace Primacy.Configuration.Setup;
@@ -19,10 +20,12 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             .. await Task.WhenAll(given.Select(one => SurveyedServer.ReadAsync(one, cancellation))),
         ];
         if (servers.TrueForAll(one => one.Fault is not null))
-            throw new SetupException(
-                $"cannot log in to {servers[0]}: {ConnectionErrors.Describe(servers[0].Fault!)}. "
-                    + "The primary's pg_hba.conf must admit a superuser, whose password is in PGPASSWORD or ~/.pgpass"
-            );
+        {
+            var remedy = HbaLine.For(servers[0].Fault, given[0], given[0].QuotedUser) is { } line
+                ? $"Add to its pg_hba.conf, until Primacy is set up: {line}"
+                : "A superuser is required, whose password may be in PGPASSWORD or ~/.pgpass";
+            throw new SetupException($"{servers[0]}: {ConnectionErrors.Describe(servers[0].Fault!)}. {remedy}");
+        }
         if (given.Length == 1)
             servers = await DiscoverAsync(servers[0], cancellation);
         if (servers.Select(one => one["system"]).OfType<string>().Distinct().Count() > 1)
