@@ -17,6 +17,8 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     /// <summary>The points that are always listed. Most others are only listed if they are open.</summary>
     static readonly string[] Points = ["rows", "fence", "rejoin"];
 
+    static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(10);
+
     bool _isReady;
 
     /// <summary>Returns true if nothing is missing.</summary>
@@ -47,10 +49,14 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
 
     async Task CheckAsync(ClusterOptions cluster, RepairReadinessCheck check, CancellationToken cancellation)
     {
+        var refusals = await Task.WhenAll(
+            cluster.Instances.Select(one => LogInAsync(cluster, one.Connection, cancellation))
+        );
         var view = (await new SingleCheck().RunAsync(cluster, time, cancellation)).View;
         var answering = view.Members.Count(member => member.State is not null);
         screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers answer");
-        var logins = await Task.WhenAll(view.Members.Select(member => LogInAsync(cluster, member, cancellation)));
+        var refused = cluster.Instances.Select(one => one.Instance.Id).Zip(refusals).ToDictionary();
+        var logins = view.Members.Select(one => refused[one.Id] ?? (one.State is null ? one.NoAnswerReason : null));
         var readiness = await check.RunAsync(view, cluster.Repair is not RepairMode.Observe, cancellation);
         var found = readiness
             .Members.Zip(logins)
@@ -102,9 +108,12 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         };
 
     /// <summary>Returns why a member does not admit all roles, with the remedy; null if it does.</summary>
-    static async Task<string?> LogInAsync(ClusterOptions cluster, Member member, CancellationToken cancellation)
+    static async Task<string?> LogInAsync(
+        ClusterOptions cluster,
+        ConnectionSettings own,
+        CancellationToken cancellation
+    )
     {
-        var own = cluster.Instances.First(one => one.Instance.Id == member.Id).Connection;
         ConnectionSettings[] logins = cluster is { RepairLogin: { } repair, Repair: not RepairMode.Observe }
             ? [own, repair.ApplyTo(own)]
             : [own];
@@ -113,7 +122,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         {
             try
             {
-                await using var session = await PostgresConnection.OpenAsync(login, cluster.Timeout, cancellation);
+                await using var session = await PostgresConnection.OpenAsync(login, LoginTimeout, cancellation);
             }
             catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
             {
@@ -125,7 +134,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 return $"{ConnectionErrors.Describe(fault)}.{remedy}";
             }
         }
-        return member.State is null ? member.NoAnswerReason : null;
+        return null;
     }
 
     void Write(RepairRequirement point)
