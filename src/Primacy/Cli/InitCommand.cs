@@ -125,7 +125,7 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
         _screen.Line();
         var checklist = new SetupChecklist(_screen, options, services.Time);
-        for (var isFirst = true; !await checklist.RunAsync(firesAlert: isFirst, cancellation); isFirst = false)
+        while (!await checklist.RunAsync(firesAlert: true, cancellation))
         {
             if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
                 continue;

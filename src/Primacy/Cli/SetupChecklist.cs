@@ -20,13 +20,14 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(10);
 
     bool _isReady;
+    bool _hasAlerted;
 
     /// <summary>Returns true if nothing is missing.</summary>
-    /// <param name="firesAlert">False to send only the end of the test incident.</param>
+    /// <param name="firesAlert">True to fire a test incident until all have accepted one; else it only ends.</param>
     public async Task<bool> RunAsync(bool firesAlert, CancellationToken cancellation)
     {
         _isReady = true;
-        var tester = new ReceiverTester(time) { IsQuiet = !firesAlert };
+        var tester = new ReceiverTester(time) { IsQuiet = !firesAlert || _hasAlerted };
         var notifications = options.Notifications;
         tester.Use([.. ReceiverNames.Named(options.Webhooks), .. notifications.Receivers], notifications.ExternalUrl);
         var results = (await tester.RunAsync(null, Environment.UserName))!.ToLookup(one => one.Receiver);
@@ -41,6 +42,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                     var failed => new("alerts", false, $"{name} {failed.Answer}. Correct it in the configuration."),
                 }
             );
+        _hasAlerted |= _isReady;
         await using var services = RepairServices.CreateForChecks(options, time);
         foreach (var cluster in options.Clusters)
             await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);

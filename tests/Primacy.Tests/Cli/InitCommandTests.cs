@@ -74,6 +74,8 @@ public sealed partial class InitCommandTests : IAsyncLifetime
     [Fact]
     public async Task Init_WithItsPrintedSteps_ProtectsInTheFirstSplit()
     {
+        _receiver.Answer = _ => Task.FromResult(_receiver.Bodies.Count == 1 ? 503 : 200);
+
         var first = await InitAsync(
             Primary,
             [$"{_receiver.Url}", "wrong", "protect", ""],
@@ -84,7 +86,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
 
         Assert.True(first.Exit == 0, $"{first}");
         Assert.Contains("node-1, node-2: Add this first in pg_hba.conf", first.Out, StringComparison.Ordinal);
-        Assert.Single(_receiver.Received, one => one.EndsWith(" firing", StringComparison.Ordinal));
+        Assert.Contains(_receiver.Received.Skip(1), one => one.EndsWith(" firing", StringComparison.Ordinal));
         var (files, roles) = (ReadFiles(), await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
         Assert.Equal(4, files.Count);
         Assert.All(files, file => Assert.DoesNotContain(file.Value.Trim(), first.Out, StringComparison.Ordinal));
