@@ -86,7 +86,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             Write(
                 new("manager", false, $"{report.DisplayName} {report.Error}.")
                 {
-                    IsOptional = cluster.Repair < RepairMode.Fence,
+                    IsOptional = cluster.Repair is not RepairMode.Protect,
                 }
             );
         if (cluster.Repair >= RepairMode.Fence && _isReady)
