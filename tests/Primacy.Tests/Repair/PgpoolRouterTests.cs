@@ -128,6 +128,22 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         Assert.Equal(2, await CommitAsync());
     }
 
+    [Fact]
+    public async Task PointTo_WithoutWaitingForTheSearch_LeavesItsRequestQueued()
+    {
+        await StartAsync();
+        await _pgpool!.RestartWithFollowCommandAsync(Cancellation);
+        await DetachAsync(2);
+        await SplitAsync(keep: 2, follower: 3);
+        await DetachAsync(1);
+
+        var result = await Router.PointToAsync(await ViewAsync(), Id(2), () => null, Cancellation, awaitsSearch: false);
+
+        Assert.True(result.IsDone, result.Outcome);
+        await Eventually.Holds(async () => (await ReadAttachedAsync())[1], "pgpool has attached the primary");
+        Assert.Equal(2, await CommitAsync());
+    }
+
     [Theory]
     [InlineData("CommandComplete db1 5432 2 0.500000 2 0 0")]
     [InlineData("CommandComplete db1 5432 2 0 1073741823.500000 2 0 streaming async 0")]

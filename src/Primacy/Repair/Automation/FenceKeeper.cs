@@ -76,7 +76,7 @@ internal sealed class FenceKeeper(
             && view.Primaries.All(one => one.Id == member.Id || one.State!.IsFenced);
         var moved =
             isOnlyOpen && lookup.FindCluster(view.Cluster) is { Managers.Pcp: not null }
-                ? $" {(await tools.Router!.PointToAsync(view, member.Id, objection, cancellation)).Outcome}"
+                ? $" {(await tools.Router!.PointToAsync(view, member.Id, objection, cancellation, awaitsSearch: false)).Outcome}"
                 : "";
         return StepResult.Done($"The fence of {member.Id} is lifted.{moved}");
     }

@@ -51,12 +51,14 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         );
 
     /// <summary>Makes every pgpool send writes to a member, and reads to no other primary.</summary>
+    /// <param name="awaitsSearch">False to return at once if pgpool has no primary, and may search without end.</param>
     public Task<StepResult> PointToAsync(
         ClusterView view,
         InstanceId primary,
         ObjectionCheck objection,
-        CancellationToken cancellation
-    ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary).Next, objection, cancellation);
+        CancellationToken cancellation,
+        bool awaitsSearch = true
+    ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary, awaitsSearch).Next, objection, cancellation);
 
     /// <summary>Attaches a standby in every pgpool that has detached it.</summary>
     public Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation) =>
@@ -216,8 +218,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     }
 
     /// <summary>The steps that point one pgpool to a primary.</summary>
-    sealed class PrimaryMove(ClusterView view, InstanceId primary)
+    sealed class PrimaryMove(ClusterView view, InstanceId primary, bool awaitsSearch)
     {
+        bool _isAttachRequested;
+
         /// <summary>The backends that were attached at first. A promotion detaches them.</summary>
         int[]? _attached;
 
@@ -226,8 +230,13 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
                 return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
+            if (_isAttachRequested && !awaitsSearch && !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true }))
+                return Change.Done("has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D");
             if (!keep.State.IsAttached)
+            {
+                _isAttachRequested = true;
                 return Change.Of(PcpRequest.Attach, keep);
+            }
             if (!keep.State.IsPrimary)
                 return Change.Of(PcpRequest.Promote, keep);
             var followers = view.FollowersOf(keep.Member!).Where(member => member.State is not null).ToArray();
