@@ -230,8 +230,14 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
                 return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
-            if (_isAttachRequested && !awaitsSearch && !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true }))
-                return Change.Done("has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D");
+            if (
+                _isAttachRequested
+                && !awaitsSearch
+                && !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true })
+            )
+                return Change.Done(
+                    "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
+                );
             if (!keep.State.IsAttached)
             {
                 _isAttachRequested = true;
