@@ -272,7 +272,7 @@ internal static class LastKnownClusterUpdater
         return (votes * 2 > declared && declared > 1) || states.Any(state => IsUpgraded(state, old)) ? system : known;
     }
 
-    /// <summary>pg_upgrade continues with a newer version on timeline 1, shortly after the end of the old WAL.</summary>
+    /// <summary>pg_upgrade continues with a newer version on timeline 1, shortly after the old WAL.</summary>
     static bool IsUpgraded(ServerState state, LastKnownState[] old) =>
         state is { Role: ServerRole.Primary, Timeline.Value: 1, IsNewlyInitialised: false }
         && old.Length > 0
