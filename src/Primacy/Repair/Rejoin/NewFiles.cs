@@ -107,7 +107,7 @@ internal sealed partial class NewFiles(
             if (!isUnlogged && file.Exists)
                 kept[path] = plan.FindPatch(path, bytes, file.Length, control.BlockBytes);
             // Unchanged files need no flush. A standby deletes the rows of unlogged tables, so they are not kept.
-            if (kept.GetValueOrDefault(path) is null)
+            if (file.Exists && kept.GetValueOrDefault(path) is null)
                 file.Delete();
         }
         var start = CompleteWal(control.SegmentBytes, fork);
