@@ -9,6 +9,8 @@ internal sealed record StoredLastKnownState
 
     public required string System { get; init; }
 
+    public int? Major { get; init; }
+
     public uint? Timeline { get; init; }
 
     public required string Lsn { get; init; }

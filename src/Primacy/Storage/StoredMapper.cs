@@ -126,7 +126,6 @@ internal static partial class StoredMapper
 
     [MapPropertyFromSource(nameof(LastKnownState.Awaits), Use = nameof(ToAwaited))]
     [MapperIgnoreTarget(nameof(LastKnownState.SameServerAs))]
-    [MapperIgnoreTarget(nameof(LastKnownState.Major))]
     private static partial LastKnownState ToState(StoredLastKnownState stored, InstanceId instance);
 
     private static partial StoredSupplementaryEvidence ToStored(SupplementaryEvidence evidence);
