@@ -50,8 +50,12 @@ internal static class Faults
         if (isSnapshot)
             File.Delete(Path.Combine(cluster.Lab.Instances[1].DataDirectory, "standby.signal"));
         await (isSnapshot ? cluster.Servers.CrashAsync(2) : cluster.Lab.PromoteAsync(2));
+        // A standby that has fetched the new timeline's history would not start again.
+        var replayed = await cluster.Servers.QueryAsync(3, "SELECT pg_last_wal_replay_lsn()::text");
+        await cluster.Lab.StopAsync(3);
         await cluster.Lab.FollowAsync(3, 2);
-        await cluster.Servers.RestartAsync(3);
+        await cluster.Lab.StartAsync(3);
+        await cluster.UntilAsync(3, $"pg_last_wal_replay_lsn() >= '{replayed}'");
         cluster.Primary = 2;
         cluster.Members.Remove(1);
     }
