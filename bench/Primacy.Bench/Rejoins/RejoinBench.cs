@@ -119,7 +119,7 @@ internal sealed class RejoinBench(LabCluster lab)
         var (theirs, ours) = (Median(results[0]), Median(results[1]));
         var size = await lab.QueryScalarAsync<string>(2, "SELECT pg_size_pretty(pg_database_size('postgres'))");
         Console.WriteLine(
-            $"| {size} | {(isCrashed ? "killed" : "stopped")} | {theirs.Mebibytes:F0} | {theirs.Seconds:F1} | {ours.Mebibytes:F0} | {ours.Seconds:F1} |"
+            $"| {size} | {(isCrashed ? "killed" : "stopped")} | {theirs.Mebibytes:F0} | {theirs.Seconds:F2} | {ours.Mebibytes:F0} | {ours.Seconds:F2} |"
         );
         return ours.Mebibytes <= 2 * theirs.Mebibytes && ours.Seconds <= 2 * theirs.Seconds;
 
@@ -133,6 +133,8 @@ internal sealed class RejoinBench(LabCluster lab)
     /// <summary>Returns what a command and its children write, and the time until the standby has caught up.</summary>
     async Task<(double Mebibytes, double Seconds)> MeasureAsync(string command, bool isCrashed)
     {
+        // The killed server of the last round may still be in the process table, and hold its socket.
+        await ShellAsync($"rm -f {lab.Instances[0].SocketDirectory}/.s.PGSQL.{lab.Instances[0].RealPort}.lock");
         await ShellAsync($"cp -a {Data}-template {Data}");
         if (!isCrashed)
         {
