@@ -104,8 +104,10 @@ internal sealed partial class StandbyStart(
         );
         string? receiver = null;
         var seen = new HashSet<string>();
-        for (; ; await Task.Delay(TimeSpan.FromMilliseconds(100), time, cancellation))
+        // Most standbys follow within a moment.
+        for (var pause = 10; ; await Task.Delay(TimeSpan.FromMilliseconds(pause), time, cancellation))
         {
+            pause = Math.Min(pause + 2, 100);
             var processes = local.ListProcesses();
             var current = Array.Find(processes, one => Receiving().IsMatch(one.Title)).Process;
             if (current != receiver)
