@@ -71,7 +71,7 @@ internal static class ArchivingObstacles
                 $"{standby.Id} is a standby and archives with the failing command of {HumanReadable.List(primaries)}.",
                 "Set archive_mode = on instead of always, or give it a repository of its own."
             ),
-            // One that does not follow is no successor, and may not come back from a restart.
+            // A standby that does not follow cannot take over, and may fail to start after a restart.
             null
             or { CommandHash: null }
                 when view.Primaries.Any(primary =>
