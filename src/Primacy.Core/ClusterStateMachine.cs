@@ -96,7 +96,10 @@ internal static class ClusterStateMachine
         );
         var state = step.State with { Incidents = incidents, LastPolledAt = now };
         if (events.Count > 0)
+        {
             state = state with { FastPollingUntil = now + policy.FastPollingDuration };
+            events = [.. events.Select(one => one with { Incident = one.Incident.WithKept(step.View) })];
+        }
         return step with { State = state, Events = events, FastInterval = FastPolling.IntervalAt(state, now, policy) };
     }
 

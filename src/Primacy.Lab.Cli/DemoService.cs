@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -28,6 +29,8 @@ internal sealed class DemoService : IAsyncDisposable
             StateDirectory,
             UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
         );
+        File.WriteAllText(TokenFile, Token);
+        File.SetUnixFileMode(TokenFile, UnixFileMode.UserRead);
         var file = Path.Combine(StateDirectory, "primacy.yaml");
         File.WriteAllText(file, Configuration(lab, rejoinCommand));
         _cleanup = CleanupProcess.Start(StateDirectory);
@@ -47,6 +50,11 @@ internal sealed class DemoService : IAsyncDisposable
     public Uri Address { get; }
 
     public string StateDirectory { get; }
+
+    /// <summary>The token with which the user can approve repairs of this lab.</summary>
+    public string Token { get; } = RandomNumberGenerator.GetHexString(32, lowercase: true);
+
+    string TokenFile => Path.Combine(StateDirectory, "token");
 
     public Task<ClusterReport?> GetClusterAsync(CancellationToken cancellation) =>
         GetAsync($"clusters/{_cluster}", DemoJson.Default.ClusterReport, cancellation);
@@ -95,6 +103,10 @@ internal sealed class DemoService : IAsyncDisposable
         return $"""
             listen: {Address.Authority}
             state: {Quoted(StateDirectory)}
+            web:
+              tokens:
+                - name: you
+                  file: {Quoted(TokenFile)}
             clusters:
               - name: {lab.Name}
                 instances: [{string.Join(", ", instances)}]

@@ -58,7 +58,7 @@ internal static partial class LabCommand
         new CliCommand(LabProgram.CommandName, LabProgram.Description, Examples, Servers)
         {
             Name,
-            SplitBrainCommand.Create(),
+            SplitBrainCommand.Create(Name),
             CreateUp(),
             CreateStatus(),
             CreatePromote(),

@@ -31,7 +31,7 @@ internal static class SplitBrainCommand
         """
     );
 
-    public static Command Create()
+    public static Command Create(Option<string> name)
     {
         var postgres = LabCommand.PostgresOption();
         var keep = new Option<bool>("--keep")
@@ -50,17 +50,36 @@ internal static class SplitBrainCommand
         };
         command.SetAction(
             (arguments, cancellation) =>
-                RunAsync(arguments, arguments.GetValue(postgres), arguments.GetValue(keep), cancellation)
+                RunAsync(
+                    arguments,
+                    new LabOptions
+                    {
+                        Name = arguments.GetResult(name) is { Implicit: false }
+                            ? arguments.GetRequiredValue(name)
+                            : LabName(),
+                        PostgresMajor = arguments.GetValue(postgres),
+                    },
+                    arguments.GetValue(keep),
+                    cancellation
+                )
         );
         return command;
     }
 
-    static async Task<int> RunAsync(ParseResult arguments, int? major, bool isKept, CancellationToken cancellation)
+    /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
+    static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
+
+    static async Task<int> RunAsync(
+        ParseResult arguments,
+        LabOptions options,
+        bool isKept,
+        CancellationToken cancellation
+    )
     {
         var output = new DemoOutput(arguments.InvocationConfiguration.Output, TimeProvider.System);
         try
         {
-            await using var demo = await SplitBrainDemo.StartAsync(output, major, cancellation);
+            await using var demo = await SplitBrainDemo.StartAsync(output, options, cancellation);
             await demo.RunAsync(cancellation);
             if (isKept)
                 await demo.KeepRunningAsync(cancellation);
@@ -105,10 +124,13 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     /// <summary>The reason why the plan cannot rejoin a server here; null if it can.</summary>
     string? RejoinObstacle { get; init; }
 
-    public static async Task<SplitBrainDemo> StartAsync(DemoOutput output, int? major, CancellationToken cancellation)
+    public static async Task<SplitBrainDemo> StartAsync(
+        DemoOutput output,
+        LabOptions options,
+        CancellationToken cancellation
+    )
     {
         output.WriteEvent("start", "blue", "Starting three PostgreSQL servers: a primary and two standbys.");
-        var options = new LabOptions { Name = LabName(), PostgresMajor = major };
         var lab = await LabCluster.StartAsync(options, new DemoProgress(output), cancellation);
         try
         {
@@ -154,13 +176,11 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         _output.WriteEvent(
             "keep",
             "blue",
-            $"The servers and the web UI keep running: {_service.Address}. Try in another terminal:"
+            "The servers and the web UI keep running. To rehearse an approval, cause another split:"
         );
-        foreach (
-            var subcommand in (string[])
-                ["status", $"promote {Standby}", $"rejoin {Standby}", "freeze 2", "thaw 2", "partition 2"]
-        )
-            _output.WriteDetail($"primacy lab {subcommand} --name {_lab.Name}");
+        _output.WriteDetail($"primacy lab promote {Standby} --name {_lab.Name}");
+        _output.WriteDetail($"Then follow the button on {_service.Address}clusters/{_lab.Name}");
+        _output.WriteDetail($"Sign in with the token {_service.Token}");
         _output.WriteDetail("Press Ctrl-C to stop and remove everything.");
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation);
     }
@@ -387,9 +407,6 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         report.Primaries.SequenceEqual([Name(Promoted)]) && report.Instances.Any(one => one.Upstream == Name(Promoted));
 
     static string Name(int number) => LabInstance.NameOf(number);
-
-    /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
-    static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
 }
 
 /// <summary>Prints the progress of the lab as part of the demonstration.</summary>

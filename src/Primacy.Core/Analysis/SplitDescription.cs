@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Topology;
 
 namespace Primacy.Analysis;
@@ -128,7 +127,7 @@ internal static class SplitSideDescription
 
         string Committed =>
             side is { ClientCommits: { } clients, Commits: { } all }
-                ? string.Create(CultureInfo.InvariantCulture, $"{HumanReadable.ClientCommits(clients)} among {all}, ")
+                ? $"{HumanReadable.ClientCommits(clients)}{(all == clients ? "" : $" among {all}")}, "
                 : "";
 
         string Loss => side.NothingLost ? "; nothing would be lost with it" : "";

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Topology;
 
 namespace Primacy.Incidents;
 
@@ -47,6 +48,18 @@ internal sealed record Incident
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
 
+    /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
+    public InstanceId? Kept { get; init; }
+
+    /// <summary>Notes which of the primaries of a split is left in a view.</summary>
+    public Incident WithKept(ClusterView view) =>
+        Verdict.Split is not null && view.Primaries is [var only] && Verdict.Subjects.Contains(only.Id)
+            ? this with
+            {
+                Kept = only.Id,
+            }
+            : this;
+
     public static string KeyOf(string cluster, VerdictCode code, DateTimeOffset since) =>
         $"{cluster}/{code.Slug}/{since.UtcDateTime.ToString(KeyTimeFormat, CultureInfo.InvariantCulture)}";
 
@@ -55,15 +68,29 @@ internal sealed record Incident
         LastSeen > now ? this with { Since = Since > now ? now : Since, LastSeen = now } : this;
 }
 
-/// <summary>Progress of the repair of an incident, for notifications.</summary>
+/// <summary>Progress of the repair of an incident.</summary>
 /// <param name="Summary">What has happened, in sentences.</param>
-/// <param name="Next">What the operator does next, in sentences that start in lower case.</param>
-internal sealed record RepairProgress(string Summary, string Next);
+/// <param name="Next">What the operator does next, in sentences.</param>
+/// <param name="Subject">The server that is or gets fenced, or a failure in a few words: "Rejoin failed."</param>
+internal sealed record RepairProgress(string Summary, string Next, RepairPhase Phase = default, string? Subject = null);
+
+/// <summary>The phases of a repair that change the state of its incident.</summary>
+internal enum RepairPhase
+{
+    None,
+    Announced,
+    Fencing,
+    Fenced,
+    Failed,
+}
 
 /// <summary>A change of an incident. It is stored before receivers are notified.</summary>
 /// <param name="Incident">The incident after the change.</param>
 internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, Incident Incident)
 {
+    /// <summary>Time for which its notification waits for a newer one that replaces it.</summary>
+    public TimeSpan Delay { get; init; }
+
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>
     public bool IsNotified =>
         Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved

@@ -175,7 +175,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
     void WriteState(ClusterReport report, string performanceData) =>
         screen.Headline(
             ExitCodes.StatusWord(ExitCodes.ForCheck(report)),
-            $" - {report.Cluster}: {VerdictOf(report)}: {WithoutBars(report.Summary)}{performanceData}"
+            $" - {report.Cluster}: {VerdictOf(report)}: {WithoutBars(report.State!.Headline)}{performanceData}"
         );
 
     static string VerdictOf(ClusterReport report) =>
@@ -183,12 +183,19 @@ internal sealed class CheckOutput(ConsoleOutput screen)
 
     void WriteDetails(ClusterReport report)
     {
-        foreach (var evidence in report.Evidence.Concat(report.Failover?.ArchivingProblems() ?? []))
-            screen.Line(WithoutBars(evidence));
-        screen.Table(
-            ["INSTANCE", "STATE", "TIMELINE", "LSN", "UPSTREAM", "CLIENTS", "LAG", "VERSION", "TOOK"],
-            report.Instances.Select(Row)
-        );
+        screen.Table(["INSTANCE", "STATE", "TL", "LSN", "UPSTREAM", "CLIENTS", "LAG"], report.Instances.Select(Row));
+        screen.Line();
+        // The evidence for a split is only needed where it has not led to a recommendation.
+        var facts = report is { Split: { } split, Keep: { } keep }
+            ? split
+                .Sides.Select(side =>
+                    $"{side.Instance} ({(side.Instance == keep ? "keep" : "stop")}): {side.Written()}."
+                )
+                .Append($"Why {keep}: {report.KeepReason}.")
+            : report.Evidence.Concat(report.Split is null ? [] : [$"Undecided: {report.KeepReason}."]);
+        foreach (var fact in facts.Concat(report.Failover?.ArchivingProblems() ?? []))
+            screen.Paragraph(WithoutBars(fact));
+        screen.Next(report.State!.Next is { } next ? WithoutBars(next) : null, report.State.Command);
     }
 
     static string[] Row(InstanceReport instance) =>
@@ -199,9 +206,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
             instance.Lsn ?? "-",
             instance.Upstream ?? "-",
             Cell(instance.Clients),
-            instance.LagBytes is { } lag ? HumanReadable.Lag(lag, instance.LagSeconds) : "-",
-            instance.Version ?? "-",
-            instance.TookMilliseconds is { } took ? Invariant($"{took:F0} ms") : "-",
+            instance.LagBytes is { } lag ? HumanReadable.Bytes(lag) : "-",
         ];
 
     static string PerformanceData(IReadOnlyList<ClusterReport> reports)

@@ -1,12 +1,13 @@
 using System.Text;
 using Primacy.Notifications.Messages;
+using Primacy.Repair;
 using Primacy.Web.Api;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 
 namespace Primacy.Cli;
 
-/// <summary>Writes text, tables and trees. Colours and line wrapping are used only on a terminal.</summary>
+/// <summary>Writes text, tables and trees. Colours are used, and tables wrapped, only on a terminal.</summary>
 internal sealed class ConsoleOutput(TextWriter output)
 {
     /// <summary>Wide enough to never wrap: the output may be piped into grep.</summary>
@@ -20,6 +21,8 @@ internal sealed class ConsoleOutput(TextWriter output)
     const string NextLine = "\n  ";
 
     readonly bool _isTerminal = IsTerminal(output);
+
+    int TextWidth => _isTerminal ? TerminalWidth : 80;
 
     /// <summary>See https://no-color.org.</summary>
     bool IsColoured => _isTerminal && string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"));
@@ -59,7 +62,39 @@ internal sealed class ConsoleOutput(TextWriter output)
         Line();
         Line(title);
         foreach (var line in lines)
-            Line($"  {Sanitize(line)}");
+            Paragraph(line, "  ");
+    }
+
+    /// <summary>Writes sentences after a label, wrapped between words. A command gets a line of its own.</summary>
+    public void Paragraph(string text, string label = "")
+    {
+        var margin = new string(' ', label.Trim().Length == 0 ? label.Length + 2 : label.Length);
+        foreach (var (index, part) in CommandText.Split(Sanitize(text)).Index().Where(one => one.Item.Length > 0))
+        {
+            var line = "";
+            foreach (var word in index % 2 == 0 ? part.Split(' ') : [$"  {part}"])
+            {
+                if (line.Length > 0 && label.Length + line.Length + word.Length > TextWidth)
+                {
+                    Line(label + line.TrimEnd());
+                    (label, line) = (margin, "");
+                }
+                line += $"{word} ";
+            }
+            Line(label + line.TrimEnd());
+            label = margin;
+        }
+    }
+
+    /// <summary>Writes the next action, and the command for it as the last line; nothing if there is none.</summary>
+    public void Next(string? action, string? command)
+    {
+        if (action is null)
+            return;
+        Line();
+        Paragraph(command is null ? action : $"{action}:", "Next: ");
+        if (command is not null)
+            Line($"  {command}");
     }
 
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
@@ -95,7 +130,7 @@ internal sealed class ConsoleOutput(TextWriter output)
         var tree = new Tree(new Text(title, new Style(decoration: Decoration.Bold)));
         foreach (var statement in statements)
             AddNodes(tree, statement);
-        foreach (var line in Render(tree).TrimEnd('\n').Split('\n'))
+        foreach (var line in Render(tree, TextWidth).TrimEnd('\n').Split('\n'))
             output.WriteLine(line.TrimEnd());
     }
 
@@ -116,7 +151,7 @@ internal sealed class ConsoleOutput(TextWriter output)
             ? TextSanitizer.ToSingleLine(text, maxLength)
             : text;
 
-    string Render(IRenderable content)
+    string Render(IRenderable content, int? width = null)
     {
         using var text = new StringWriter();
         var console = AnsiConsole.Create(
@@ -128,7 +163,7 @@ internal sealed class ConsoleOutput(TextWriter output)
                 Out = new AnsiConsoleOutput(text),
             }
         );
-        console.Profile.Width = _isTerminal ? TerminalWidth : WidthWithoutTerminal;
+        console.Profile.Width = width ?? (_isTerminal ? TerminalWidth : WidthWithoutTerminal);
         console.Write(content);
         return text.ToString();
     }

@@ -120,21 +120,19 @@ internal static class ExplainCommand
 
     static void Write(ConsoleOutput screen, ExplanationReport report)
     {
-        screen.Headline(
-            report.Severity,
-            $" - {report.Cluster} at {Utc(report.At)}: {report.Verdict}: {report.Summary}"
-        );
+        screen.Paragraph($"{report.Cluster}: {report.State?.Headline ?? report.Summary}");
+        screen.Headline(report.Severity, $" - {report.Verdict} at {Utc(report.At)}");
         if (report.AskedFor - report.At is { } age && age > AgeShownFrom)
-            screen.Line(
+            screen.Paragraph(
                 $"Stored {HumanReadable.Elapsed(age)} before {Utc(report.AskedFor!.Value)}"
                     + (age > JournalInterval ? ": the service was down, or could not write the journal." : ".")
             );
-        screen.Tree("Observations", report.Seen);
         screen.Tree("Conclusions", report.Follows);
         if (report.Missing.Count > 0)
             screen.Tree("Missing evidence", report.Missing);
-        else
-            screen.Line("No evidence is missing: all members answer, and the monitoring role has all rights.");
+        screen.Tree("Observations", report.Seen);
+        if (report is { AskedFor: null, State: { } state })
+            screen.Next(state.Next, state.Command);
     }
 
     static string Utc(DateTimeOffset time) =>

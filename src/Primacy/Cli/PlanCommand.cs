@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Web.Api;
@@ -258,71 +259,50 @@ internal static class PlanOutput
 {
     public static void Write(ConsoleOutput screen, PlanReport report, string? keep)
     {
-        if (report.Plan is { } plan)
-            Write(screen, report, plan, keep);
-        else
-            WriteReasons(screen, report);
+        var plan = report.Plan;
+        screen.Paragraph($"{report.Cluster}: {report.State?.Headline}");
+        screen.Paragraph(plan is null ? "There is no plan." : $"Plan: keep {plan.Keep}, stop {plan.Stop}");
+        screen.Section(
+            "Why",
+            plan is null ? [.. report.Refusals.Select(one => $"{one.Code}: {one.Why}")] : [plan.Decision]
+        );
+        screen.Section("Data loss", plan?.Loss ?? []);
+        screen.Section(
+            $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
+            DivergenceSummary.Describe(report.Divergence)
+        );
+        screen.Section(
+            "Steps",
+            [.. (plan?.Steps ?? []).Select((step, index) => $"{index + 1}. {step.Title()}: {step.Action}")]
+        );
+        screen.Section("Manual steps", plan?.Remains ?? []);
         if (report.Automation is { } automation)
             screen.Section($"Automation: {automation.State}", [automation.Summary]);
         if (report.StandingOrder is { } order)
             screen.Section("Standing order", [order]);
         if (report.Run is { } run)
-            WriteRun(screen, run);
-    }
-
-    static void Write(ConsoleOutput screen, PlanReport report, PlanContentReport plan, string? keep)
-    {
-        screen.Line(
-            $"{report.Cluster}: keep {ConsoleOutput.Sanitize(plan.Keep)}, stop {ConsoleOutput.Sanitize(plan.Stop)}"
-        );
-        screen.Line(ConsoleOutput.Sanitize(plan.Decision));
-        foreach (var vote in plan.Votes)
-            screen.Line($"  {ConsoleOutput.Sanitize(vote)}");
-        screen.Section("Data loss", plan.Loss);
-        screen.Section(
-            $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
-            DivergenceSummary.Describe(report.Divergence)
-        );
-        screen.Line();
-        screen.Line("Steps");
-        foreach (var (number, step) in plan.Steps.Index())
-        {
-            var means = step.Means is { } name ? $" ({name})" : "";
-            screen.Line(string.Create(CultureInfo.InvariantCulture, $"  {number + 1}. {step.Kind}{means}"));
-            screen.Line($"     precondition: {ConsoleOutput.Sanitize(step.Precondition)}");
-            screen.Line($"     action:       {ConsoleOutput.Sanitize(step.Action)}");
-            screen.Line($"     effect:       {ConsoleOutput.Sanitize(step.Effect)}");
-        }
-        screen.Section("Manual steps", plan.Remains);
-        screen.Line();
-        screen.Line(
-            report.Objection is { } objection
-                ? $"The plan cannot be executed now. {ConsoleOutput.Sanitize(objection)}"
-                : $"To execute it: primacy plan {ConsoleOutput.ShellQuoted(report.Cluster)}"
+            screen.Section(
+                $"{(run.State == "running" ? "Running" : "Last")} repair, {HumanReadable.Utc(run.StartedAt)}",
+                [
+                    $"approved by {run.ApprovedBy}: keep {run.Keep}, stop {run.Stop}",
+                    $"{run.State}: {run.Steps.FirstOrDefault(step => step.State == "failed")?.Outcome ?? run.Outcome ?? run.Steps.LastOrDefault(step => step.State != "waiting")?.Action}",
+                    .. run.Remains,
+                ]
+            );
+        if (report.State is { Command: { } command } state && report.Refusals is [{ Code: "nothing-to-mend" }])
+            screen.Next(state.Next, command);
+        else if (plan is null || report.Objection is not null)
+            screen.Next(
+                plan is null ? string.Join(' ', report.Refusals.Select(one => one.Remedy)) : report.Objection,
+                null
+            );
+        else
+            screen.Next(
+                "Approve this plan",
+                $"primacy plan {ConsoleOutput.ShellQuoted(report.Cluster)}"
                     + (keep is null ? "" : $" --keep {ConsoleOutput.ShellQuoted(plan.Keep)}")
                     + $" --execute {report.Hash} --reason TEXT"
-        );
-    }
-
-    static void WriteReasons(ConsoleOutput screen, PlanReport report)
-    {
-        screen.Line($"{report.Cluster}: no plan");
-        foreach (var refusal in report.Refusals)
-        {
-            screen.Line($"  {refusal.Code}: {ConsoleOutput.Sanitize(refusal.Why)}");
-            screen.Line($"     {ConsoleOutput.Sanitize(refusal.Remedy)}");
-        }
-        screen.Section(
-            $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
-            DivergenceSummary.Describe(report.Divergence)
-        );
-    }
-
-    static void WriteRun(ConsoleOutput screen, RunReport run)
-    {
-        screen.Line();
-        screen.Line(run.State == "running" ? "Running repair" : "Last repair");
-        new RepairRunOutput(screen).Show(run);
+            );
     }
 }
 

@@ -56,18 +56,23 @@ internal static class StatusCommand
         if (clusters.Count == 0)
             screen.Line("The service has not probed any cluster yet.");
         else
-            screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "INSTANCES", "SUMMARY"], clusters.Select(Row));
+            screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "STATE"], clusters.Select(Row));
+        foreach (var state in clusters.Select(one => one.State).Where(state => state?.Command is not null))
+        {
+            screen.Section("Repair", state!.Detail is { } detail ? [detail] : []);
+            screen.Next(state.Next, state.Command);
+        }
     }
 
     static string[] Row(ClusterReport cluster) =>
         [
             cluster.Cluster,
-            cluster.SubKind is { } kind ? $"{cluster.Verdict} ({kind})" : cluster.Verdict,
+            cluster.Verdict,
             cluster.Primaries.Count == 0 ? "none" : string.Join(", ", cluster.Primaries),
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}"
             ),
-            cluster.Summary,
+            cluster.State?.Headline ?? cluster.Summary,
         ];
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Web.Api;
+using Primacy.Web.Pages;
 
 namespace Primacy.Cli;
 
@@ -186,7 +187,7 @@ internal static class TopLayout
         var unhealthy = sorted.Where(one => one.Severity != "none").ToArray();
         var lines = new List<TopLine>
         {
-            new(CountClusters(clusters.Count, unhealthy.Length), unhealthy.Length == 0 ? "healthy" : ""),
+            new(new HealthCount(clusters.Count, unhealthy.Length).Text, unhealthy.Length == 0 ? "healthy" : ""),
         };
         AddUnhealthy(lines, unhealthy, unhealthy.Length < sorted.Length ? height - 1 : height);
         AddHealthy(lines, sorted[unhealthy.Length..], height);
@@ -222,7 +223,7 @@ internal static class TopLayout
             var primary = one.Primaries.Count == 0 ? "none" : Name(one.Primaries[0]);
             lines.Add(
                 new(
-                    $"✓ {Name(one.Cluster).PadRight(nameWidth)}  primary {primary}  {Answering(one)}{Readiness(one)}",
+                    $"✓ {Name(one.Cluster).PadRight(nameWidth)}  primary {primary}  {Answering(one)}{Outcome(one)}",
                     "healthy"
                 )
             );
@@ -236,62 +237,59 @@ internal static class TopLayout
         var kind = cluster.SubKind is { } sub ? $" ({(cluster.Split?.Proven is false ? "perhaps " : "")}{sub})" : "";
         var sign = cluster.Severity == "critical" ? "✖" : "⚠";
         var title = $"{sign} {Name(cluster.Cluster)}: {cluster.Verdict}{kind}";
-        List<TopLine> lines = [new(title, cluster.Severity), new($"  {ConsoleOutput.Sanitize(cluster.Summary)}")];
+        var age = cluster.Split is { } split
+            ? $" for {HumanReadable.Elapsed(TimeSpan.FromSeconds(split.Seconds))}"
+            : "";
+        var state = cluster.State ?? new(cluster.Summary, null, null, null);
+        List<TopLine> lines = [new(title + age, cluster.Severity), new($"  {ConsoleOutput.Sanitize(state.Headline)}")];
         var nameWidth = cluster.Instances.Select(one => Name(one.Name).Length).DefaultIfEmpty().Max();
         lines.AddRange(cluster.Instances.Select(one => Instance(cluster, one, nameWidth)));
         foreach (var obstacle in cluster.Failover?.Obstacles ?? [])
             lines.Add(new($"  {Name(obstacle.Code)}: {ConsoleOutput.Sanitize(obstacle.Problem)}", "warning"));
-        return lines;
+        string?[] advice =
+        [
+            state.Detail,
+            state.Next is null ? null : $"Next: {state.Next}{(state.Command is null ? "" : ": ")}{state.Command}",
+        ];
+        return [.. lines, .. advice.OfType<string>().Select(text => new TopLine($"  {ConsoleOutput.Sanitize(text)}"))];
     }
 
     static TopLine Instance(ClusterReport cluster, InstanceReport one, int nameWidth)
     {
-        var mark = "";
-        if (one.Name == cluster.Keep)
-            mark = "  keep";
-        else if (cluster.Keep is not null && cluster.Primaries.Contains(one.Name))
-            mark = "  stop";
+        var side = cluster.Split?.Sides.FirstOrDefault(side => side.Instance == one.Name);
+        var (mark, tone) =
+            side is null || cluster.Keep is null ? ("", one.Role ?? "warning")
+            : one.Name == cluster.Keep ? ("  keep", "good")
+            : (one.Fenced is true ? "  fenced" : "  stop", "critical");
         var details = one.Role is { } role
             ? string.Create(
                 CultureInfo.InvariantCulture,
                 $"{role, -8} timeline {one.Timeline?.ToString(CultureInfo.InvariantCulture) ?? "?"} at {one.Lsn}"
             )
-                + (one.Clients is { } clients ? Clients(clients) : "")
+                + (one.Clients is { } clients ? $", {HumanReadable.Clients(clients)}" : "")
+                + (side?.ClientCommits is { } count ? $", {HumanReadable.Count(count, "commit")}" : "")
                 + (one.Upstream is { } upstream ? $", follows {Name(upstream)}" : "")
             : $"no response: {ConsoleOutput.Sanitize(one.Detail is { Length: > 0 } reason ? reason : one.Failure ?? "not probed yet")}"
                 + (one.LastRole is { } last ? $"; last seen as {last}" : "");
-        var tone = one.Role is null ? "warning" : one.Role;
         return new($"    {Name(one.Name).PadRight(nameWidth)}  {details}{mark}", tone);
     }
 
-    static string Readiness(ClusterReport cluster) =>
+    static string Outcome(ClusterReport cluster) =>
         cluster.Failover switch
         {
+            _ when cluster.State is { Next: not null } state => $"  {ConsoleOutput.Sanitize(state.Headline)}",
             { Obstacles: [var first, ..] } readiness => $"  failover {Name(readiness.Status)}: {Name(first.Code)}",
             { Candidates: [var best, ..] } => $"  failover ready: {Name(best.Instance)}",
             _ => "",
         };
 
-    static string Clients(int count) => Count(count, "client", "clients", ", ");
-
-    static string Count(int count, string one, string many, string before = "") =>
-        string.Create(CultureInfo.InvariantCulture, $"{before}{count} {(count == 1 ? one : many)}");
+    static string Count(int count, string one, string many) => $"{count} {(count == 1 ? one : many)}";
 
     static string Answering(ClusterReport one) =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"{one.Instances.Count(instance => instance.Role is { })}/{one.Instances.Count} responding"
         );
-
-    /// <summary>Uses the same words as the web UI.</summary>
-    static string CountClusters(int all, int unhealthy) =>
-        (all, unhealthy) switch
-        {
-            (1, 0) => "1 cluster, healthy",
-            (1, _) => "1 of 1 cluster not healthy",
-            (_, 0) => string.Create(CultureInfo.InvariantCulture, $"{all} clusters, all healthy"),
-            _ => string.Create(CultureInfo.InvariantCulture, $"{unhealthy} of {all} clusters not healthy"),
-        };
 
     static string Name(string name)
     {

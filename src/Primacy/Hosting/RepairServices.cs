@@ -41,6 +41,7 @@ internal static class RepairServices
         services.AddSingleton<DirectFence>();
         services.AddSingleton<FenceKeeper>();
         services.AddSingleton<RepairAutomation>();
+        services.AddSingleton<ClusterStatusReader>();
         services.AddSingleton<StandingOrderExecutor>();
         services.AddSingleton<RepairControls>();
         services.AddSingleton<RepairReadinessMonitor>();

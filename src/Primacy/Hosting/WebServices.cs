@@ -34,6 +34,7 @@ internal static class WebServices
         services.AddSingleton<IAuthenticationMethod, ListenerAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BearerTokenAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BasicTokenAuthentication>();
+        services.AddSingleton<IAuthenticationMethod, SessionAuthentication>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<Authorization>();
         services.AddSingleton<DeniedRequestLog>();
@@ -50,7 +51,6 @@ internal static class WebServices
         services.AddSingleton<OverviewPageFactory>();
         services.AddSingleton<RoleTimelineCache>();
         services.AddSingleton<DeliveryCache>();
-        services.AddSingleton<PlanFragment>();
         services.AddSingleton<FailoverFragment>();
         services.AddSingleton<RepairControlFragment>();
         services.AddSingleton<ClusterPageFactory>();
@@ -93,6 +93,7 @@ internal static class WebServices
         services.AddSingleton<IEndpoints, RoutingEndpoints>();
         services.AddSingleton<IEndpoints, ApiEndpoints>();
         services.AddSingleton<IEndpoints, PageEndpoints>();
+        services.AddSingleton<IEndpoints, SignInPages>();
         services.AddSingleton<IEndpoints, MutePages>();
         services.AddSingleton<IEndpoints, PlanPages>();
         services.AddSingleton<IEndpoints, RepairControlPages>();

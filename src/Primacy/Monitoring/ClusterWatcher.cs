@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Postgres;
+using Primacy.Repair;
 
 namespace Primacy.Monitoring;
 
@@ -48,7 +49,7 @@ internal sealed partial class ClusterWatcher(
             var isFast = UpdateFastPolling(isNeeded: step.FastInterval is not null);
             // Durable before it is visible. A view that still lacks first results is only worth storing for an event.
             if (observer.IsComplete || step.Events.Count > 0)
-                await journal.WriteAsync(step);
+                await journal.WriteAsync(step with { Events = [.. step.Events.Select(WithDelay)] });
             feed.Publish(
                 new ClusterSnapshot
                 {
@@ -80,6 +81,16 @@ internal sealed partial class ClusterWatcher(
                 await WaitForTurnAsync();
         }
     }
+
+    /// <summary>Automation reports its decision within seconds, and that notification has the findings, too.</summary>
+    IncidentEvent WithDelay(IncidentEvent change) =>
+        change is { Kind: IncidentEventKind.Changed, Incident.IsFiringSplit: true }
+        && cluster is { Repair: >= RepairMode.Fence, RepairOptions.IsShadow: false }
+            ? change with
+            {
+                Delay = TimeSpan.FromSeconds(10),
+            }
+            : change;
 
     /// <summary>Takes a permit if one is needed and free, or releases it. Returns whether one is held.</summary>
     bool UpdateFastPolling(bool isNeeded)

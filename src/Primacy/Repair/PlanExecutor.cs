@@ -419,7 +419,14 @@ internal sealed class PlanExecutor(
 
     void End(RepairRunState state, string outcome)
     {
-        Run = Run with { State = state, EndedAt = time.GetUtcNow(), Outcome = outcome, RemainingWork = [] };
+        Run = Run with
+        {
+            State = state,
+            EndedAt = time.GetUtcNow(),
+            Outcome = outcome,
+            RemainingWork = [],
+            WasFenced = false,
+        };
         TryEnd(outcome);
     }
 

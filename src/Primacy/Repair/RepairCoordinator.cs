@@ -193,6 +193,7 @@ internal sealed class RepairCoordinator(
             Reason = approval.Reason.Trim(),
             StartedAt = time.GetUtcNow(),
             Steps = [.. plan.Steps.Select(RepairRunStep.FromPlan)],
+            WasFenced = plan.Case.LoserSide.IsFenced,
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
         };
         log.Write(run, "repair.approve", $"plan {run.Hash}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");

@@ -70,7 +70,7 @@ internal sealed partial class RepairLog(
         }
         LogWritten(cluster, entry.Action, entry.Text);
         if (incident is not null && entry.Next is { } next)
-            notifier.Notify(cluster, incident, new RepairProgress(entry.Text, next));
+            notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject));
     }
 
     /// <summary>Saves a run before it becomes visible.</summary>
@@ -78,9 +78,10 @@ internal sealed partial class RepairLog(
     {
         store.Save(run, new AuditEntry(time.GetUtcNow(), run.Actor, action, run.Incident, text));
         // A run that was replaced ends after the next one has started.
-        _latestRuns.AddOrUpdate(run.Cluster, run, (_, latest) => latest?.StartedAt > run.StartedAt ? latest : run);
+        var newest = _latestRuns.AddOrUpdate(run.Cluster, run, (_, old) => old?.StartedAt > run.StartedAt ? old : run);
         LogSaved(run.Cluster, run.Id, action, text);
-        notifier.Notify(run);
+        if (newest?.Id == run.Id)
+            notifier.Notify(run);
     }
 
     /// <summary>Makes the end of a run count even if it could not be saved, unless the next run has started.</summary>
@@ -132,7 +133,14 @@ internal sealed partial class RepairLog(
 /// <param name="Action">Its name in the audit log, such as "repair.veto".</param>
 /// <param name="Text">The decision, in sentences.</param>
 /// <param name="Next">The next step of the operator; null if receivers are not notified.</param>
-internal sealed record RepairLogEntry(string Action, string Text, string? Next = null)
+/// <param name="Subject">See <see cref="RepairProgress.Subject"/>.</param>
+internal sealed record RepairLogEntry(
+    string Action,
+    string Text,
+    string? Next = null,
+    RepairPhase Phase = default,
+    string? Subject = null
+)
 {
     public Actor Actor { get; init; } = RepairRun.Automation;
 }

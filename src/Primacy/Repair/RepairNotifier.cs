@@ -3,10 +3,7 @@ using Primacy.Monitoring;
 
 namespace Primacy.Repair;
 
-/// <summary>
-/// Notifies the receivers of an incident of its repair: the approval, the moment when all servers are stopped, and the
-/// end.
-/// </summary>
+/// <summary>Notifies the receivers of an incident when a repair changes its state.</summary>
 /// <param name="find">Returns a stored incident by its key; null if it is unknown.</param>
 /// <param name="send">Stores and delivers an event.</param>
 internal sealed class RepairNotifier(
@@ -16,10 +13,21 @@ internal sealed class RepairNotifier(
     TimeProvider time
 )
 {
-    /// <summary>Sends a notification if the saved change of a run is worth one.</summary>
+    /// <summary>
+    /// Reports an approval, the fence and a failure. An automatic repair was announced before, and the resolution of
+    /// the incident reports the success.
+    /// </summary>
     public void Notify(RepairRun run)
     {
-        if (RepairDescription.Of(run) is { } progress)
+        var isNew = run switch
+        {
+            { State: not RepairRunState.Running } => true,
+            { Steps: [.., { Slug: "rejoin" } rejoin, _] } when rejoin.State is not RepairStepState.Waiting =>
+                rejoin.State is RepairStepState.Begun && !run.WasFenced,
+            { IsVerifying: true } => true,
+            _ => !run.IsAutomatic && run.Steps.All(step => step.State is RepairStepState.Waiting),
+        };
+        if (isNew && RepairDescription.Of(run) is { } progress)
             Notify(run.Cluster, run.Incident, progress);
     }
 
@@ -39,33 +47,30 @@ internal sealed class RepairNotifier(
 /// <summary>Describes the progress of a repair for notifications and pages.</summary>
 internal static class RepairDescription
 {
-    /// <summary>Returns the progress; null between two steps, which are not worth a notification.</summary>
+    /// <summary>Returns the progress; null after a success.</summary>
     public static RepairProgress? Of(RepairRun run) =>
         run switch
         {
-            { State: RepairRunState.Verified } => new($"The repair is complete. {run.Outcome}", "No action is needed."),
+            { State: RepairRunState.Verified } => null,
             { State: not RepairRunState.Running } => new(
-                $"The repair has ended without success. {run.Outcome}",
-                "Check the current state of the cluster, and request a new plan."
+                run.Outcome ?? "",
+                $"Correct the cause, and retry: primacy plan {run.Cluster}",
+                RepairPhase.Failed,
+                $"{run.FailedStep?.Slug switch { "fence" => "Fence", "rejoin" => "Rejoin", _ => "Repair" }} failed."
             ),
-            { Steps: [.., { Slug: "rejoin", State: RepairStepState.Begun }, _] } => new(
-                $"{run.Loser} is stopped and is being made a standby of {run.Keep}.",
-                "Wait for the result."
+            { FenceOutcomes: not "" } => new(
+                $"{run.Loser} is fenced.{run.FenceOutcomes}",
+                run is { IsVerifying: true, RemainingWork.Count: > 0 }
+                    ? string.Join(" ", run.RemainingWork)
+                    : "Wait for the repair",
+                RepairPhase.Fenced,
+                run.Loser
             ),
-            { IsVerifying: true, Steps: [.., { Slug: "rejoin" } rejoin, _] } => new(
-                $"The step {rejoin.Title} of {run.Loser} has ended. {rejoin.Outcome}",
-                $"Wait until {run.Loser} streams from {run.Keep}."
+            _ => new(
+                $"{run.Actor.Name} approved a repair: keep {run.Keep}, stop {run.Loser}. Reason: {run.Reason}",
+                "Wait for the repair",
+                RepairPhase.Fencing,
+                run.Loser
             ),
-            { IsVerifying: true } => new($"{run.Loser} is stopped.{run.FenceOutcomes}", Remaining(run)),
-            _ when run.Steps.All(step => step.State is RepairStepState.Waiting) => new(
-                $"{run.Actor.Name} {(run.IsAutomatic ? "started an automatic" : "approved a")} repair: keep {run.Keep}, stop {run.Loser}. Reason: {run.Reason}",
-                "Wait for the result."
-            ),
-            _ => null,
         };
-
-    static string Remaining(RepairRun run) =>
-        string.Join(" ", run.RemainingWork) is { Length: > 0 } work
-            ? work
-            : $"Wait until {run.Loser} streams from {run.Keep}.";
 }

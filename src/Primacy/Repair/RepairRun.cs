@@ -49,6 +49,11 @@ internal sealed record RepairRun
     /// <summary>True if the next run began while this one waited for its result, and has ended that wait.</summary>
     public bool WasReplaced { get; init; }
 
+    /// <summary>True if the loser was fenced before the run. It is only known while the run is in progress.</summary>
+    public bool WasFenced { get; init; }
+
+    public RepairRunStep? FailedStep => Steps.FirstOrDefault(step => step.State is RepairStepState.Failed);
+
     public bool IsAutomatic => Actor.AuthenticatedBy == Automation.AuthenticatedBy;
 
     /// <summary>True if it has ended with a step that failed or with an action whose result is unknown.</summary>

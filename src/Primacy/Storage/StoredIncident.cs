@@ -20,7 +20,8 @@ internal sealed record StoredIncident(
     string? ResolvedAt,
     StoredVerdict Verdict,
     [property: JsonPropertyName("observed")] TimeSpan ObservedFor = default,
-    [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null
 )
 {
     public static string Write(Incident incident) =>
@@ -31,7 +32,12 @@ internal sealed record StoredIncident(
         ?? throw new FormatException("an incident is null");
 }
 
-internal sealed record StoredRepairProgress(string Summary, string Next);
+internal sealed record StoredRepairProgress(
+    string Summary,
+    string Next,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] RepairPhase Phase = default,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Subject = null
+);
 
 /// <summary>Stored form of a divergence: LSNs in PostgreSQL's notation, bytes as decimal text.</summary>
 internal sealed record StoredDivergence(

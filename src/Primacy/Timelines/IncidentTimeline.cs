@@ -1,6 +1,8 @@
+using Primacy.Analysis;
 using Primacy.Explaining;
 using Primacy.Incidents;
 using Primacy.Notifications;
+using Primacy.Notifications.Muting;
 
 namespace Primacy.Timelines;
 
@@ -20,6 +22,50 @@ internal sealed record IncidentTimeline
 
     /// <summary>Descriptions of missing data, a sentence each.</summary>
     public required IReadOnlyList<string> Gaps { get; init; }
+
+    /// <summary>The actions of users and of automation, in order of time.</summary>
+    public required IReadOnlyList<AuditEntry> Actions { get; init; }
+
+    /// <summary>The entries without notifications that went well, which have a table of their own.</summary>
+    public IEnumerable<TimelineEntry> Story =>
+        Entries.Where(one =>
+            one is not { Kind: TimelineEntryKind.Notification, Mark: ExplanationMark.Good, Details: [] }
+        );
+
+    public IncidentStatus Status => IncidentStatus.Of(Incident);
+
+    /// <summary>The outcome first: how long it lasted, who decided, what was lost, and where that is kept.</summary>
+    public IEnumerable<(string Name, string Text)> Facts()
+    {
+        var verdict = Incident.Verdict;
+        yield return ("Duration", $"{HumanReadable.Elapsed(Duration)}{(IsOver ? "" : " so far")}");
+        foreach (var entry in Actions.Where(one => one.Action is "repair.approve").TakeLast(3))
+            yield return ("Decided by", $"{entry.Actor.Name} at {entry.At:HH:mm:ss} UTC, {entry.Reason}");
+        foreach (
+            var side in (verdict.Split?.Sides ?? []).Where(side => Incident.Kept is { } kept && kept != side.Instance)
+        )
+            yield return (
+                "Discarded",
+                $"{side.Instance}: {side.Harm}{(side.LastCommitAt is { } at ? $"; last commit at {at:HH:mm:ss} UTC" : "")}"
+            );
+        const string Saved = "The rows are in ";
+        if (
+            Actions.LastOrDefault(one => one.Reason?.Contains(Saved, StringComparison.Ordinal) is true)?.Reason is
+            { } rows
+        )
+            yield return ("Rows", rows[rows.IndexOf(Saved, StringComparison.Ordinal)..]);
+        if (Actions.LastOrDefault(one => one.Action is "repair.end")?.Reason is { } outcome)
+            yield return ("Repair", outcome);
+        if (verdict is { SubKind: { } kind, Split: { } split })
+            yield return ("Cause", $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}: {split.Reason}");
+        if (verdict.Recommendation is { } recommendation)
+            yield return ("Advice", SplitDescription.Recommendation(recommendation));
+        yield return ("First seen", HumanReadable.Utc(Incident.Since));
+        if (Incident.FiredAt is { } fired)
+            yield return ("Fired", HumanReadable.Utc(fired));
+        if (Incident.ResolvedAt is { } end)
+            yield return ("Resolved", HumanReadable.Utc(end));
+    }
 
     public bool IsOver => Incident.Phase is IncidentPhase.Resolved;
 

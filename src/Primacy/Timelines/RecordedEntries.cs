@@ -113,7 +113,12 @@ internal static class RecordedEntries
     }
 
     static TimelineEntry Action(DateTimeOffset at, string text) =>
-        Entry(at, TimelineEntryKind.OperatorAction, $"{text.TrimEnd('.')}.", ExplanationMark.Plain);
+        Entry(
+            at,
+            TimelineEntryKind.OperatorAction,
+            text.EndsWith(';') ? text : $"{text.TrimEnd('.')}.",
+            ExplanationMark.Plain
+        );
 
     static TimelineEntry Entry(DateTimeOffset at, TimelineEntryKind kind, string text, ExplanationMark mark) =>
         new(at, kind, TextSanitizer.ToSingleLine(text, ObservedEntries.TextMax)) { Mark = mark };

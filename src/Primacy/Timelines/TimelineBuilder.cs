@@ -78,6 +78,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
             // The sort is stable: entries of the same time and kind keep their order.
             Entries = [.. entries.OrderBy(one => one.At).ThenBy(one => one.Kind)],
             Deliveries = record.Deliveries,
+            Actions = record.AuditEntries,
             Gaps = [.. Gaps(record, reader.Range, until)],
         };
     }

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Primacy.Analysis;
 using Primacy.Explaining;
-using Primacy.Incidents;
 using Primacy.Notifications;
 using Primacy.Notifications.Messages;
 using static Primacy.Timelines.MarkdownEscaping;
@@ -18,9 +17,13 @@ internal static class TimelineMarkdown
         var incident = timeline.Incident;
         Line(text, $"# {Escaped(incident.Cluster)}: {incident.Code.Slug}");
         Line(text, "");
-        Line(text, Escaped(incident.Verdict.Summary));
-        Line(text, "");
-        Facts(text, timeline);
+        Line(text, Escaped(timeline.Status.Headline));
+        Line(text, "\n| | |\n| --- | --- |");
+        foreach (var (name, value) in timeline.Facts())
+            Row(text, name, value);
+        Row(text, "State", timeline.IsOver ? "resolved" : $"open, as of {Instant(timeline.Until)}");
+        Row(text, "Severity", incident.Code.Severity is Severity.Critical ? "critical" : "warning");
+        Row(text, "Incident", incident.Key);
         Writes(text, incident.Verdict);
         Entries(text, timeline);
         Notifications(text, timeline.Deliveries);
@@ -31,36 +34,9 @@ internal static class TimelineMarkdown
                 Line(text, $"- {Escaped(gap)}");
         }
         Title(text, "To be completed");
-        foreach (var section in (string[])["Root cause", "Impact", "Action items"])
+        foreach (var section in (string[])["Root cause", "Action items"])
             Line(text, $"- {section}:");
         return text.ToString();
-    }
-
-    static void Facts(StringBuilder text, IncidentTimeline timeline)
-    {
-        var incident = timeline.Incident;
-        Line(text, "| | |");
-        Line(text, "| --- | --- |");
-        Row(text, "Incident", incident.Key);
-        Row(text, "State", timeline.IsOver ? "resolved" : $"open, as of {Instant(timeline.Until)}");
-        Row(text, "Severity", incident.Code.Severity is Severity.Critical ? "critical" : "warning");
-        Row(text, "First seen", Instant(incident.Since));
-        if (incident.FiredAt is { } fired)
-            Row(text, "Fired", Instant(fired));
-        if (incident.ResolvedAt is { } end)
-            Row(text, "Resolved", Instant(end));
-        Row(text, "Duration", HumanReadable.Elapsed(timeline.Duration));
-        if (incident.Verdict is { SubKind: { } kind, Split: { } split })
-            Row(text, "Cause", $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}: {split.Reason}");
-        switch (incident.Verdict.Recommendation)
-        {
-            case PrimaryRecommendation.Keep keep:
-                Row(text, "Keep", $"{keep.Instance}: {keep.Reason}");
-                break;
-            case PrimaryRecommendation.Undecidable open:
-                Row(text, "Keep", $"{(open.IsPending ? "being determined" : "undecidable")}: {open.Reason}");
-                break;
-        }
     }
 
     static void Writes(StringBuilder text, Verdict verdict)
@@ -82,7 +58,7 @@ internal static class TimelineMarkdown
         Title(text, "Timeline");
         Line(text, "Times are UTC.");
         string? minute = null;
-        foreach (var entry in timeline.Entries)
+        foreach (var entry in timeline.Story)
         {
             var current = entry.At.UtcDateTime.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
             if (current != minute)
@@ -136,7 +112,7 @@ internal static class TimelineMarkdown
 internal static class MarkdownEscaping
 {
     /// <summary>Characters with a meaning within a line, in CommonMark or GitHub's dialect.</summary>
-    const string Marks = "\\`*_{}[]<>()#|~&!$@^";
+    const string Marks = "\\`*_{}[]<>#|~&!$@^";
 
     /// <summary>Returns the text as one escaped line.</summary>
     public static string Escaped(string text)
@@ -147,6 +123,7 @@ internal static class MarkdownEscaping
         {
             var isLink =
                 (c == ':' && i + 1 < line.Length && line[i + 1] == '/')
+                || (c == '(' && i > 0 && line[i - 1] == ']')
                 || (c == '.' && i >= 3 && line[(i - 3)..i].Equals("www", StringComparison.OrdinalIgnoreCase));
             if (isLink || Marks.Contains(c, StringComparison.Ordinal))
                 escaped.Append('\\');

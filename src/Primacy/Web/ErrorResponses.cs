@@ -2,6 +2,7 @@ using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.WebUtilities;
 using Primacy.Monitoring;
 using Primacy.Web.Api;
+using Primacy.Web.Pages;
 
 namespace Primacy.Web;
 
@@ -14,17 +15,27 @@ internal static class ErrorResponses
         try
         {
             await next(context);
+            if (context.Response is { HasStarted: false, StatusCode: 404 } && context.WantsPage())
+                throw new RequestException(404, "There is no such page.");
         }
         catch (RequestException exception) when (!context.Response.HasStarted)
         {
-            await context.Error(exception.Status, exception.Errors);
+            await RespondAsync(context, exception);
         }
         catch (JournalException exception) when (!context.Response.HasStarted)
         {
             var isRead = HttpMethods.IsGet(context.Request.Method);
-            await context.Error(503, isRead ? exception.Message : $"{NothingChanged}: {exception.Message}");
+            await RespondAsync(
+                context,
+                new(503, isRead ? exception.Message : $"{NothingChanged}: {exception.Message}")
+            );
         }
     }
+
+    static Task RespondAsync(HttpContext context, RequestException error) =>
+        context.WantsPage()
+            ? ((IResult)Templates.Of(error)).ExecuteAsync(context)
+            : context.Error(error.Status, error.Errors);
 
     /// <summary>The start of the error for a change that cannot be journaled.</summary>
     public const string NothingChanged = "Nothing was changed, because the journal cannot be written";

@@ -14,6 +14,11 @@ internal static class HttpContextExtensions
     public static string? Query(this HttpContext context, string name) =>
         context.Request.Query[name].ToString() is { Length: > 0 } value ? value : null;
 
+    /// <summary>Returns true if a browser asks for a page, and not for the API.</summary>
+    public static bool WantsPage(this HttpContext context) =>
+        context.Request.Headers.Accept.ToString().StartsWith("text/html", StringComparison.Ordinal)
+        && !context.Request.Path.StartsWithSegments("/api", StringComparison.Ordinal);
+
     /// <summary>Maps GET requests that need no user.</summary>
     public static void MapRead(this IEndpointRouteBuilder app, string path, Func<HttpContext, IResult> handler) =>
         app.MapGet(path, context => handler(context).ExecuteAsync(context));

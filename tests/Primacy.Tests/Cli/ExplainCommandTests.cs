@@ -50,7 +50,7 @@ public sealed class ExplainCommandTests
         var ago = await CliRun.Of(["explain", "orders", "--at", "-5m", "--url", server.Url, "-o", "json"]);
 
         Assert.StartsWith(
-            "critical - orders at 2026-03-01 03:00:00.000 UTC: multiple-primaries: ",
+            "orders: Two primaries. Keep db2.\ncritical - multiple-primaries at 2026-03-01 03:00:00.000 UTC\n",
             then.Out,
             StringComparison.Ordinal
         );

@@ -54,7 +54,7 @@ public sealed class PodEventTests(ControlPlaneFixture kube)
         Assert.True(firing.LastTimestamp >= firing.FirstTimestamp);
         var end = Assert.Single(events, one => one.Type == "Normal");
         Assert.Equal("MultiplePrimariesResolved", end.Reason);
-        Assert.StartsWith("second primary: Resolved.", end.Message, StringComparison.Ordinal);
+        Assert.StartsWith("second primary: The split is over.", end.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -42,7 +42,7 @@ public sealed class EmailTests : IAsyncLifetime
             await SendAsync(Options(server, security), TestIncidents.FiredEvent(incident))
         );
         var mail = Assert.Single(server.Mails);
-        Assert.Equal("[FIRING] orders: 2 primaries, keep db2:5432", mail.Subject);
+        Assert.Equal("[FIRING] orders: Two primaries. Keep db2:5432.", mail.Subject);
         Assert.StartsWith(".Prüfung → xxx", mail.TextBody, StringComparison.Ordinal);
         Assert.Contains("https://primacy.example/clusters/orders", mail.TextBody, StringComparison.Ordinal);
     }

@@ -26,9 +26,9 @@ public sealed class IncidentMessageTests
             new PrimaryRecommendation.Undecidable("their WAL is being compared") { Basis = RecommendationBasis.Pending }
         );
 
-        Assert.Equal("[FIRING] orders: 2 primaries, comparing their data", message.Title);
+        Assert.Equal("[FIRING] orders: Two primaries. Comparing their data.", message.Title);
         Assert.Equal(["Since", "Next", "Keep"], message.Facts.Where(fact => !fact.IsDetail).Select(fact => fact.Name));
-        Assert.StartsWith("Wait for the next notification", FactOf(message, "Next"), StringComparison.Ordinal);
+        Assert.StartsWith("Wait a few seconds", FactOf(message, "Next"), StringComparison.Ordinal);
         Assert.Equal("not known yet: their WAL is being compared", FactOf(message, "Keep"));
     }
 

@@ -29,7 +29,11 @@ public sealed class OtherServicesTests : IDisposable
         var (firing, resolved) = await SendAsync("google-chat", """{"name":"spaces/SPACE/messages/1.1"}""");
 
         Assert.StartsWith("/chat.googleapis.com/v1/spaces/SPACE/messages?key=", firing.Path, StringComparison.Ordinal);
-        Assert.StartsWith("[FIRING] orders: 2 primaries, keep db2\n\n", Text(firing, "text"), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "[FIRING] orders: Two primaries. Keep db2.\n\n",
+            Text(firing, "text"),
+            StringComparison.Ordinal
+        );
         Assert.StartsWith("[RESOLVED] orders: ", Text(resolved, "text"), StringComparison.Ordinal);
         Assert.Equal(Thread(firing), Thread(resolved));
 

@@ -58,8 +58,10 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         Assert.Null(service.Run);
 
         await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "the test is over");
-        await service.NotifiedAsync("Primacy started an automatic repair: keep node-1, stop node-2.");
-        await service.NotifiedAsync("The repair is complete.");
+        await service.NotifiedAsync("node-2 is fenced. No more writes are lost.");
+        await service.NotifiedAsync("One primary again. Nothing was lost with node-2.");
+        await service.PlanShowsAsync("approved by Primacy: keep node-1, stop node-2 verified:");
+        await service.PageShowsAsync("/clusters/orders", "One primary again. Nothing was lost with node-2.");
         await service.PlanShowsAsync("Automation: blocked");
         Assert.Single(Directory.GetDirectories(Lab.Directory, "node-2/base/pgsql_tmp.rejoin-*"));
         var timeline = await service.GetAsync(
@@ -69,6 +71,33 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             "(?s)would now.*anna vetoed.*re.?-armed.*Primacy will.*step 2, fence.*step 5, rejoin.*only primary",
             timeline
         );
+    }
+
+    [Fact]
+    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome()
+    {
+        string[] program = [Path.Combine(AppContext.BaseDirectory, "primacy")];
+        Assert.SkipWhen(
+            await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
+            "'primacy rejoin' cannot run here"
+        );
+        var command = JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program));
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            $"mode: rejoin, vetoTime: 0s, rejoinCommand: {command}"
+        );
+        await Lab.PromoteAsync(2, Cancellation);
+        await WriteAsync(1);
+
+        await service.NotifiedAsync("One primary again.");
+        await service.PlanShowsAsync("verified:");
+
+        string[] sent =
+        [
+            .. service.Receiver.Bodies.Where(body => body.Contains("\"state\":", StringComparison.Ordinal)),
+        ];
+        Assert.True(sent.Length <= 4, string.Join('\n', sent));
+        Assert.Contains("Nothing was lost with node-2.", sent[^1], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -85,6 +114,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         await service.RestartAsync();
 
         await service.PlanShowsAsync("Automation: disarmed");
+        await service.PageShowsAsync("/clusters/orders", "node-2 is fenced. Rejoin failed.");
         await service.PageShowsAsync("/metrics", "primacy_repair_disarmed{cluster=\"orders\"} 1");
         await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(2));
     }
@@ -99,7 +129,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         await Lab.PromoteAsync(2, Cancellation);
         await WriteAsync(1);
 
-        await service.NotifiedAsync("node-2 is stopped. Connections to shop are rejected");
+        await service.NotifiedAsync("node-2 is fenced. Connections to shop are rejected");
 
         Assert.Equal(
             ["keep-branch", "fence (sql)", "count-rows", "complete-branch", "verify"],

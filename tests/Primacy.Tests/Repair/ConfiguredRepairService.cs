@@ -119,7 +119,10 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     /// <summary>Repeats <c>primacy plan</c> until its output contains a text.</summary>
     public Task PlanShowsAsync(string text, params string[] arguments) =>
-        UntilAsync(text, async () => await PlanAsync(arguments) is var run ? run.Out + run.Error : "");
+        UntilAsync(text, async () => await PlanAsync(arguments) is var run ? Unwrapped(run.Out + run.Error) : "");
+
+    /// <summary>Joins indented lines, so that a sentence is found wherever it is wrapped.</summary>
+    static string Unwrapped(string output) => string.Join(' ', output.Split('\n').Select(line => line.Trim()));
 
     public Task PageShowsAsync(string path, string text) => UntilAsync(text, () => GetAsync(path));
 

@@ -123,7 +123,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             _notified.Select(one => one.Incident.Repair!.Summary),
             approved =>
                 Assert.StartsWith("anna approved a repair: keep db2, stop db1", approved, StringComparison.Ordinal),
-            stopped => Assert.StartsWith("db1 is stopped. ", stopped, StringComparison.Ordinal),
+            stopped => Assert.StartsWith("db1 is fenced. ", stopped, StringComparison.Ordinal),
             failed => Assert.Contains(_fence.Breach, failed, StringComparison.Ordinal)
         );
         Assert.Contains("primacy rejoin -D DIR", _notified[1].Incident.Repair!.Next, StringComparison.Ordinal);

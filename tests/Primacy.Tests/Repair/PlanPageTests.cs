@@ -42,8 +42,8 @@ public sealed partial class PlanPageTests : IAsyncLifetime
     public async Task ClusterPage_NoRepairPossible_ShowsReason()
     {
         Allow(RepairMode.Observe);
-        Assert.Contains("repair: observe", await PlanOnPageAsync("Keep db2"), StringComparison.Ordinal);
-        Assert.DoesNotContain("/plan?cluster", await PlanOnPageAsync("Keep db2"), StringComparison.Ordinal);
+        Assert.Contains("repair: observe", await PlanOnPageAsync("Keep db2, stop"), StringComparison.Ordinal);
+        Assert.DoesNotContain("/plan?cluster", await PlanOnPageAsync("Keep db2, stop"), StringComparison.Ordinal);
 
         _server.Feed.Publish(SplitSnapshots.At(TestIncidents.Start, members: 2));
         var open = await PlanOnPageAsync("undecidable");
@@ -129,7 +129,7 @@ public sealed partial class PlanPageTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Returns the plan section of the cluster's page once it contains a text: fences are checked in the background.
+    /// Returns the state and the plan on the page once they contain a text: fences are checked in the background.
     /// </summary>
     async Task<string> PlanOnPageAsync(string says)
     {
@@ -160,7 +160,7 @@ public sealed partial class PlanPageTests : IAsyncLifetime
     static Dictionary<string, string> Fields(string form) =>
         HiddenField().Matches(form).ToDictionary(field => field.Groups[1].Value, field => field.Groups[2].Value);
 
-    [GeneratedRegex("<section id=\"plan\".*?</section>", RegexOptions.Singleline)]
+    [GeneratedRegex("<article.*?<section id=\"plan\".*?</section>", RegexOptions.Singleline)]
     private static partial Regex PlanSection();
 
     [GeneratedRegex("<input type=\"hidden\" name=\"([a-z]+)\" value=\"([^\"]*)\">")]

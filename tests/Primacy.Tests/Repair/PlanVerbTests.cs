@@ -171,6 +171,6 @@ public sealed partial class PlanVerbTests : IAsyncLifetime
     [GeneratedRegex(@"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?\+00:00")]
     private static partial Regex Time();
 
-    [GeneratedRegex(@"^\d\d:\d\d:\d\d", RegexOptions.Multiline)]
+    [GeneratedRegex(@"(^|(?<=repair, )\S+ )\d\d:\d\d:\d\d", RegexOptions.Multiline)]
     private static partial Regex Clock();
 }

@@ -184,7 +184,7 @@ public sealed class TimelineBuilderTests : IDisposable
         Assert.DoesNotContain("\n# \u202e", markdown, StringComparison.Ordinal);
         Assert.Single(markdown.Split('\n'), line => line.StartsWith("# ", StringComparison.Ordinal));
         Assert.Contains(
-            @"db1\|\`\# \<script\>alert\(1\)\</script\> \[x\]\(http\://evil/\) \!\[\]\(www\.evil.example\)",
+            @"db1\|\`\# \<script\>alert(1)\</script\> \[x\]\(http\://evil/) \!\[\]\(www\.evil.example)",
             markdown,
             StringComparison.Ordinal
         );

@@ -3,6 +3,7 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 using Xunit;
@@ -236,6 +237,56 @@ public sealed class AccessTests
             Assert.Equal(HttpStatusCode.OK, await Status(server, HttpMethod.Get, path));
         foreach (var path in (string[])["/", "/metrics", "/api/v1/incidents"])
             Assert.Equal(HttpStatusCode.OK, await Status(server, HttpMethod.Get, path, Bearer(WebServer.ReaderToken)));
+    }
+
+    [Theory]
+    [InlineData("/plan?cluster=orders&keep=db2", "/plan?cluster=orders&keep=db2")]
+    [InlineData("https://elsewhere.example/", "/")]
+    [InlineData("//elsewhere.example/", "/")]
+    [InlineData("/\\elsewhere.example/", "/")]
+    [InlineData("/\t/elsewhere.example/", "/")]
+    public async Task SignIn_ReturnsToOwnPage_WithASessionThatEnds(string to, string location)
+    {
+        var time = new FakeTimeProvider();
+        await using var server = await WebServer.Start(time);
+        server.Access = WebServer.Tokens with { IsLoginRequiredToRead = true };
+        using var browser = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false });
+        using var form = new FormUrlEncodedContent([new("token", WebServer.ReaderToken)]);
+
+        using var answer = await browser.PostAsync(
+            $"{server.Url}sign-in?to={Uri.EscapeDataString(to)}",
+            form,
+            TestContext.Current.CancellationToken
+        );
+
+        Assert.Equal(location, answer.Headers.Location!.OriginalString);
+        var set = answer.Headers.GetValues("Set-Cookie").Single();
+        Assert.Contains("samesite=lax; httponly", set, StringComparison.Ordinal);
+        var cookie = $"Cookie: {set.Split(';')[0]}";
+        Assert.Equal(HttpStatusCode.OK, await Status(server, HttpMethod.Get, "/", cookie));
+        Assert.Equal(HttpStatusCode.Forbidden, await Status(server, HttpMethod.Post, Reload, cookie));
+        Assert.Equal(
+            HttpStatusCode.Unauthorized,
+            await Status(server, HttpMethod.Get, "/", cookie.Replace("=9", "=19", StringComparison.Ordinal))
+        );
+        time.Advance(TimeSpan.FromHours(12));
+        Assert.Equal(HttpStatusCode.Unauthorized, await Status(server, HttpMethod.Get, "/", cookie));
+    }
+
+    [Theory]
+    [InlineData("/clusters/none", 404, "There is no cluster")]
+    [InlineData("/no-such-page", 404, "There is no such page.")]
+    [InlineData("/plan?cluster=orders", 401, "action=\"/sign-in?to=%2Fplan%3Fcluster%3Dorders\"")]
+    public async Task Error_ForABrowser_IsAPage(string path, int status, string text)
+    {
+        await using var server = await WebServer.Start();
+        server.Access = WebServer.Tokens;
+
+        var (actual, page, answer) = await server.Send(HttpMethod.Get, path, null, "Accept: text/html");
+
+        Assert.Equal((status, "text/html"), ((int)actual, answer.Content.Headers.ContentType?.MediaType));
+        Assert.Contains(text, page, StringComparison.Ordinal);
+        Assert.DoesNotContain(answer.Headers.WwwAuthenticate, challenge => challenge.Scheme == "Basic");
     }
 
     [Fact]

@@ -47,17 +47,18 @@ public sealed class Browser : IAsyncLifetime
         _playwright?.Dispose();
     }
 
+    /// <summary>Submits the sign-in page.</summary>
+    public static async Task SignInAsync(IPage page, string token)
+    {
+        await page.GetByLabel("Token", new() { Exact = true }).FillAsync(token);
+        await page.GetByRole(AriaRole.Button, new() { Name = "Sign in" }).ClickAsync();
+    }
+
     /// <summary>Opens a page with a new profile. Without a browser the test is skipped.</summary>
     /// <param name="url">The address.</param>
     /// <param name="javaScript">Whether scripts run.</param>
     /// <param name="scheme">The preferred colour scheme.</param>
-    /// <param name="login">The credentials for HTTP basic authentication.</param>
-    public async Task<IPage> Open(
-        string url,
-        bool javaScript = true,
-        ColorScheme scheme = ColorScheme.Light,
-        HttpCredentials? login = null
-    )
+    public async Task<IPage> Open(string url, bool javaScript = true, ColorScheme scheme = ColorScheme.Light)
     {
         Assert.SkipWhen(_browser is null, $"{Chromium} is not installed (Debian: chromium)");
         var context = await _browser.NewContextAsync(
@@ -65,7 +66,6 @@ public sealed class Browser : IAsyncLifetime
             {
                 JavaScriptEnabled = javaScript,
                 ColorScheme = scheme,
-                HttpCredentials = login,
                 ViewportSize = new ViewportSize { Width = 1180, Height = 900 },
             }
         );

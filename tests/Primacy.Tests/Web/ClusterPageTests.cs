@@ -27,9 +27,11 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
 
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Multiple primaries");
-        await Expect(page.Locator(".advice .good dt")).ToHaveTextAsync("Keep db2");
-        await Expect(page.Locator(".advice .grave")).ToContainTextAsync("Stopping db1 loses");
-        await Expect(page.Locator(".advice")).ToContainTextAsync("'primacy plan' shows the repair");
+        await Expect(page.Locator(".verdict")).ToHaveTextAsync("Two primaries. Keep db2.");
+        await Expect(page.Locator(".sides-now .goes > *")).ToHaveTextAsync(["db1 stop", "2", "3", "none"]);
+        await Expect(page.Locator("article .button")).ToHaveTextAsync("Fence db1 by hand");
+        await Expect(page.Locator("article .command")).ToHaveTextAsync("primacy plan orders");
+        await page.EvaluateAsync("document.querySelectorAll('.fold > details').forEach(one => one.open = true)");
         var fork = page.GetByRole(AriaRole.Img, new() { Name = "Primaries of orders and their fork" });
         await Expect(fork).ToContainTextAsync("up to 0/3000148");
         var topology = page.GetByRole(AriaRole.Img, new() { Name = "Replication topology of orders" });
@@ -87,11 +89,11 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         server.Feed.Publish(Snapshots.Split(at: Now));
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Multiple primaries");
         await Expect(page.Locator("#news")).ToContainTextAsync("orders: Multiple primaries");
-        await Expect(page.Locator("[data-piece=fork]")).ToBeVisibleAsync();
+        await Expect(page.Locator(".fork")).ToBeVisibleAsync();
         await Expect(page.Locator("tr.primary")).ToHaveCountAsync(2);
         // Critical statements are expanded, although the replaced ones were collapsed.
         await Expect(page.Locator("[data-keep=follows-0][open]")).ToHaveCountAsync(1);
-        await Expect(page).ToHaveTitleAsync("✖ orders: Multiple primaries - Primacy");
+        await Expect(page).ToHaveTitleAsync("✖ orders: Two primaries. Comparing their data. - Primacy");
         Assert.True(await page.EvaluateAsync<bool>("window.isTheSamePage"));
         var order = await FragmentKeys(page);
 
@@ -100,7 +102,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
         server.Feed.Publish(Snapshots.Healthy(at: Now));
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Healthy");
-        await Expect(page.Locator("[data-piece=fork]")).ToHaveCountAsync(0);
+        await Expect(page.Locator(".fork")).ToHaveCountAsync(0);
     }
 
     [Fact]
@@ -110,6 +112,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         server.Feed.Publish(Proofs.Split(at: Now));
         var page = await browser.Open($"{server.Url}clusters/orders");
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
+        await page.Locator("[data-keep=evidence] > summary").ClickAsync();
         await page.Locator("[data-keep=seen] > summary").ClickAsync();
         await page.Locator("[data-keep=seen-1] > summary").ClickAsync();
         await page.Locator("[data-keep=missing] > summary").ClickAsync();
@@ -131,20 +134,10 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         var page = await browser.Open($"{server.Url}clusters/orders", javaScript: false);
         await Expect(page.Locator(".since span")).ToContainTextAsync(" s");
         Assert.Equal(
-            [
-                "verdict",
-                "plan",
-                "fork",
-                "topology",
-                "failover",
-                "roles",
-                "instances",
-                "claims",
-                "incidents",
-                "evidence",
-            ],
+            ["verdict", "plan", "topology", "instances", "roles", "incidents", "failover", "claims", "evidence"],
             await page.Locator("[data-piece]").EvaluateAllAsync<string[]>("all => all.map(one => one.dataset.piece)")
         );
+        await page.Locator("#roles h2").ClickAsync();
         await page.GetByRole(AriaRole.Link, new() { Name = "1 h", Exact = true }).ClickAsync();
         await Expect(page.Locator("#roles h2")).ToHaveTextAsync("Roles in the last hour");
 

@@ -40,7 +40,7 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await page.GetByRole(AriaRole.Button, new() { Name = "End this silence" }).ClickAsync();
         await Expect(page.Locator(".empty")).ToHaveTextAsync("No notifications are muted.");
         Assert.Equal(
-            [("silence.expire", "basic", "it is done"), ("silence.add", "basic", "the <b>switch</b> is replaced")],
+            [("silence.expire", "token", "it is done"), ("silence.add", "token", "the <b>switch</b> is replaced")],
             server.Acts.ReadAudit(null, 9).Select(entry => (entry.Action, entry.Actor.AuthenticatedBy, entry.Reason))
         );
     }
@@ -53,7 +53,7 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await using var server = await Start();
         var page = await SignIn(server, javaScript);
         await page.GetByRole(AriaRole.Link, new() { Name = "Acknowledge Multiple primaries of orders" }).ClickAsync();
-        await Expect(page.Locator(".verdict")).ToContainTextAsync("both accept writes");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("Two primaries.");
         await page.GetByLabel("What are you doing about it?").FillAsync("I shut db1 down");
         await page.GetByLabel("Duration").SelectOptionAsync("2");
         await Show(page, $"acknowledge-{javaScript}");
@@ -116,7 +116,7 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         var page = await browser.Open(server.Url);
 
         await Expect(page.Locator("article")).ToBeVisibleAsync();
-        await Expect(page.GetByRole(AriaRole.Link, new() { Name = "Acknowledge" })).ToHaveCountAsync(0);
+        await Expect(page.GetByRole(AriaRole.Link, new() { Name = "Acknowledge" })).ToBeVisibleAsync();
         await Expect(page.GetByRole(AriaRole.Link, new() { Name = "Sign in" })).ToBeVisibleAsync();
         await page.GotoAsync($"{server.Url}silences");
         await Expect(page.Locator("form")).ToHaveCountAsync(0);
@@ -216,13 +216,13 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         return server;
     }
 
-    Task<IPage> SignIn(WebServer server, bool javaScript = true, ColorScheme scheme = ColorScheme.Light) =>
-        browser.Open(
-            $"{server.Url}sign-in",
-            javaScript,
-            scheme,
-            new HttpCredentials { Username = "anna", Password = WebServer.Token }
-        );
+    async Task<IPage> SignIn(WebServer server, bool javaScript = true, ColorScheme scheme = ColorScheme.Light)
+    {
+        var page = await browser.Open($"{server.Url}sign-in", javaScript, scheme);
+        await Browser.SignInAsync(page, WebServer.Token);
+        await Expect(page).ToHaveURLAsync(server.Url);
+        return page;
+    }
 
     /// <summary>Saves a screenshot if PRIMACY_TEST_PICTURES names a directory.</summary>
     static async Task Show(IPage page, string name)

@@ -27,7 +27,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
 
         await Expect(page.Locator("article .badge.now")).ToContainTextAsync("Multiple primaries");
         await Expect(page.Locator("article .fork .name")).ToHaveTextAsync(["db1", "db2"]);
-        await Expect(page.Locator("article .verdict")).ToContainTextAsync("db1 and db2 both accept writes");
+        await Expect(page.Locator("article .verdict")).ToContainTextAsync("Two primaries.");
         await Expect(page.Locator(".calm li")).ToHaveCountAsync(0);
         await Expect(page.Locator("#tally")).ToHaveTextAsync("1 of 1 cluster not healthy");
         await Expect(page.Locator("#news")).ToContainTextAsync("orders: Multiple primaries");
@@ -60,8 +60,8 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
 
         await Expect(page.Locator("article h2")).ToHaveTextAsync(["proven", "undecided", "shop", "stale"]);
-        await Expect(page.Locator("#proven .advice .good dt")).ToHaveTextAsync("Keep db2");
-        await Expect(page.Locator("#undecided .advice")).ToContainTextAsync("The primary to keep is being determined");
+        await Expect(page.Locator("#proven .verdict")).ToHaveTextAsync("Two primaries. Keep db2.");
+        await Expect(page.Locator("#undecided .verdict")).ToHaveTextAsync("Two primaries. Comparing their data.");
         await Expect(page.Locator("#shop .fault")).ToContainTextAsync("The disk is full.");
         await Expect(page.Locator("#stale .badge.now")).ToBeHiddenAsync();
         await Expect(page.Locator("#stale .old-note")).ToContainTextAsync("5 min");

@@ -79,6 +79,7 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
             await page.GotoAsync($"{service}clusters/orders");
             await ShowsTheSplitAsync(page);
             await LooksGoodAsync(page, $"cluster-{width}-{scheme}");
+            await page.Locator("#incidents h2").ClickAsync();
             await page.Locator("#incidents a").First.ClickAsync();
             await Expect(page.Locator("h1")).ToHaveTextAsync("orders: Multiple primaries");
             await LooksGoodAsync(page, $"incident-{width}-{scheme}");
@@ -96,7 +97,7 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
     static async Task ShowsTheSplitAsync(IPage page)
     {
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Multiple primaries");
-        await Expect(page.Locator("[data-piece=fork] .name")).ToHaveCountAsync(2);
+        await Expect(page.Locator(".fork .name")).ToHaveCountAsync(2);
         await Expect(page.Locator("tr.primary")).ToHaveCountAsync(2);
         await Expect(page.Locator("#topology .cut")).Not.ToHaveCountAsync(0);
         await Expect(page.Locator("#roles .together")).Not.ToHaveCountAsync(0);

@@ -12,7 +12,7 @@ internal static class MultiplePrimaries
         {
             FiresAfter = TimeSpan.Zero,
             Title = (verdict, _) => $"{verdict.Subjects.Count} primaries",
-            NextStep = NextStep,
+            NextStep = _ => "Stop client writes to all but one primary.",
             IsConflict = true,
         };
 
@@ -38,16 +38,6 @@ internal static class MultiplePrimaries
             ? Detection.None
             : new Detection.Undetermined($"{HumanReadable.List(repromoted)} may accept writes again");
     }
-
-    static string NextStep(Verdict split) =>
-        split.Recommendation switch
-        {
-            PrimaryRecommendation.Keep keep =>
-                $"Stop client writes to every primary except {keep.Instance.Name}, then follow the runbook.",
-            { IsPending: true } =>
-                "Wait for the next notification, which says which primary to keep; that takes seconds.",
-            _ => "Stop client writes to all but one primary; the evidence on the cluster's page helps to choose it.",
-        };
 
     /// <summary>
     /// Checks whether a former primary that was demoted may have been promoted again while it was unreachable.

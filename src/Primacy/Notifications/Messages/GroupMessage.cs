@@ -89,7 +89,7 @@ internal static class GroupMessage
         var worst = group.Deliveries[0].Event.Incident;
         yield return new MessageFact(
             "Next",
-            TextSanitizer.ToSingleLine($"{worst.Cluster} first: {NextSteps.ActionOf(worst)}", LineMax)
+            TextSanitizer.ToSingleLine($"{worst.Cluster} first: {Headline.NextOf(worst)}", LineMax)
         );
     }
 

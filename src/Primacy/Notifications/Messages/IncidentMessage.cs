@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Topology;
 
 namespace Primacy.Notifications.Messages;
 
@@ -28,12 +27,12 @@ internal sealed record IncidentMessage
     public string? CustomText { get; init; }
 
     /// <summary>
-    /// The title, which is all that a phone's lock screen shows: "[FIRING] orders: 2 primaries, keep db2", or the
+    /// The title, which is all that a phone's lock screen shows: "[FIRING] orders: Two primaries. Keep db2.", or the
     /// user's.
     /// </summary>
     public string Title => CustomTitle ?? $"[{Status}] {Subject}";
 
-    /// <summary>Cluster and problem: "orders: 2 primaries, keep db2".</summary>
+    /// <summary>Cluster and problem: "orders: Two primaries. Keep db2.".</summary>
     public required string Subject { get; init; }
 
     /// <summary>The verdict in one sentence, followed by the recommendation if there is one.</summary>
@@ -116,18 +115,14 @@ internal sealed record IncidentMessage
         var resolved = incident is { Phase: IncidentPhase.Resolved, Code: not VerdictCode.Failover }
             ? "Resolved. Last finding: "
             : "";
+        var news = incident.Repair?.Summary ?? (resolved.Length > 0 ? Headline.OfSplit(incident)?.Headline : null);
         return new IncidentMessage
         {
             Status = StatusOf(delivery),
             Subject = $"{incident.Cluster}: {Headline.Of(incident)}",
-            Summary = TextSanitizer.ToSingleLine(
-                incident.Repair is { } repair ? repair.Summary : resolved + incident.Verdict.Summary,
-                LineMax
-            ),
+            Summary = TextSanitizer.ToSingleLine(news ?? resolved + incident.Verdict.Summary, LineMax),
             Problem = TextSanitizer.ToSingleLine(
-                incident.Repair is { } run
-                    ? run.Summary
-                    : resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
+                news ?? resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
                 LineMax
             ),
             Facts =
@@ -168,7 +163,7 @@ internal sealed record IncidentMessage
         yield return new("Since", HumanReadable.Utc(incident.Since));
         if (incident.ResolvedAt is { } end)
             yield return new("Resolved", HumanReadable.Utc(end));
-        yield return new("Next", NextSteps.ActionOf(incident));
+        yield return new("Next", Headline.NextOf(incident));
         if (incident.ResolvedAt is null)
         {
             if (KeepOf(incident.Verdict) is { } keep)
@@ -190,7 +185,6 @@ internal sealed record IncidentMessage
                 $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}. {split.Reason}",
                 FactKind.Cause
             );
-        yield return Detail("Meanwhile", NextSteps.OutlookOf(incident));
         yield return Detail("Cluster", incident.Cluster);
         yield return Detail(
             "Severity",
@@ -252,67 +246,28 @@ internal sealed record IncidentMessage
 internal static class Headline
 {
     const int NameMax = 40;
+    const int SplitMax = 140;
 
-    public static string Of(Incident incident)
-    {
-        if (incident.Cluster == TestIncident.Cluster)
-            return "nothing is broken, this tests notifications";
-        var title = incident.Code.Descriptor.Title(incident.Verdict, Name);
-        return incident.Code is VerdictCode.MultiplePrimaries ? title + Advice(incident) : title;
-    }
-
-    static string Advice(Incident incident) =>
-        (incident.Phase, incident.Verdict.Recommendation) switch
-        {
-            (IncidentPhase.Resolved, _) => "",
-            (_, PrimaryRecommendation.Keep keep) => $", keep {Name(keep.Instance)}",
-            (_, { IsPending: true }) => ", comparing their data",
-            _ => ", choose one",
-        };
-
-    static string Name(InstanceId instance) => TextSanitizer.ToSingleLine(instance.Name, NameMax);
-}
-
-/// <summary>Recommends the next step to the on-call engineer and explains what Primacy does meanwhile.</summary>
-internal static class NextSteps
-{
     public static string Of(Incident incident) =>
-        incident.Repair is { } repair ? repair.Next : $"{ActionOf(incident)} {OutlookOf(incident)}";
+        incident.Cluster == TestIncident.Cluster ? "nothing is broken, this tests notifications"
+        : OfSplit(incident) is { } status ? TextSanitizer.ToSingleLine(status.Headline, SplitMax)
+        : incident.Code.Descriptor.Title(incident.Verdict, one => TextSanitizer.ToSingleLine(one.Name, NameMax));
 
-    /// <summary>Returns the next step.</summary>
-    public static string ActionOf(Incident incident) =>
-        incident.Cluster == TestIncident.Cluster ? "No action is needed, this is a test."
-        : incident.Repair is { } repair ? repair.Next
-        : incident.Phase is IncidentPhase.Resolved ? AfterResolution(incident.Code)
-        : incident.Code.Descriptor.NextStep(incident.Verdict);
+    /// <summary>Returns the state of a split; null for other incidents.</summary>
+    public static IncidentStatus? OfSplit(Incident incident) =>
+        incident.Code is VerdictCode.MultiplePrimaries && incident.Cluster != TestIncident.Cluster
+            ? IncidentStatus.Of(incident)
+            : null;
 
-    /// <summary>Returns what Primacy does by itself.</summary>
-    public static string OutlookOf(Incident incident) =>
-        incident.Phase is IncidentPhase.Resolved || incident.Cluster == TestIncident.Cluster
-            ? "Primacy keeps monitoring."
-            : $"Primacy {Intervention(incident.Code)}; {NextNotice(incident.Code)}";
-
-    /// <summary>
-    /// After a split, the stopped side may still hold writes that are missing on the remaining primary.
-    /// </summary>
-    static string AfterResolution(VerdictCode code) =>
-        code is VerdictCode.MultiplePrimaries
-            ? "Review the writes on the side that was stopped before you remove or rebuild its data directory."
-            : "No action is needed.";
-
-    /// <summary>Only a split can be repaired by Primacy, after an approval or an announcement.</summary>
-    static string Intervention(VerdictCode code) =>
-        code is VerdictCode.MultiplePrimaries
-            ? "does not intervene without a notice: 'primacy plan' shows the repair, 'repair: propose' allows it"
-            : "does not intervene";
-
-    static string NextNotice(VerdictCode code) =>
-        code switch
+    /// <summary>Returns the next step of the on-call engineer.</summary>
+    public static string NextOf(Incident incident) =>
+        (incident, IncidentStatus.Of(incident)) switch
         {
-            { Descriptor.IsConflict: true } =>
-                "it notifies again when the findings change and when only one primary is left.",
-            VerdictCode.Blind => "it notifies again when enough servers answer.",
-            _ => "it notifies again when the incident is resolved.",
+            ({ Cluster: TestIncident.Cluster }, _) => "No action is needed, this is a test.",
+            ({ Repair: { } repair, ResolvedAt: null }, _) => repair.Next,
+            ({ ResolvedAt: not null, Code: not VerdictCode.MultiplePrimaries }, _) or (_, { Next: null }) =>
+                "No action is needed.",
+            (_, var status) => status.Command is null ? status.Next! : $"{status.Next}: {status.Command}",
         };
 }
 

@@ -145,7 +145,7 @@ internal static class TemplatePlaceholders
         new("reason", Reason),
         new("how", message => message.Facts.FirstOrDefault(fact => fact.Kind is FactKind.Cause)?.Text ?? ""),
         new("written", message => string.Join('\n', Written(message).Select(fact => $"{fact.Name}: {fact.Text}"))),
-        new("next", message => TextSanitizer.ToSingleLine(NextSteps.Of(message.Incident), LineMax)),
+        new("next", message => TextSanitizer.ToSingleLine(Headline.NextOf(message.Incident), LineMax)),
         new(
             "loss",
             message => TextSanitizer.ToSingleLine(IncidentMessage.LossOf(message.Incident.Verdict) ?? "", LineMax)

@@ -166,6 +166,7 @@ internal sealed record WebhookAlert(
 /// <param name="Votes">Votes for each primary, a line per voter.</param>
 /// <param name="Repair">Progress of the repair; absent if the notification is not about one.</param>
 /// <param name="RunbookUrl">The manual's section about the verdict; absent if no page is served.</param>
+/// <param name="State">The state of a split, which names the loss at its end; absent for other verdicts.</param>
 internal sealed record WebhookAnnotations(
     string Summary,
     string Description,
@@ -179,7 +180,8 @@ internal sealed record WebhookAnnotations(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Votes,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Repair,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonPropertyName("runbook_url")]
-        string? RunbookUrl
+        string? RunbookUrl,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? State
 )
 {
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
@@ -203,7 +205,8 @@ internal sealed record WebhookAnnotations(
             HarmOf(verdict.Split),
             VotesOf(verdict.Split),
             incident.Repair?.Summary,
-            IncidentMessage.RunbookOf(incident.Code, page)?.AbsoluteUri
+            IncidentMessage.RunbookOf(incident.Code, page)?.AbsoluteUri,
+            Headline.OfSplit(incident)?.Headline
         );
     }
 

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Evidence.RowComparison;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Repair.Fencing;
 using Primacy.Topology;
@@ -160,7 +161,13 @@ internal sealed class FenceKeeper(
         if (outcome != kept.Outcome)
             log.Write(
                 feed.NewestOf(snapshot),
-                new(LeakAction, $"Clients have overridden the fence of {loser.Instance}. {outcome}", next)
+                new(
+                    LeakAction,
+                    $"Clients have overridden the fence of {loser.Instance}. {outcome}",
+                    next,
+                    result is FenceResult.Fenced ? default : RepairPhase.Failed,
+                    "Clients still commit there."
+                )
             );
         kept.Outcome = outcome;
     }

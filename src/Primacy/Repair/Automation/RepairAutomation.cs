@@ -223,12 +223,16 @@ internal sealed class RepairAutomation(
                         ? new(
                             Action,
                             $"Primacy has fenced {loser}. {order.Reason} {result.Outcome}",
-                            $"See what remains: primacy plan {incident.Cluster}"
+                            $"See what remains: primacy plan {incident.Cluster}",
+                            RepairPhase.Fenced,
+                            loser.Name
                         )
                         : new(
                             Action,
                             $"Fencing {loser} failed: {result.Outcome}",
-                            $"Review the plan: primacy plan {incident.Cluster}"
+                            $"Review the plan: primacy plan {incident.Cluster}",
+                            RepairPhase.Failed,
+                            "Fence failed."
                         )
                 )
         );

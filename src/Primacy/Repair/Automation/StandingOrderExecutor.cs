@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Monitoring;
 
 namespace Primacy.Repair.Automation;
@@ -47,7 +48,9 @@ internal sealed class StandingOrderExecutor(SnapshotFeed feed, RepairLog log, Re
                 new(
                     Action,
                     $"{order.Loser} is closed by order of {order.By}. {result.Outcome}",
-                    $"Complete the repair: primacy plan {snapshot.Cluster}"
+                    $"Complete the repair: primacy plan {snapshot.Cluster}",
+                    RepairPhase.Fenced,
+                    order.Loser.Name
                 )
             );
         else

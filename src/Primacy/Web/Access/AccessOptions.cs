@@ -26,6 +26,13 @@ internal sealed record AccessOptions
     /// <summary>Those of them who may approve repairs; null for <see cref="Actors"/>.</summary>
     public EquatableArray<string>? Approvers { get; init; }
 
+    /// <summary>Compares every token, so that the response time reveals nothing.</summary>
+    public AccessToken? FindToken(string secret)
+    {
+        var digest = AccessToken.DigestOf(secret);
+        return Tokens.Aggregate((AccessToken?)null, (known, token) => token.Matches(digest) ? token : known);
+    }
+
     /// <summary>True if anyone may approve repairs.</summary>
     public bool HasApprover =>
         (Approvers ?? Actors).Count > 0 || Tokens.Any(token => token.Permission is Permission.Approve);

@@ -13,8 +13,8 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
     /// <summary>One header each, since browsers read only one challenge per header.</summary>
     static readonly string[] s_challenges = ["Basic realm=\"Primacy\", charset=\"UTF-8\"", "Bearer realm=\"Primacy\""];
 
-    /// <summary>Health checks need no login, since supervisors cannot authenticate.</summary>
-    static readonly string[] Open = ["/healthz", "/readyz"];
+    /// <summary>Supervisors cannot authenticate, and the sign-in page comes before a login.</summary>
+    static readonly string[] Open = ["/healthz", "/readyz", "/sign-in", "/assets/page.css", "/assets/icon.svg"];
 
     /// <summary>True if browsers can ask for a name and a token.</summary>
     public bool OffersSignIn => authenticator.HasTokens;
@@ -73,7 +73,7 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
     public string DescribeReader(HttpContext context) =>
         FindUser(context) is { } user ? $"{user.Method} {user.Name}" : $"{context.Connection.RemoteIpAddress}";
 
-    AuthenticatedUser? FindUser(HttpContext context) =>
+    public AuthenticatedUser? FindUser(HttpContext context) =>
         (authenticator.Authenticate(context) as AuthenticationResult.Succeeded)?.User;
 
     AuthenticatedUser RequireUser(HttpContext context, Permission needed) =>
@@ -91,10 +91,11 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
         };
 
     /// <summary>Asks for credentials, and returns the error with status 401.</summary>
-    RequestException Challenge(HttpContext context, string why)
+    public RequestException Challenge(HttpContext context, string why)
     {
+        // A browser would cover the sign-in page with its own dialog for basic authentication.
         if (authenticator.HasTokens)
-            context.Response.Headers.WWWAuthenticate = s_challenges;
+            context.Response.Headers.WWWAuthenticate = context.WantsPage() ? s_challenges[1..] : s_challenges;
         denied.Add(context.Connection.RemoteIpAddress, context.Request.Path, why);
         return new RequestException(401, $"{why} {HowTo}");
     }

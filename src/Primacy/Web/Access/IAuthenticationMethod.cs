@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
 
 namespace Primacy.Web.Access;
@@ -11,7 +13,7 @@ internal interface IAuthenticationMethod
 }
 
 /// <summary>
-/// HTTP basic authentication with a token as the password, for browsers. See https://www.rfc-editor.org/rfc/rfc7617.
+/// HTTP basic authentication with a token as the password. See https://www.rfc-editor.org/rfc/rfc7617.
 /// </summary>
 internal sealed class BasicTokenAuthentication : IAuthenticationMethod
 {
@@ -23,11 +25,7 @@ internal sealed class BasicTokenAuthentication : IAuthenticationMethod
         if (options.Tokens.Count == 0 || !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return AuthenticationResult.None;
         var (name, password) = Credentials(header[Scheme.Length..].Trim());
-        var digest = AccessToken.DigestOf(password);
-        AccessToken? known = null;
-        foreach (var token in options.Tokens)
-            known = token.Matches(digest) && token.Name == name ? token : known;
-        return known is { } found
+        return options.FindToken(password) is { } found && found.Name == name
             ? new AuthenticationResult.Succeeded(new AuthenticatedUser(found.Name, "basic", found.Permission))
             : new AuthenticationResult.Failed("Unknown name or wrong token.");
     }
@@ -60,15 +58,42 @@ internal sealed class BearerTokenAuthentication : IAuthenticationMethod
         var header = context.Request.Headers.Authorization.ToString();
         if (options.Tokens.Count == 0 || !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return AuthenticationResult.None;
-        var digest = AccessToken.DigestOf(header[Scheme.Length..].Trim());
-        AccessToken? known = null;
-        // Every token is compared, so that the response time reveals nothing.
-        foreach (var token in options.Tokens)
-            known = token.Matches(digest) ? token : known;
-        return known is { } found
+        return options.FindToken(header[Scheme.Length..].Trim()) is { } found
             ? new AuthenticationResult.Succeeded(new AuthenticatedUser(found.Name, "token", found.Permission))
             : new AuthenticationResult.Failed("Unknown token.");
     }
+}
+
+/// <summary>
+/// The cookie of the sign-in page: its end, signed with the digest of a token. So nothing is stored, every replica
+/// accepts it, and it ends with the token.
+/// </summary>
+internal sealed class SessionAuthentication(TimeProvider time) : IAuthenticationMethod
+{
+    public const string Cookie = "primacy-session";
+
+    static readonly TimeSpan Lifetime = TimeSpan.FromHours(12);
+
+    public string Create(AccessToken token) => Signed(token, (time.GetUtcNow() + Lifetime).ToUnixTimeSeconds());
+
+    public AuthenticationResult Authenticate(HttpContext context, AccessOptions options)
+    {
+        var cookie = context.Request.Cookies[Cookie] ?? "";
+        return
+            long.TryParse(cookie.Split('.')[0], CultureInfo.InvariantCulture, out var end)
+            && end > time.GetUtcNow().ToUnixTimeSeconds()
+            && options.Tokens.FirstOrDefault(one =>
+                CryptographicOperations.FixedTimeEquals(Bytes(Signed(one, end)), Bytes(cookie))
+            )
+                is { } token
+            ? new AuthenticationResult.Succeeded(new AuthenticatedUser(token.Name, "token", token.Permission))
+            : AuthenticationResult.None;
+    }
+
+    static string Signed(AccessToken token, long end) =>
+        $"{end}.{Convert.ToHexString(HMACSHA256.HashData(Bytes(token.Digest), Bytes($"session {end}")))}";
+
+    static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 }
 
 /// <summary>Users that the listener has already authenticated.</summary>

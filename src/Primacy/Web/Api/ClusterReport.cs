@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -66,7 +67,10 @@ internal sealed record ClusterReport
     /// <summary>The readiness for a failover; null in the response of an older service.</summary>
     public FailoverReadinessReport? Failover { get; init; }
 
-    public static ClusterReport From(ClusterSnapshot snapshot)
+    /// <summary>The state and the next action; null in the response of an older service.</summary>
+    public StateReport? State { get; init; }
+
+    public static ClusterReport From(ClusterSnapshot snapshot, IncidentStatus? status = null)
     {
         var headline = snapshot.Assessment.Headline;
         var (keep, reason) = headline.Recommendation.InWords();
@@ -97,8 +101,20 @@ internal sealed record ClusterReport
             TookMilliseconds = snapshot.Duration.TotalMilliseconds,
             Instances = [.. snapshot.View.Members.Select(m => InstanceReport.From(snapshot.View, m))],
             Failover = FailoverReadinessReport.From(snapshot.View),
+            State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
         };
     }
+}
+
+/// <summary>The state of a cluster and the next action, for people.</summary>
+/// <param name="Headline">"Two primaries. Keep db1."</param>
+/// <param name="Detail">The cause of a failure, or the announcement of a repair.</param>
+/// <param name="Next">The action: "Fence db2".</param>
+/// <param name="Command">The command that begins it.</param>
+internal sealed record StateReport(string Headline, string? Detail, string? Next, string? Command)
+{
+    public static StateReport From(IncidentStatus status) =>
+        new(status.Headline, status.Detail, status.Next, status.Command);
 }
 
 /// <summary>The state of one server as an HA manager reports it.</summary>

@@ -1,21 +1,28 @@
 using Primacy.Monitoring;
+using Primacy.Repair.Automation;
 using Primacy.Topology;
 
 namespace Primacy.Web.Api;
 
-internal sealed class ClusterRoutes(ClusterLookup clusters, ClusterHistory history, TimeProvider time)
+internal sealed class ClusterRoutes(
+    SnapshotFeed feed,
+    ClusterLookup clusters,
+    ClusterStatusReader states,
+    ClusterHistory history,
+    TimeProvider time
+)
 {
     const string Path = "/api/v1/clusters";
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
         new ApiOperation("GET", Path, "listClusters", "List the clusters with their newest observation.").Returns(
-            (SnapshotFeed feed, ApiRequest _) => List(feed)
+            (ClusterRoutes routes, ApiRequest _) => routes.List()
         ),
         new ApiOperation("GET", $"{Path}/{{name}}", "getCluster", "Get the newest observation of a cluster.")
             .Takes(ApiParameter.Cluster)
             .Fails(404)
-            .Returns((ClusterLookup clusters, ApiRequest request) => ClusterReport.From(clusters.Get(request.Cluster))),
+            .Returns((ClusterRoutes routes, ApiRequest request) => routes.Get(request.Cluster)),
         new ApiOperation(
             "GET",
             $"{Path}/{{name}}/explanation",
@@ -43,14 +50,21 @@ internal sealed class ClusterRoutes(ClusterLookup clusters, ClusterHistory histo
             : new RequestException(404, past.ExplainMissing(name, at));
     }
 
-    static IReadOnlyList<ClusterReport> List(SnapshotFeed feed) => [.. feed.Newest.Values.Select(ClusterReport.From)];
+    IReadOnlyList<ClusterReport> List() => [.. feed.Newest.Values.Select(Report)];
+
+    ClusterReport Get(string name) => Report(clusters.Get(name));
+
+    ClusterReport Report(ClusterSnapshot snapshot) => ClusterReport.From(snapshot, states.Read(snapshot).Status);
 
     ExplanationReport Explain(string name, string? text)
     {
         if (text is null)
         {
             var snapshot = clusters.Get(name);
-            return ExplanationReport.From(snapshot.View, snapshot.Assessment, askedFor: null);
+            return ExplanationReport.From(snapshot.View, snapshot.Assessment, askedFor: null) with
+            {
+                State = StateReport.From(states.Read(snapshot).Status),
+            };
         }
         var (at, _, view) = ReadPast(name, text);
         return ExplanationReport.From(view, clusters.PolicyOf(name), at);

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Explaining;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -27,6 +28,9 @@ internal sealed record ExplanationReport
 
     public required string Summary { get; init; }
 
+    /// <summary>The state and the next action; null in the response of an older service.</summary>
+    public StateReport? State { get; init; }
+
     /// <summary>The observed facts.</summary>
     public required IReadOnlyList<StatementReport> Seen { get; init; }
 
@@ -51,6 +55,7 @@ internal sealed record ExplanationReport
             Verdict = explanation.Headline.Code.Slug,
             Severity = explanation.Headline.Severity.Word,
             Summary = explanation.Headline.Summary,
+            State = StateReport.From(IncidentStatus.Of(view.Cluster, explanation.Headline)),
             Seen = [.. explanation.Observations.Select(StatementReport.From)],
             Follows = [.. explanation.Findings.Select(StatementReport.From)],
             Missing = [.. explanation.Missing.Select(StatementReport.From)],

@@ -36,6 +36,9 @@ internal sealed record PlanReport
     /// <summary>The order to close an unreachable server, as a sentence; null if there is none.</summary>
     public string? StandingOrder { get; init; }
 
+    /// <summary>The state and the next action; null in the response of an older service.</summary>
+    public StateReport? State { get; init; }
+
     public static PlanReport From(RepairStatus shown, RowComparisonReport? divergence) =>
         new()
         {
@@ -131,6 +134,8 @@ internal sealed record PlanApprovalBody
 /// <param name="Effect">The expected result.</param>
 internal sealed record PlanStepReport(string Kind, string? Means, string Precondition, string Action, string Effect)
 {
+    public string Title() => Means is null ? Kind : $"{Kind} ({Means})";
+
     public static PlanStepReport From(PlanStep step) =>
         new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect);
 }

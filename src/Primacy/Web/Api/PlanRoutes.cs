@@ -11,6 +11,7 @@ internal sealed class PlanRoutes(
     DivergenceMonitor divergences,
     ServerLookup lookup,
     RepairAutomation automation,
+    ClusterStatusReader states,
     RepairLog log
 )
 {
@@ -57,6 +58,7 @@ internal sealed class PlanRoutes(
         return PlanReport.From(status, divergences.GetLatest(name)) with
         {
             Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),
+            State = StateReport.From(states.Read(clusters.Get(name)).Status),
             StandingOrder = log.InstructionsFor(name).Order?.Description,
         };
     }

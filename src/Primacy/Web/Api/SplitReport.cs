@@ -69,6 +69,11 @@ internal sealed record SideReport
     /// <summary>True if it is proven that no client transaction would be lost with it.</summary>
     public required bool NothingLost { get; init; }
 
+    public string Written() =>
+        ClientCommits is { } count
+            ? $"{HumanReadable.ClientCommits(count)} since the fork"
+            : "transactions not counted";
+
     public static SideReport From(SplitSide side) =>
         new()
         {

@@ -33,22 +33,56 @@ function received(message) {
     return message;
 }
 
-// Selectors by which a replaced fragment gets back its expanded details and the focus.
-const keptAs = details => `details[data-keep="${details.dataset.keep}"]`;
-const placeOf = element => element.tagName === "SUMMARY" ? `${keptAs(element.parentElement)} > summary`
-    : element.matches(".scroll") ? `[aria-label="${CSS.escape(element.getAttribute("aria-label"))}"]`
-    : element.hasAttribute("href") ? `[href="${CSS.escape(element.getAttribute("href"))}"]`
-    : element.tagName;
+const isSelected = node => !getSelection().isCollapsed && getSelection().containsNode(node, true);
+const keyOf = node => `${node.nodeName} ${node.dataset?.keep ?? node.classList?.[0] ?? ""}`;
 
-function replace(before, next) {
-    // Keep details expanded or collapsed while the fragment shows the same verdict.
-    for (const one of before.dataset.of === next.dataset.of ? before.querySelectorAll("details") : [])
-        next.querySelector(keptAs(one))?.toggleAttribute("open", one.open);
-    const focused = before.contains(document.activeElement) ? placeOf(document.activeElement) : null;
-    const scrolled = [...before.querySelectorAll(".scroll")].map(one => one.scrollLeft);
-    before.replaceWith(next);
-    next.querySelectorAll(".scroll").forEach((one, i) => { one.scrollLeft = scrolled[i] ?? 0; });
-    if (focused) next.querySelector(focused)?.focus({ preventScroll: true });
+// The newest content of fragments that could not be applied fully, because their text is selected.
+const postponed = new Map();
+
+// Changes only the nodes that differ, so that the focus, selections, scroll positions and expanded details stay. A new
+// state (data-of) overrules the reader. Returns false if selected text was left as it is.
+function patch(before, next, isNewState = false) {
+    if (before.nodeType !== Node.ELEMENT_NODE) {
+        if (before.data === next.data) return true;
+        if (!isNewState && isSelected(before)) return false;
+        before.data = next.data;
+        return true;
+    }
+    isNewState ||= before.dataset.of !== next.dataset.of;
+    for (const name of new Set([...before.getAttributeNames(), ...next.getAttributeNames()])) {
+        const value = next.getAttribute(name);
+        if (name === "data-copied" || (name === "open" && !isNewState) || value === before.getAttribute(name)) continue;
+        if (value === null) before.removeAttribute(name);
+        else before.setAttribute(name, value);
+    }
+    if (before.hasAttribute("data-at")) return true;
+    let [place, isComplete] = [before.firstChild, true];
+    for (const child of next.childNodes) {
+        let same = place;
+        while (same && keyOf(same) !== keyOf(child)) same = child.nodeType === Node.ELEMENT_NODE && same.nextSibling;
+        if (!same) {
+            before.insertBefore(child.cloneNode(true), place);
+            continue;
+        }
+        removeFrom(place, same);
+        isComplete = patch(same, child, isNewState) && isComplete;
+        place = same.nextSibling;
+    }
+    removeFrom(place, null);
+    return isComplete;
+}
+
+function removeFrom(node, end) {
+    while (node !== end) {
+        const gone = node;
+        node = node.nextSibling;
+        gone.remove();
+    }
+}
+
+function update(before, next) {
+    if (patch(before, next)) postponed.delete(before);
+    else postponed.set(before, next);
 }
 
 function parse(html) {
@@ -63,8 +97,8 @@ function take({ name, order, html }) {
     for (const [key, text] of Object.entries(html)) {
         const next = parse(text);
         const before = known.get(key);
-        if (before) replace(before, next);
-        known.set(key, next);
+        if (before) update(before, next);
+        else known.set(key, next);
     }
     if (!order) return;
     let place = region.firstElementChild;
@@ -86,7 +120,7 @@ const verdicts = () =>
 function announce(before, isFiltered) {
     const [after, changes] = [verdicts(), []];
     for (const [cluster, card] of after)
-        if (card.dataset.verdict !== (before.get(cluster)?.dataset.verdict ?? (isFiltered ? card.dataset.verdict : "")))
+        if (card.dataset.verdict !== (before.get(cluster) ?? (isFiltered ? card.dataset.verdict : "")))
             changes.push(`${cluster}: ${card.dataset.verdict}. ${card.querySelector(".verdict")?.textContent ?? ""}`);
     for (const cluster of isFiltered ? [] : before.keys())
         if (!after.has(cluster) && document.querySelector(`.calm [data-piece="${CSS.escape(cluster)}"]`))
@@ -94,13 +128,27 @@ function announce(before, isFiltered) {
     if (changes.length > 0) news.textContent = changes.slice(0, 3).join(" ");
 }
 
+// Nothing moves between the press of a button and its click. A press whose end is missed delays changes only briefly.
+const pressMaxMilliseconds = 3000;
+const waiting = [];
+let pressedAt = -Infinity;
+addEventListener("pointerdown", () => { pressedAt = performance.now(); });
+for (const end of ["pointerup", "pointercancel"])
+    addEventListener(end, () => { pressedAt = performance.now() - pressMaxMilliseconds + 100; });
+
+function refresh() {
+    if (performance.now() - pressedAt < pressMaxMilliseconds) return;
+    waiting.splice(0).forEach(change);
+    postponed.forEach((next, before) => update(before, next));
+    count();
+}
+
 function change(message) {
-    const before = verdicts();
+    const before = new Map([...verdicts()].map(([cluster, card]) => [cluster, card.dataset.verdict]));
     message.regions.forEach(take);
     title = message.title;
     announce(before, isFirst);
     isFirst = false;
-    count();
 }
 
 function count() {
@@ -117,7 +165,7 @@ function count() {
     }
     lost.hidden = !isLost;
     for (const age of document.querySelectorAll("[data-at]"))
-        age.textContent = elapsed(now() - Number(age.dataset.at));
+        if (!age.textContent || !isSelected(age)) age.textContent = elapsed(now() - Number(age.dataset.at));
     for (const card of document.querySelectorAll("[data-looked]:not([data-looked=''])"))
         card.classList.toggle("old", now() - Number(card.dataset.looked) > Number(card.dataset.oldAfter));
 }
@@ -127,13 +175,13 @@ function connect() {
     source?.close();
     isFirst = true;
     source = new EventSource(main.dataset.live);
-    source.addEventListener("change", event => change(received(JSON.parse(event.data))));
-    source.addEventListener("tick", event => { received(JSON.parse(event.data)); count(); });
+    source.addEventListener("change", event => { waiting.push(received(JSON.parse(event.data))); refresh(); });
+    source.addEventListener("tick", event => { received(JSON.parse(event.data)); refresh(); });
 }
 
 connect();
 setInterval(() => { if (source.readyState === EventSource.CLOSED) connect(); }, 2000);
-setInterval(count, 250);
+setInterval(refresh, 250);
 
 // Filters the overview while the user types. The address is the same as that of the form.
 let typing;

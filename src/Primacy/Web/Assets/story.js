@@ -13,8 +13,8 @@ async function renew() {
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     const [was, is] = [document.getElementById("story-page"), next.getElementById("story-page")];
     heardAt = new Date();
-    // A resolved incident no longer changes; its page has no script.
-    isOver = !next.querySelector("script");
+    // A resolved incident no longer changes; its page does not load this script.
+    isOver = !next.querySelector("script[src$='story.js']");
     const focused = was.contains(document.activeElement) ? document.activeElement : null;
     // Do not replace a link that has the focus or text that is selected.
     if (was.innerHTML !== is.innerHTML && !focused && document.getSelection().isCollapsed) was.replaceWith(is);

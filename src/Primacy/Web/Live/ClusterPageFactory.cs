@@ -6,6 +6,7 @@ using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Repair.Automation;
 using Primacy.Web.Api;
 using Primacy.Web.Pages;
 
@@ -19,7 +20,9 @@ internal sealed class ClusterPageFactory(
     RoleTimelineCache roles,
     DeliveryCache deliveries,
     RepairControlFragment repairControls,
-    PlanFragment plan,
+    ClusterStatusReader states,
+    RepairCoordinator repairs,
+    DivergenceMonitor divergences,
     FailoverFragment failover,
     TimeProvider time
 )
@@ -58,130 +61,98 @@ internal sealed class ClusterPageFactory(
         var staleAfter = options is null ? TimeSpan.FromSeconds(30) : WatcherLiveness.StaleAfter(options);
         var policy = (options?.Policy ?? ClusterPolicy.Default).Incidents;
         var timeline = roles.Get(cluster, hours, staleAfter + WatcherLiveness.JournalInterval, snapshot);
-        var history = new PageFragment("roles", () => Templates.Of(timeline));
-        if (snapshot is null)
+        var period = hours == 1 ? "hour" : $"{hours} hours";
+        var history = new Fold("roles", $"Roles in the last {period}", () => Templates.Of(timeline)) { IsOpen = true };
+        var verdict = VerdictSection.NotObserved(cluster, staleAfter);
+        IEnumerable<Fold> folds = [history];
+        if (snapshot is not null)
         {
-            var unknown = VerdictSection.NotObserved(cluster, staleAfter);
-            return new PageContent(
-                Title(unknown),
-                [new(Region, [new("verdict", () => Templates.Of(unknown)), history])]
-            );
+            var (status, split, run) = states.Read(snapshot);
+            var state = new StateSection(snapshot, status, split, run) { Plan = PlanOf(snapshot, run) };
+            var incidents = Incidents(snapshot, policy, isLive ? null : time.GetUtcNow());
+            var line = incidents.Lines.FirstOrDefault(one => one.Key == state.Incident?.Key);
+            verdict = VerdictSection.Of(state, staleAfter, (time.GetUtcNow(), isLive)) with
+            {
+                Muted = line?.Muted ?? (line?.PendingReason is { } wait ? $"Not notified yet: {wait}." : null),
+            };
+            // During a split, everything but the decision is one click away.
+            folds = Folds(state, history, incidents, isLive ? null : time.GetUtcNow())
+                .Select(fold =>
+                    state.Branches.Count > 0 && fold.Key != "topology" ? fold with { IsOpen = false } : fold
+                );
         }
-        var verdict = VerdictSection.Of(snapshot, policy, staleAfter, (time.GetUtcNow(), isLive), plan.RunOf(cluster));
-        var shown = isLive ? (DateTimeOffset?)null : time.GetUtcNow();
         return new PageContent(
-            Title(verdict),
+            $"{verdict.Icon} {cluster}: {(verdict.State is { Branches.Count: > 0 } known ? PageText.Name(known.Status.Headline) : verdict.Label)} - Primacy",
             [
                 new(
                     Region,
                     [
                         new("verdict", () => Templates.Of(verdict)),
-                        .. repairControls.Of(snapshot),
-                        .. plan.Of(snapshot),
-                        .. Diagrams(snapshot),
-                        failover.Of(snapshot),
-                        history,
-                        .. Tables(snapshot, Incidents(snapshot, policy, shown), shown),
+                        .. folds.Select(fold => new PageFragment(fold.Key, () => Templates.Of(fold))),
                     ]
                 ),
             ]
         );
     }
 
-    OpenIncidents Incidents(ClusterSnapshot snapshot, IncidentPolicy policy, DateTimeOffset? shown) =>
-        new(
-            snapshot.Cluster,
-            [
-                .. snapshot.Incidents.Select(incident =>
-                    OpenIncidentLine.Of(incident, mutes.FindMute(incident, time.GetUtcNow()), shown) with
-                    {
-                        PendingReason = Advice.PendingReason(incident, policy),
-                        Deliveries = deliveries.Get(incident.Key),
-                    }
-                ),
-            ]
-        );
-
-    static IEnumerable<PageFragment> Diagrams(ClusterSnapshot snapshot)
+    IEnumerable<Fold> Folds(StateSection state, Fold history, OpenIncidents incidents, DateTimeOffset? shown)
     {
-        if (ForkDiagram.Of(snapshot.Cluster, ForkBranch.Of(snapshot)) is { } fork)
-            yield return new PageFragment("fork", () => Templates.Of(fork));
-        var topology = TopologyDiagram.Of(snapshot);
-        yield return new PageFragment("topology", () => Templates.Of(topology));
-    }
-
-    static IEnumerable<PageFragment> Tables(ClusterSnapshot snapshot, OpenIncidents incidents, DateTimeOffset? shown)
-    {
-        var table = InstanceTable.Of(snapshot.Cluster, InstanceRows.Of(snapshot, shown));
-        yield return new PageFragment("instances", () => Templates.Of(table));
-        if (snapshot.View.Evidence.ManagerReports.Count > 0)
+        var (snapshot, isSplit) = (state.Snapshot, state.Snapshot.FindSplit() is not null);
+        if (state.Plan is { } plan && (isSplit || plan.Run is not null))
+            yield return new("plan", isSplit ? "Repair plan" : "Last repair", () => Templates.Of(plan));
+        yield return new("topology", "Replication topology", () => Templates.Of(TopologyDiagram.Of(snapshot)))
         {
-            var reports = ManagerReportTable.Of(snapshot.View);
-            yield return new PageFragment("claims", () => Templates.Of(reports));
-        }
+            IsOpen = true,
+        };
+        var table = InstanceTable.Of(snapshot.Cluster, InstanceRows.Of(snapshot, shown));
+        yield return new("instances", "Instances", () => Templates.Of(table)) { IsOpen = true };
+        yield return history;
         if (incidents.Lines.Count > 0)
-            yield return new PageFragment("incidents", () => Templates.Of(incidents));
+            yield return new("incidents", "Open incidents", () => Templates.Of(incidents)) { IsOpen = true };
+        if (repairControls.Of(snapshot) is { } controls)
+            yield return controls;
+        yield return failover.Of(snapshot);
+        if (snapshot.View.Evidence.ManagerReports.Count > 0)
+            yield return new("claims", "HA managers", () => Templates.Of(ManagerReportTable.Of(snapshot.View)));
         var evidence = EvidenceSection.Create(
-            snapshot.Assessment.Headline.Code.Slug,
+            state.Verdict.Code.Slug,
             EvidenceGroup.Of(Explanation.Of(snapshot.View, snapshot.Assessment))
         );
-        yield return new PageFragment("evidence", () => Templates.Of(evidence));
+        yield return new("evidence", "Evidence", () => Templates.Of(evidence));
     }
 
-    ClusterOptions? OptionsOf(string cluster) => watched().FirstOrDefault(one => one.Name == cluster);
+    OpenIncidents Incidents(ClusterSnapshot snapshot, IncidentPolicy policy, DateTimeOffset? shown) =>
+        new([
+            .. snapshot.Incidents.Select(incident =>
+                OpenIncidentLine.Of(incident, mutes.FindMute(incident, time.GetUtcNow()), shown) with
+                {
+                    PendingReason = OpenIncidentLine.PendingReasonOf(incident, policy),
+                    Deliveries = deliveries.Get(incident.Key),
+                }
+            ),
+        ]);
 
-    static string Title(VerdictSection verdict) => $"{verdict.Icon} {verdict.Name}: {verdict.Label} - Primacy";
-}
-
-/// <summary>Creates the fragment with the repair plan of a split, and with the last repair.</summary>
-internal sealed class PlanFragment(RepairCoordinator repairs, DivergenceMonitor divergences, TimeProvider time)
-{
-    /// <summary>The period during which a finished run is shown.</summary>
-    static readonly TimeSpan RunKept = TimeSpan.FromHours(12);
-
-    public IEnumerable<PageFragment> Of(ClusterSnapshot snapshot)
+    PlanSection PlanOf(ClusterSnapshot snapshot, RepairRun? run)
     {
-        var run = RunOf(snapshot.Cluster);
-        var isSplit = snapshot.Incidents.Any(incident => incident.Code is VerdictCode.MultiplePrimaries);
-        if (!isSplit && run is null)
-            return [];
-        var model = isSplit
-            ? PlanSection.Of(
-                StatusOf(snapshot),
-                snapshot.Cluster,
-                PlanSection.NamesOfPrimaries(snapshot),
-                run,
-                divergences.GetLatest(snapshot)
-            )
-            : new PlanSection { Cluster = snapshot.Cluster, Run = run is null ? null : RepairRunSummary.Of(run) };
-        return [new PageFragment("plan", () => Templates.Of(model))];
-    }
-
-    /// <summary>Returns the current or last repair; null if there was none recently.</summary>
-    public RepairRun? RunOf(string cluster)
-    {
+        var last = new PlanSection(snapshot.Cluster, run);
         try
         {
-            return repairs.GetLatestRun(cluster) is { } run && !(time.GetUtcNow() - run.EndedAt > RunKept) ? run : null;
+            return snapshot.FindSplit() is null
+                ? last
+                : last with
+                {
+                    Status = repairs.GetCachedStatus(snapshot),
+                    Rows = divergences.GetLatest(snapshot),
+                };
         }
         // The page reports journal errors elsewhere.
         catch (JournalException)
         {
-            return null;
+            return last;
         }
     }
 
-    RepairStatus? StatusOf(ClusterSnapshot snapshot)
-    {
-        try
-        {
-            return repairs.GetCachedStatus(snapshot);
-        }
-        catch (JournalException)
-        {
-            return null;
-        }
-    }
+    ClusterOptions? OptionsOf(string cluster) => watched().FirstOrDefault(one => one.Name == cluster);
 }
 
 /// <summary>Caches the notifications of incidents for two seconds, for all clients.</summary>

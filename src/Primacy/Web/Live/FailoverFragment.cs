@@ -16,10 +16,10 @@ internal sealed class FailoverFragment(IncidentHistory history)
     /// </summary>
     readonly ConditionalWeakTable<PrimarySuccession, IReadOnlyList<Incident>> _latest = [];
 
-    public PageFragment Of(ClusterSnapshot snapshot)
+    public Fold Of(ClusterSnapshot snapshot)
     {
         var section = new FailoverSection(FailoverReadinessReport.From(snapshot.View), Latest(snapshot));
-        return new("failover", () => Templates.Of(section));
+        return new("failover", "Ready for a failover?", () => Templates.Of(section), section.Answer);
     }
 
     IReadOnlyList<Incident> Latest(ClusterSnapshot snapshot)

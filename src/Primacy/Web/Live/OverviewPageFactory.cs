@@ -1,12 +1,19 @@
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
+using Primacy.Repair.Automation;
 using Primacy.Web.Pages;
 
 namespace Primacy.Web.Live;
 
 /// <summary>Creates live overview pages.</summary>
-internal sealed class OverviewPageFactory(Overview overview, SnapshotFeed feed, ActiveMutes mutes, TimeProvider time)
+internal sealed class OverviewPageFactory(
+    Overview overview,
+    SnapshotFeed feed,
+    ClusterStatusReader states,
+    ActiveMutes mutes,
+    TimeProvider time
+)
 {
     /// <summary>
     /// The number of unhealthy clusters that are shown with details; more of them are shown in one line each.
@@ -59,7 +66,11 @@ internal sealed class OverviewPageFactory(Overview overview, SnapshotFeed feed, 
 
     PageFragment Make(OverviewEntry entry, ClusterSnapshot? snapshot, bool isLarge, DateTimeOffset? shown)
     {
-        var card = ClusterCard.Of(entry, snapshot, one => mutes.FindMute(one, time.GetUtcNow()), isLarge, shown);
+        var state =
+            snapshot is not null && states.Read(snapshot) is var (status, split, run)
+                ? new StateSection(snapshot, status, split, run)
+                : null;
+        var card = ClusterCard.Of(entry, state, one => mutes.FindMute(one, time.GetUtcNow()), isLarge, shown);
         return new PageFragment(entry.Name, () => Templates.Of(card));
     }
 

@@ -36,8 +36,6 @@ internal sealed class PageEndpoints(
                 Leadership = leadership().Sentence,
                 Content = overviews.CreateRenderer(query)(isLive: false),
                 Now = time.GetUtcNow(),
-                Actor = authorization.FindActor(context)?.Name,
-                MaySignIn = authorization.OffersSignIn,
             }
         );
     }
@@ -55,8 +53,6 @@ internal sealed class PageEndpoints(
                 Hours = hours,
                 Content = show(isLive: false),
                 Now = time.GetUtcNow(),
-                Actor = authorization.FindActor(context)?.Name,
-                MaySignIn = authorization.OffersSignIn,
             }
         );
     }

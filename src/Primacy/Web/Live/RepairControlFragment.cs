@@ -17,16 +17,24 @@ internal sealed class RepairControlFragment(
 {
     const int LinesMax = 24;
 
-    public IEnumerable<PageFragment> Of(ClusterSnapshot snapshot)
+    public Fold? Of(ClusterSnapshot snapshot)
     {
         if (lookup.FindCluster(snapshot.Cluster) is not { Repair: not RepairMode.Observe } cluster)
-            return [];
+            return null;
         var lines = FenceLines(snapshot)
             .Concat(AutomationLines(cluster))
             .Concat(OrderLines(snapshot))
             .Concat(ReadinessLines(cluster.Name));
         var section = new RepairControlSection(cluster.Name, [.. lines.Take(LinesMax)]);
-        return section.Lines.Count == 0 ? [] : [new PageFragment("repair", () => Templates.Of(section))];
+        var note = readiness.GetLatest(cluster.Name) is { } result
+            ? result.IsReady
+                ? "✓ Ready."
+                : "✖ Not ready."
+            : null;
+        return new("repair", "Fences and automation", () => Templates.Of(section), note)
+        {
+            IsOpen = section.Lines.Any(line => line.Control is not null),
+        };
     }
 
     static IEnumerable<RepairControlLine> FenceLines(ClusterSnapshot snapshot) =>

@@ -1,6 +1,4 @@
-using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Web.Api;
 
@@ -12,7 +10,6 @@ internal sealed record ClusterCard
     const int SummaryMax = 340;
     const int LineMax = 150;
     const int LabelsMax = 4;
-    const int LinesMax = 4;
 
     public required string Name { get; init; }
 
@@ -26,9 +23,6 @@ internal sealed record ClusterCard
 
     public required string Label { get; init; }
 
-    /// <summary>The cause, "partition"; null if unknown.</summary>
-    public string? Kind { get; init; }
-
     public required string Summary { get; init; }
 
     public bool IsStale { get; init; }
@@ -39,20 +33,8 @@ internal sealed record ClusterCard
     /// <summary>The newest check, if it is outdated; else null.</summary>
     public DisplayedTime? ObservedAt { get; init; }
 
-    /// <summary>The diagram of the split, if there is one.</summary>
-    public ForkDiagram? Fork { get; init; }
-
-    /// <summary>The primary to keep, and the data that would be lost.</summary>
-    public IReadOnlyList<AdviceLine> Advice { get; init; } = [];
-
-    /// <summary>The key of the open incident; null if there is none.</summary>
-    public string? Incident { get; init; }
-
-    /// <summary>The form that acknowledges the incident.</summary>
-    public string AcknowledgeUrl => $"/acknowledge?incident={Uri.EscapeDataString(Incident ?? "")}";
-
-    /// <summary>The form that silences the cluster.</summary>
-    public string SilenceUrl => $"/silences?cluster={Uri.EscapeDataString(Name)}#new";
+    /// <summary>The state and the next action; null if the card is a single line.</summary>
+    public StateSection? State { get; init; }
 
     /// <summary>The mute that holds back notifications; null if there is none.</summary>
     public string? Muted { get; init; }
@@ -66,15 +48,13 @@ internal sealed record ClusterCard
 
     public static ClusterCard Of(
         OverviewEntry entry,
-        ClusterSnapshot? snapshot,
+        StateSection? state,
         Func<Incident, Mute?> muteOf,
         bool isLarge,
         DateTimeOffset? shown
     )
     {
-        var card = snapshot is null
-            ? NotLookedAt(entry, isLarge, shown)
-            : Seen(entry, snapshot, muteOf, isLarge, shown);
+        var card = state is null ? NotLookedAt(entry, isLarge, shown) : Seen(entry, state, muteOf, isLarge, shown);
         return card with
         {
             Tags =
@@ -88,15 +68,13 @@ internal sealed record ClusterCard
 
     static ClusterCard Seen(
         OverviewEntry entry,
-        ClusterSnapshot snapshot,
+        StateSection state,
         Func<Incident, Mute?> muteOf,
         bool isLarge,
         DateTimeOffset? shown
     )
     {
-        var headline = snapshot.Assessment.Headline;
-        var incident = snapshot.Incidents.FirstOrDefault(one => one.Code == headline.Code);
-        var fork = isLarge ? ForkDiagram.Of(snapshot.Cluster, ForkBranch.Of(snapshot)) : null;
+        var (snapshot, headline, incident) = (state.Snapshot, state.Verdict, state.Incident);
         return new ClusterCard
         {
             Name = entry.Name,
@@ -104,15 +82,11 @@ internal sealed record ClusterCard
             Tone = entry.EffectiveSeverity.Word,
             Icon = VerdictLabels.IconOf(entry.EffectiveSeverity),
             Label = VerdictLabels.Of(headline.Code),
-            Kind = VerdictLabels.KindOf(headline),
-            Summary = PageText.Cut(headline.Summary, isLarge ? SummaryMax : LineMax),
+            Summary = PageText.Cut(state.Status.Headline, LineMax),
             IsStale = entry.IsStale,
-            Incident = incident?.Key,
             Since = incident is null ? null : DisplayedTime.Of(incident.Since, shown),
             ObservedAt = entry.IsStale ? DisplayedTime.Of(snapshot.At, shown) : null,
-            // Splits with more branches are only drawn on the cluster page.
-            Fork = fork is { Branches.Count: <= LinesMax } ? fork : null,
-            Advice = isLarge ? [.. Primacy.Web.Pages.Advice.Choice(headline).Take(LinesMax)] : [],
+            State = isLarge ? state : null,
             Muted =
                 incident is not null && muteOf(incident) is { } mute
                     ? PageText.Cut(MuteRow.Describe(mute), LineMax)

@@ -11,12 +11,6 @@ internal sealed record ClusterPage
 
     public required DateTimeOffset Now { get; init; }
 
-    /// <summary>The name of the signed-in user if they may act; else null.</summary>
-    public string? Actor { get; init; }
-
-    /// <summary>True if visitors can sign in.</summary>
-    public bool MaySignIn { get; init; }
-
     public long NowMilliseconds => Now.ToUnixTimeMilliseconds();
 
     public string EventsUrl => $"/clusters/{Uri.EscapeDataString(Name)}/events?hours={Hours}";

@@ -16,8 +16,8 @@ internal sealed record ForkDiagram
     public const int TrunkX = 8;
 
     const int FirstY = 34;
-    const int SlotHeight = 84;
-    const int BelowLast = 58;
+    const int SlotHeight = 72;
+    const int BelowLast = 32;
 
     const int FirstForkX = 136;
     const int ForkSpacing = 60;
@@ -153,8 +153,11 @@ internal sealed record ForkBranch
     public string PositionText => $"at {Side.Lsn}, {Side.Written}";
 
     /// <summary>"2 client transactions, 3 clients, followed by db3".</summary>
-    public string ClientsText =>
-        string.Join(", ", ((string?[])[Commits, HumanReadable.Clients(Side.Clients), Following]).OfType<string>());
+    string ClientsText =>
+        string.Join(
+            ", ",
+            ((string?[])[Commits, HumanReadable.Clients(Side.Clients), $"followed by {Following}"]).OfType<string>()
+        );
 
     /// <summary>The branch in one sentence, for screen readers.</summary>
     public string Description =>
@@ -184,10 +187,10 @@ internal sealed record ForkBranch
 
     string? Commits => Side.ClientCommits is { } count ? HumanReadable.ClientCommits(count) : null;
 
-    string Following =>
+    public string Following =>
         HumanReadable.List(Followers) is var names && names.Length <= FollowersMax
-            ? $"followed by {names}"
-            : string.Create(CultureInfo.InvariantCulture, $"{Followers.Count} followers");
+            ? names
+            : HumanReadable.Count(Followers.Count, "standby server");
 }
 
 /// <summary>The position at which branches fork off the common history.</summary>

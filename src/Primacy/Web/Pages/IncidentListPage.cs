@@ -73,7 +73,7 @@ internal sealed record IncidentListEntry
             State = isOver ? "resolved" : incident.Phase.Word,
             Since = TimeText.Second(incident.Since),
             Lasted = HumanReadable.Elapsed(Later(incident.ResolvedAt ?? now, incident.Since) - incident.Since),
-            Summary = incident.Verdict.Summary,
+            Summary = IncidentStatus.Of(incident).Headline,
             Muted = isOver || mute is null ? null : MuteRow.Describe(mute),
         };
     }

@@ -31,11 +31,6 @@ internal sealed record IncidentPage
 
     public string? Muted { get; init; }
 
-    /// <summary>True if the visitor may acknowledge and silence.</summary>
-    public bool MayAct { get; init; }
-
-    public bool MaySignIn { get; init; }
-
     public string Key => Incident.Key;
 
     public string Cluster => Incident.Cluster;
@@ -50,39 +45,11 @@ internal sealed record IncidentPage
 
     public string Icon => Timeline.IsOver ? "✓" : VerdictLabels.IconOf(Incident.Code.Severity);
 
-    public string Summary => TextSanitizer.ToSingleLine(Incident.Verdict.Summary, ObservedEntries.TextMax);
-
-    public IEnumerable<(string Name, string Text)> Facts
-    {
-        get
-        {
-            yield return ("First seen", TimeText.Second(Incident.Since));
-            if (Incident.FiredAt is { } fired)
-                yield return ("Fired", TimeText.Second(fired));
-            if (Incident.ResolvedAt is { } end)
-                yield return ("Resolved", TimeText.Second(end));
-            yield return ("Duration", HumanReadable.Elapsed(Timeline.Duration));
-            switch (Incident.Verdict.Recommendation)
-            {
-                case PrimaryRecommendation.Keep keep:
-                    yield return ("Keep", $"{keep.Instance}: {keep.Reason}");
-                    break;
-                case PrimaryRecommendation.Undecidable open:
-                    yield return ("Keep", $"{(open.IsPending ? "being determined" : "undecided")}: {open.Reason}");
-                    break;
-            }
-            if (Incident.Verdict is { SubKind: { }, Split: { } split })
-                yield return ("Cause", $"{Kind}: {split.Reason}");
-        }
-    }
+    public static string Cut(string text) => TextSanitizer.ToSingleLine(text, ObservedEntries.TextMax);
 
     public IReadOnlyList<string> Gaps => Timeline.Gaps;
 
     public int OmittedDeliveries => Math.Max(0, Timeline.Deliveries.Count - DeliveriesMax);
-
-    public string AcknowledgeUrl => $"/acknowledge?incident={Uri.EscapeDataString(Key)}";
-
-    public string SilenceUrl => $"/silences?cluster={Uri.EscapeDataString(Cluster)}#new";
 
     public string ClusterUrl => Links.ToCluster(Cluster);
 
@@ -97,12 +64,12 @@ internal sealed record IncidentPage
         var key = timeline.Incident.Key;
         TimelineEntryLine[] lines =
         [
-            .. timeline.Entries.Select(one => new TimelineEntryLine(
+            .. timeline.Story.Select(one => new TimelineEntryLine(
                 one,
                 Links.ToHistory(timeline.Incident.Cluster, one.At, key)
             )),
         ];
-        var parts = Cut(lines);
+        var parts = Divide(lines);
         var shown = Math.Min(part, parts.Count);
         return new IncidentPage
         {
@@ -116,7 +83,7 @@ internal sealed record IncidentPage
     }
 
     /// <summary>Splits the timeline into parts that each fit on a page; returns at least one.</summary>
-    static List<List<TimelineEntryLine>> Cut(IEnumerable<TimelineEntryLine> lines)
+    static List<List<TimelineEntryLine>> Divide(IEnumerable<TimelineEntryLine> lines)
     {
         List<List<TimelineEntryLine>> parts =
         [

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Primacy.Notifications.Muting;
-using Primacy.Web.Access;
 using Primacy.Web.Api;
 
 namespace Primacy.Web.Pages;
@@ -12,7 +11,6 @@ internal sealed class IncidentPages(
     ClusterRoutes observations,
     ClusterLookup clusters,
     ActiveMutes mutes,
-    Authorization authorization,
     TimeProvider time
 ) : IEndpoints
 {
@@ -51,14 +49,11 @@ internal sealed class IncidentPages(
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var part) || part < 1)
             throw new RequestException(400, "'part' must be a number from 1.");
         var timeline = await postmortems.LoadAsync(context);
-        var isOpen = !timeline.IsOver;
-        var mute = isOpen ? mutes.FindMute(timeline.Incident, time.GetUtcNow()) : null;
+        var mute = timeline.IsOver ? null : mutes.FindMute(timeline.Incident, time.GetUtcNow());
         return Templates.Of(
             IncidentPage.Of(timeline, part) with
             {
                 Muted = mute is null ? null : MuteRow.Describe(mute),
-                MayAct = isOpen && authorization.FindActor(context) is not null,
-                MaySignIn = isOpen && authorization.OffersSignIn,
             }
         );
     }

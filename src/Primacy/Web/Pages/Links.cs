@@ -23,6 +23,10 @@ internal static class Links
         $"/clusters/{Uri.EscapeDataString(cluster)}/then?at={Instant(at)}"
         + (incident is null ? "" : $"&incident={Uri.EscapeDataString(incident)}");
 
+    public static string ToAcknowledge(string key) => $"/acknowledge?incident={Uri.EscapeDataString(key)}";
+
+    public static string ToSilence(string cluster) => $"/silences?cluster={Uri.EscapeDataString(cluster)}#new";
+
     public static string ToReport(string key, string extension) =>
         $"/api/v1/incidents/{Uri.EscapeDataString(key)}/report{extension}";
 

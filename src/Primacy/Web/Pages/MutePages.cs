@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
@@ -32,15 +33,6 @@ internal sealed class MutePages(
         forms.MapPost(app, "/receivers/test", rule, TestReceiversAsync);
         forms.MapPost(app, "/acknowledge", rule, AcknowledgeAsync);
         app.MapRead("/acknowledge", context => AskForAcknowledgement(context, authorization.Require(context, rule)));
-        app.MapRead("/sign-in", SignIn);
-    }
-
-    /// <summary>Only this path makes a browser ask for credentials, which it then sends with every request.</summary>
-    IResult SignIn(HttpContext context)
-    {
-        authorization.Require(context, new AccessRule(Permission.Read));
-        // Only paths of this service are allowed; an open redirect would abuse the users' trust.
-        return Forms.SeeOther(context, context.Query("to") == Path ? Path : "/");
     }
 
     Task<IResult> SilenceAsync(PostedForm form)
@@ -140,7 +132,7 @@ internal sealed class MutePages(
         var until = time.GetUtcNow().AddHours(hours);
         var errors = await TryAsync(() => mutes.Acknowledge(key, until, why, form.Actor).OrThrow());
         if (errors.Count == 0)
-            return Forms.SeeOther(form.Context, "/");
+            return Forms.SeeOther(form.Context, incidents(key) is { } known ? Links.ToCluster(known.Cluster) : "/");
         var model = Acknowledgement(form.Actor, key) ?? throw new RequestException(404, errors);
         return Templates.Of(model with { Errors = errors, Reason = why, Hours = hours });
     }
@@ -181,7 +173,7 @@ internal sealed class MutePages(
                 Key = incident.Key,
                 Label = VerdictLabels.Of(incident.Code),
                 Cluster = incident.Cluster,
-                Summary = incident.Verdict.Summary,
+                Summary = IncidentStatus.Of(incident).Headline,
             }
             : null;
 

@@ -8,11 +8,7 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The open incidents of a cluster and their notifications.</summary>
-internal sealed record OpenIncidents(string Cluster, IReadOnlyList<OpenIncidentLine> Lines)
-{
-    /// <summary>The form that silences the cluster.</summary>
-    public string SilenceUrl => $"/silences?cluster={Uri.EscapeDataString(Cluster)}#new";
-}
+internal sealed record OpenIncidents(IReadOnlyList<OpenIncidentLine> Lines);
 
 /// <summary>The delivery of one notification.</summary>
 /// <param name="Event">fired, changed or resolved.</param>
@@ -80,8 +76,12 @@ internal sealed record OpenIncidentLine(
     /// <summary>The page of the incident.</summary>
     public string IncidentUrl => Links.ToIncident(Key);
 
-    /// <summary>The form that acknowledges the incident.</summary>
-    public string AcknowledgeUrl => $"/acknowledge?incident={Uri.EscapeDataString(Key)}";
+    /// <summary>Returns the reason why no notification has been sent yet; null if that is not pending.</summary>
+    public static string? PendingReasonOf(Incident incident, IncidentPolicy policy) =>
+        incident.Phase is not IncidentPhase.Pending ? null
+        : policy.For(incident.Code) is { } wait && incident.ObservedFor < wait
+            ? $"observed for {HumanReadable.Elapsed(incident.ObservedFor)}; notifications start after {HumanReadable.Elapsed(wait)}"
+        : "held back, because a more severe incident covers it";
 
     public static OpenIncidentLine Of(Incident incident, Mute? mute, DateTimeOffset? now) =>
         new(

@@ -12,14 +12,8 @@ internal sealed record OverviewPage
 
     public required DateTimeOffset Now { get; init; }
 
-    /// <summary>The name of the signed-in user if they may act; else null.</summary>
-    public string? Actor { get; init; }
-
     /// <summary>The role of this replica; null if there is only one.</summary>
     public string? Leadership { get; init; }
-
-    /// <summary>True if visitors can sign in.</summary>
-    public bool MaySignIn { get; init; }
 
     public long NowMilliseconds => Now.ToUnixTimeMilliseconds();
 

@@ -28,6 +28,13 @@ internal sealed class PageFragment(string key, Func<RazorSlice> slice)
     public Task<string> RenderedHtml => _html ??= slice().RenderAsync(VisibleHtmlEncoder.Encoder).AsTask();
 }
 
+/// <summary>A section of a cluster's page that can be folded.</summary>
+/// <param name="Note">Its result in a few words, which stays visible; null if it has none.</param>
+internal sealed record Fold(string Key, string Title, Func<RazorSlice> Content, string? Note = null)
+{
+    public bool IsOpen { get; init; }
+}
+
 /// <summary>A place on a page with its fragments, in order.</summary>
 /// <param name="Name">The name, in the element's <c>data-region</c>.</param>
 /// <param name="Fragments">The fragments, each with a unique key.</param>

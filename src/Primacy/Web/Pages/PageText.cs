@@ -50,7 +50,7 @@ internal static class VerdictLabels
     /// <summary>Returns the cause, "twin promotion" or "perhaps partition"; null if unknown.</summary>
     public static string? KindOf(Verdict verdict) =>
         verdict.SubKind?.Slug.Replace('-', ' ') is { } kind
-            ? $"{(verdict.Split is { IsProven: false } ? "perhaps " : "")}{kind}"
+            ? $"{(verdict.Split is { IsProven: false } ? "perhaps " : "")}{kind}{(kind == "partition" ? " or manual promotion" : "")}"
             : null;
 
     public static string IconOf(Severity severity) =>

@@ -38,7 +38,7 @@ internal sealed class PlanPages(
             "The plan was not started, because the journal cannot be written"
         );
         return errors.Count == 0
-            ? Forms.SeeOther(form.Context, $"{Links.ToCluster(approval.Cluster)}#plan")
+            ? Forms.SeeOther(form.Context, Links.ToCluster(approval.Cluster))
             : await ShowAsync(form.Context, approval, errors);
     }
 
@@ -56,15 +56,16 @@ internal sealed class PlanPages(
         {
             throw new RequestException(503, [.. errors, fault.Message]);
         }
-        var primaries = clusters.Find(cluster) is { } snapshot ? PlanSection.NamesOfPrimaries(snapshot) : [];
-        var model = new ApprovePlanPage
-        {
-            Form = forms.For(typed.Actor),
-            Plan = PlanSection.Of(status, cluster, primaries, null, divergences.GetLatest(cluster)),
-            Keep = typed.Keep ?? "",
-            Reason = typed.Reason,
-            Errors = errors,
-        };
+        var plan = new PlanSection(cluster, null, status, divergences.GetLatest(cluster));
+        var model = new ApprovePlanPage(forms.For(typed.Actor), plan, typed, errors);
         return Templates.Of(model).WithStatusOf(errors);
     }
 }
+
+/// <summary>The page that approves a repair plan, with what the operator has entered so far.</summary>
+internal sealed record ApprovePlanPage(
+    ActionForm Form,
+    PlanSection Plan,
+    PlanApproval Typed,
+    IReadOnlyList<string> Errors
+);

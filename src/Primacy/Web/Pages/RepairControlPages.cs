@@ -35,7 +35,7 @@ internal sealed class RepairControlPages(Forms forms, Authorization authorizatio
             "The journal cannot be written"
         );
         return errors.Count == 0
-            ? Forms.SeeOther(form.Context, $"{Links.ToCluster(request.Cluster)}#repair")
+            ? Forms.SeeOther(form.Context, Links.ToCluster(request.Cluster))
             : Show(request, errors);
     }
 

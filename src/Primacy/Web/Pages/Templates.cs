@@ -7,6 +7,22 @@ namespace Primacy.Web.Pages;
 /// <summary>The compiled Razor templates. They HTML-encode every value.</summary>
 internal static class Templates
 {
+    public static RazorSlice Head(string title) => Safe(new Web_Pages_Head { Model = title });
+
+    public static RazorSlice Navigation() => Safe(new Web_Pages_Navigation());
+
+    public static RazorSlice Errors(IReadOnlyList<string> errors) => Safe(new Web_Pages_Errors { Model = errors });
+
+    /// <summary>Sentences whose commands can be copied.</summary>
+    public static RazorSlice Advice(string text) => Safe(new Web_Pages_Advice { Model = text });
+
+    public static RazorSlice Of(RequestException error) =>
+        Safe(new Web_Pages_ErrorPage { Model = error, StatusCode = error.Status });
+
+    public static RazorSlice Of(Fold fold) => Safe(new Web_Pages_Fold { Model = fold });
+
+    public static RazorSlice Of(StateSection state) => Safe(new Web_Pages_StateSection { Model = state });
+
     public static RazorSlice Of(OverviewPage page) => Safe(new Web_Pages_OverviewPage { Model = page });
 
     public static RazorSlice Of(HealthCount count) => Safe(new Web_Pages_HealthCount { Model = count });

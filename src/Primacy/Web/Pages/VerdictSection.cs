@@ -1,9 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Incidents;
-using Primacy.Monitoring;
-using Primacy.Repair;
 using Primacy.Web.Api;
-using Primacy.Web.Docs;
 
 namespace Primacy.Web.Pages;
 
@@ -22,10 +18,8 @@ internal sealed record VerdictSection
 
     public required string Label { get; init; }
 
-    /// <summary>The cause, "partition"; null if unknown.</summary>
-    public string? Kind { get; init; }
-
-    public required string Summary { get; init; }
+    /// <summary>The state and the next action; null before the first check.</summary>
+    public StateSection? State { get; init; }
 
     /// <summary>The start of the condition; null if unknown.</summary>
     public DisplayedTime? Since { get; init; }
@@ -40,20 +34,12 @@ internal sealed record VerdictSection
 
     public string? JournalFault { get; init; }
 
-    public EquatableArray<AdviceLine> Advice { get; init; }
+    /// <summary>The mute that holds back notifications, or the reason why none was sent yet; else null.</summary>
+    public string? Muted { get; init; }
 
-    /// <summary>The section of the manual about the verdict; null without one.</summary>
-    public string? Runbook { get; init; }
-
-    public static VerdictSection Of(
-        ClusterSnapshot snapshot,
-        IncidentPolicy policy,
-        TimeSpan oldAfter,
-        (DateTimeOffset Now, bool IsLive) time,
-        RepairRun? run = null
-    )
+    public static VerdictSection Of(StateSection state, TimeSpan oldAfter, (DateTimeOffset Now, bool IsLive) time)
     {
-        var headline = snapshot.Assessment.Headline;
+        var (snapshot, headline) = (state.Snapshot, state.Verdict);
         var shown = time.IsLive ? (DateTimeOffset?)null : time.Now;
         return new VerdictSection
         {
@@ -61,17 +47,12 @@ internal sealed record VerdictSection
             Tone = headline.Severity.Word,
             Icon = VerdictLabels.IconOf(headline.Severity),
             Label = VerdictLabels.Of(headline.Code),
-            Kind = VerdictLabels.KindOf(headline),
-            Summary = PageText.Cut(headline.Summary, PageText.SentenceMax),
-            Since = snapshot.Incidents.FirstOrDefault(incident => incident.Code == headline.Code) is { } incident
-                ? DisplayedTime.Of(incident.Since, shown)
-                : null,
+            State = state,
+            Since = state.Incident is { } incident ? DisplayedTime.Of(incident.Since, shown) : null,
             ObservedAt = DisplayedTime.Of(snapshot.At, shown),
             StaleAfterMilliseconds = (long)oldAfter.TotalMilliseconds,
             IsStale = time.Now - snapshot.At > oldAfter,
             JournalFault = snapshot.JournalError is { } fault ? PageText.Cut(fault, PageText.SentenceMax) : null,
-            Advice = Primacy.Web.Pages.Advice.Of(snapshot, policy, run),
-            Runbook = Manual.SectionOf(headline.Code),
         };
     }
 
@@ -83,7 +64,6 @@ internal sealed record VerdictSection
             Tone = SeverityOfUnknown.Word,
             Icon = VerdictLabels.IconOf(SeverityOfUnknown),
             Label = "Not checked yet",
-            Summary = "The first check of this cluster has not finished yet.",
             StaleAfterMilliseconds = (long)oldAfter.TotalMilliseconds,
         };
 }

@@ -1,0 +1,124 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Incidents;
+
+/// <summary>The state of a cluster and the next action, in the words of all pages, commands and messages.</summary>
+/// <param name="Headline">The state: "Two primaries. Keep db1."</param>
+/// <param name="Next">The action for the operator: "Fence db2"; null if there is none.</param>
+/// <param name="Command">The command that begins the action; null if there is none.</param>
+internal sealed record IncidentStatus(string Headline, NextAction Action, string? Next = null, string? Command = null)
+{
+    /// <summary>The cause of a failure, or the announcement of a repair; null if there is neither.</summary>
+    public string? Detail { get; init; }
+
+    /// <summary>True once at most one primary of a split accepts writes.</summary>
+    public bool IsContained { get; init; }
+
+    public static IncidentStatus Of(Incident incident) =>
+        incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved }
+            ? AfterSplit(incident)
+            : Of(incident.Cluster, incident.Verdict, incident.Repair);
+
+    public static IncidentStatus Of(string cluster, Verdict verdict, RepairProgress? repair = null)
+    {
+        if (verdict.Code is not VerdictCode.MultiplePrimaries)
+        {
+            var next = verdict.Code.Descriptor.FiresAfter is null ? null : verdict.Code.Descriptor.NextStep(verdict);
+            return new(verdict.Summary, NextAction.None, next);
+        }
+        var fenced = verdict.Subjects.Where(one => IsFenced(verdict, one, repair)).ToEquatableArray();
+        var open = verdict.Subjects.Except(fenced).ToEquatableArray();
+        var plan = $"primacy plan {cluster}";
+        var situation =
+            open.Count > 1
+                ? $"{(verdict.Subjects.Count == 2 ? "Two" : $"{verdict.Subjects.Count}")} primaries."
+                : $"{HumanReadable.List(fenced)} {(fenced.Count == 1 ? "is" : "are")} fenced.";
+        var usual = DuringSplit(verdict.Recommendation, open, fenced, plan);
+        var status = repair?.Phase switch
+        {
+            RepairPhase.Failed => new(repair.Subject!, NextAction.Plan, "Retry", plan) { Detail = repair.Summary },
+            RepairPhase.Announced => new(usual.Headline, NextAction.Veto, "Veto", $"{plan} --veto --reason TEXT")
+            {
+                Detail = repair.Summary,
+            },
+            RepairPhase.Fencing when open.Count > 1 => new($"Fencing {repair.Subject}.", NextAction.None, repair.Next),
+            RepairPhase.Fencing or RepairPhase.Fenced when open.Count == 1 => new(
+                usual.Headline,
+                NextAction.None,
+                repair.Next
+            ),
+            _ => usual,
+        };
+        return status with { Headline = $"{situation} {status.Headline}", IsContained = open.Count == 1 };
+    }
+
+    static bool IsFenced(Verdict split, InstanceId instance, RepairProgress? repair) =>
+        (repair?.Phase is RepairPhase.Fenced && repair.Subject == instance.Name)
+        || split.Split?.Sides.Any(side => side.Instance == instance && side.IsFenced) is true;
+
+    static IncidentStatus DuringSplit(
+        PrimaryRecommendation? recommendation,
+        EquatableArray<InstanceId> open,
+        EquatableArray<InstanceId> fenced,
+        string plan
+    )
+    {
+        const string Contained = "No more writes are lost.";
+        const string Choose = "Choose the primary to keep";
+        return (open.Count, recommendation) switch
+        {
+            (0, _) => new("No primary accepts writes.", NextAction.Choose, Choose, $"{plan} --reopen --keep NAME"),
+            (1, PrimaryRecommendation.Keep keep) when keep.Instance == open[0] => new(
+                Contained,
+                NextAction.Plan,
+                $"Rejoin {HumanReadable.List(fenced)}",
+                plan
+            ),
+            (1, _) => new(Contained, NextAction.Choose, Choose, $"{plan} --keep NAME"),
+            (_, PrimaryRecommendation.Keep { Instance: var keep }) => new(
+                $"Keep {keep}.",
+                NextAction.Plan,
+                $"Fence {HumanReadable.List(open.Except([keep]))}",
+                plan
+            ),
+            (_, { IsPending: true }) => new("Comparing their data.", NextAction.None, "Wait a few seconds"),
+            _ => new("Choose one.", NextAction.Choose, Choose, $"{plan} --keep NAME"),
+        };
+    }
+
+    /// <summary>A count is final only behind a fence: otherwise clients may have committed after it.</summary>
+    static IncidentStatus AfterSplit(Incident incident)
+    {
+        var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
+        var (names, count) = (
+            HumanReadable.List(lost.Select(side => side.Instance)),
+            lost.Sum(side => side.ClientCommits ?? 0)
+        );
+        var isFinal = lost.All(side => side is { IsFenced: true, ClientCommits: not null });
+        var isLossless = incident.Kept is not null && lost.All(side => side.NothingLost || side.ClientCommits == 0);
+        var loss =
+            incident.Kept is not { } kept ? "Writes may be missing."
+            : isLossless ? $"{(isFinal ? "Nothing was lost" : "No loss was observed")} with {names}."
+            : count == 0 ? $"Writes of {names} may be missing on {kept}."
+            : $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} {(count == 1 ? "is" : "are")} not on {kept}.";
+        var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
+        var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
+        var export = $"primacy divergence {incident.Cluster} --export DIR";
+        IncidentStatus status =
+            failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, $"Rejoin {names} by hand")
+            : isLossless ? new(headline, NextAction.None)
+            : new(headline, NextAction.Recover, "Get the rows back", export);
+        return status with { Detail = failure?.Summary, IsContained = true };
+    }
+}
+
+/// <summary>The kinds of actions that a page offers as a button.</summary>
+internal enum NextAction
+{
+    None,
+    Plan,
+    Choose,
+    Veto,
+    Recover,
+}

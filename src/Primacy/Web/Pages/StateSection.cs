@@ -1,0 +1,39 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Monitoring;
+using Primacy.Repair;
+
+namespace Primacy.Web.Pages;
+
+/// <summary>The state of a cluster with the next action, on its page and on the overview.</summary>
+/// <param name="Split">The split that the state is about; null if there is none.</param>
+/// <param name="Run">The repair of that split; null if there is none.</param>
+internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Status, Incident? Split, RepairRun? Run)
+{
+    public IReadOnlyList<ForkBranch> Branches { get; } = ForkBranch.Of(Snapshot);
+
+    /// <summary>The plan of a current split; null on the overview, whose button leads to the cluster's page.</summary>
+    public PlanSection? Plan { get; init; }
+
+    public Verdict Verdict => Snapshot.Assessment.Headline;
+
+    /// <summary>The incident of the verdict; null if there is none.</summary>
+    public Incident? Incident => Snapshot.Incidents.FirstOrDefault(one => one.Code == Verdict.Code);
+
+    /// <summary>The stages of a repair, each with its state: done, begun, failed or waiting.</summary>
+    public IEnumerable<(string Name, RepairStepState State)> Stages =>
+        [
+            ("detected", RepairStepState.Done),
+            (
+                "fenced",
+                Status.IsContained ? RepairStepState.Done
+                : StateOf("fence") is var fence and not RepairStepState.Done ? fence
+                : default
+            ),
+            ("data saved", StateOf("complete-branch")),
+            ("rejoined", Run?.State is RepairRunState.Verified ? RepairStepState.Done : StateOf("rejoin")),
+            ("verified", StateOf("verify")),
+        ];
+
+    RepairStepState StateOf(string step) => Run?.Steps.FirstOrDefault(one => one.Slug == step)?.State ?? default;
+}
