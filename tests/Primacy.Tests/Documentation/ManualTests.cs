@@ -50,12 +50,12 @@ public sealed partial class ManualTests
     [InlineData("verdicts/multiple-primaries", "/docs/paged#multiple-primaries")]
     [InlineData("verdicts/blind.md", "/docs/paged#blind")]
     [InlineData("verdicts", "/docs/paged")]
-    [InlineData("receivers", "/docs/notifications")]
-    [InlineData("branches.md", "/docs/repair#the-kept-branch")]
-    [InlineData("fences", "/docs/repair#how-a-primary-is-stopped")]
-    [InlineData("metrics", "/docs/prometheus#metrics")]
-    [InlineData("migration", "/docs/prometheus#moving-from-postgres_exporter")]
-    [InlineData("postgres-exporter", "/docs/prometheus#collectors")]
+    [InlineData("receivers", "/docs/reference-receivers")]
+    [InlineData("branches.md", "/docs/design/rows#the-kept-branch")]
+    [InlineData("fences", "/docs/design/fences#how-a-primary-is-stopped")]
+    [InlineData("metrics", "/docs/reference-metrics")]
+    [InlineData("migration", "/docs/exporter")]
+    [InlineData("postgres-exporter", "/docs/reference-metrics#collectors")]
     public void FindMoved_PageOfEarlierVersion_ReturnsItsSection(string address, string expected)
     {
         var moved = Manual.FindMoved(address);
@@ -79,11 +79,13 @@ public sealed partial class ManualTests
     }
 
     /// <summary>Alert names are the only code words that start with a capital letter followed by lower case.</summary>
-    [Fact]
-    public void AlertNames_InPrometheusPage_Exist() =>
+    [Theory]
+    [InlineData("prometheus")]
+    [InlineData("exporter")]
+    public void AlertNames_InPage_Exist(string page) =>
         Assert.Subset(
             AlertRulesFile.Read().Alerts.Select(alert => alert.Name).ToHashSet(),
-            Alert().Matches(ManualText.Pages["prometheus"]).Select(name => name.Groups[1].Value).ToHashSet()
+            Alert().Matches(ManualText.Pages[page]).Select(name => name.Groups[1].Value).ToHashSet()
         );
 
     static bool IsServed(string address, string file)

@@ -41,13 +41,13 @@ internal static partial class Manual
     /// <summary>Pages of earlier versions. Links to them are in alerts, tickets and chats.</summary>
     static readonly FrozenDictionary<string, string> s_moved = new Dictionary<string, string>
     {
-        ["branches"] = "repair#the-kept-branch",
+        ["branches"] = "design/rows#the-kept-branch",
         ["configuration"] = "reference",
-        ["fences"] = "repair#how-a-primary-is-stopped",
-        ["metrics"] = "prometheus#metrics",
-        ["migration"] = "prometheus#moving-from-postgres_exporter",
-        ["postgres-exporter"] = "prometheus#collectors",
-        ["receivers"] = "notifications",
+        ["fences"] = "design/fences#how-a-primary-is-stopped",
+        ["metrics"] = "reference-metrics",
+        ["migration"] = "exporter",
+        ["postgres-exporter"] = "reference-metrics#collectors",
+        ["receivers"] = "reference-receivers",
         ["verdicts"] = "paged",
     }.ToFrozenDictionary();
 

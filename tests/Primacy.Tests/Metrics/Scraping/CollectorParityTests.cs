@@ -73,13 +73,14 @@ public sealed class CollectorParityTests
     [Fact]
     public void Documentation_lists_every_collector_and_every_difference()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "prometheus.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "reference-metrics.md"));
+        var differences = File.ReadAllText(Path.Combine(Repository.Root, "docs", "design", "exporter.md"));
         Repository.AssertNone([
             .. BuiltInCollectors
                 .All.Where(one => !page.Contains($"| `{one.Name}` | {DefaultOf(one)} |"))
                 .Select(one => $"the collector {one.Name} or its default is missing"),
             .. KnownDifference
-                .All.Where(one => !page.Contains($"`{one.Name}`"))
+                .All.Where(one => !differences.Contains($"`{one.Name}`"))
                 .Select(one => $"the difference {one.Name} is missing"),
         ]);
 
