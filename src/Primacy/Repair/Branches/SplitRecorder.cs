@@ -99,8 +99,8 @@ internal sealed partial class SplitRecorder(
         var (state, why) = ("incomplete", "The recording ended before the server shut down.");
         try
         {
-            await RecordWithRetriesAsync(target, recording, stop);
-            (state, why) = ("complete", BranchManifest.CompleteReason);
+            if (await RecordWithRetriesAsync(target, recording, stop))
+                (state, why) = ("complete", BranchManifest.CompleteReason);
         }
         catch (Exception) when (stop.IsCancellationRequested) { }
         // Whatever has failed, monitoring continues.
@@ -114,21 +114,27 @@ internal sealed partial class SplitRecorder(
             recordedRows.Add(directory);
     }
 
-    async Task RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
+    /// <summary>Returns true at the server's shutdown, and false if it was restarted before that was seen.</summary>
+    async Task<bool> RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
     {
-        for (var isLogged = false; ; await Task.Delay(RetryInterval, time, stop))
+        for (long? failedAt = null; ; await Task.Delay(PollInterval, time, stop))
         {
+            var view = feed.Newest.GetValueOrDefault(target.Cluster)?.View;
+            if (view?[target.Instance]?.State is { } state && state.StartedAt != target.StartedAt)
+                return false;
+            if (failedAt is not null && time.GetElapsedTime(failedAt.Value) < RetryInterval)
+                continue;
             // A server that does not answer its probe gets no further connection.
             if (
-                feed.Newest.GetValueOrDefault(target.Cluster) is not { } snapshot
-                || !FindPrimaries(snapshot.View).Contains(target)
+                view is null
+                || !FindPrimaries(view).Contains(target)
                 || lookup.FindConnection(target) is not { } settings
             )
                 continue;
             try
             {
                 await recording.RecordAsync(settings, stop);
-                return;
+                return true;
             }
             catch (Exception fault)
                 when ((fault is BranchStorageException && recording.AwaitedBytes > 0)
@@ -136,9 +142,9 @@ internal sealed partial class SplitRecorder(
                 )
             {
                 stop.ThrowIfCancellationRequested();
-                if (!isLogged)
+                if (failedAt is null)
                     LogInterrupted(target.Cluster, target.Instance, ConnectionErrors.Describe(fault));
-                isLogged = true;
+                failedAt = time.GetTimestamp();
             }
         }
     }

@@ -82,6 +82,21 @@ public sealed class SplitRecorderTests : IDisposable
     }
 
     [Fact]
+    public async Task Split_PrimaryCrashesAndReturns_RowsOfItsRecordingAreSavedDuringTheSplit()
+    {
+        await using var servers = await SplitAsync();
+        await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
+        await WaitUntilRecordedAsync(2, await WriteSegmentsAsync(servers, 2, 1));
+        var file = Path.Combine(Find("node-2-*")!, "rows", "postgres", "public.t.node-2.jsonl");
+
+        await servers.Lab.KillAsync(2, Cancellation);
+        await servers.Lab.StartAsync(2, Cancellation);
+
+        await LabPolling.UntilAsync(() => Task.FromResult(File.Exists(file)));
+        Assert.Contains("200", await File.ReadAllTextAsync(file, Cancellation), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Split_OneSideExceedsItsShare_OtherSideIsStillRecorded()
     {
         await using var servers = await SplitAsync();
