@@ -182,13 +182,15 @@ internal enum HaManagers
 /// <param name="IsDiskFull">True if their writes are aborted and the server has no space for a file.</param>
 /// <param name="WrappedDatabase">A database whose age makes the server refuse new transaction or multixact IDs.</param>
 /// <param name="ReadOnlyDatabases">The databases of applications, if ALTER DATABASE has made all read-only.</param>
+/// <param name="ClientAddresses">Up to three addresses of clients, as a list for people; null without any.</param>
 internal sealed record ConnectionUsage(
     int Free,
     int WaitingForStandbys = 0,
     double LongestWaitSeconds = 0,
     bool IsDiskFull = false,
     string? WrappedDatabase = null,
-    string? ReadOnlyDatabases = null
+    string? ReadOnlyDatabases = null,
+    string? ClientAddresses = null
 );
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>

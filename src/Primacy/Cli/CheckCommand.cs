@@ -31,7 +31,7 @@ internal static class CheckCommand
             Check a cluster.
         primacy check postgresql://primacy@db1:5432,db2:5433/ --output json
             Print the result as JSON.
-        primacy check --config /etc/primacy.yaml --cluster orders
+        primacy check --config /etc/primacy/primacy.yaml --cluster orders
             Check one cluster of a configuration file; without --cluster, check all of them.
         """
     );

@@ -99,11 +99,14 @@ internal sealed class ConsoleOutput(TextWriter output)
 
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
 
-    /// <summary>Writes a line whose first word is coloured by severity.</summary>
-    public void Headline(string word, string rest) =>
-        output.WriteLine(
-            Render(new Text(word, new Style(ColourOf(word), decoration: Decoration.Bold))) + Safe(rest, LineMax)
-        );
+    /// <summary>
+    /// Writes a line whose first word is coloured by severity. Only a terminal wraps it: Nagios reads a single line.
+    /// </summary>
+    public void Headline(string word, string rest)
+    {
+        var text = new Paragraph(word, new Style(ColourOf(word), decoration: Decoration.Bold));
+        output.WriteLine(_isTerminal ? Render(text.Append(Safe(rest, LineMax))) : word + Safe(rest, LineMax));
+    }
 
     /// <summary>Colours a text by the severity that a word stands for.</summary>
     public string Colored(string text, string word) =>

@@ -59,7 +59,7 @@ internal static class DivergenceCommand
         """
         primacy divergence orders
             Show per table how many rows each side has inserted, updated and deleted since the fork.
-        primacy divergence orders --config /etc/primacy.yaml --output json
+        primacy divergence orders --config /etc/primacy/primacy.yaml --output json
             Read the servers directly, and print the result as JSON.
         primacy divergence 'host=db1,db2,db3 user=primacy' --export orders-split
             Write the changed rows as JSON lines, and a script for each database and side that merges them.

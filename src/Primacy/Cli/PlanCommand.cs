@@ -21,7 +21,7 @@ internal static class PlanCommand
 
     static readonly Option<string?> Keep = new("--keep")
     {
-        Description = "Keep this primary if the evidence is undecidable. Writes of the other primaries are lost.",
+        Description = "Keep this primary, also against the recommendation. Writes of the other primaries are lost.",
         HelpName = "NAME",
     };
 

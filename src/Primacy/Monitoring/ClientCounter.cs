@@ -20,7 +20,10 @@ internal sealed class ClientCounter(TimeProvider time)
         var longest = _waiting.Count == 0 ? TimeSpan.Zero : time.GetElapsedTime(_waiting.Values.Min(), now);
         return new(
             row.GetInt32(0),
-            new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds),
+            new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds)
+            {
+                ClientAddresses = ReadAddresses(row),
+            },
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
             ReadManagers(row),
             ReadReplayWait(row.Text(7))
@@ -47,6 +50,11 @@ internal sealed class ClientCounter(TimeProvider time)
         HaManagers Loaded(string library, HaManagers manager) =>
             libraries.Contains(library, StringComparison.Ordinal) ? manager : HaManagers.None;
     }
+
+    static string? ReadAddresses(ResultRow row) =>
+        row.Text(8)?.Split(' ') is { } addresses
+            ? string.Join(", ", addresses.Select((address, index) => index < 3 ? address : "…"))
+            : null;
 
     static string[] ReadSessions(ResultRow row, int column) => row.Text(column)?.Split(' ') ?? [];
 }

@@ -126,13 +126,11 @@ internal static class ProbeQuery
 
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
-    /// session and all of Primacy, the signs of HA managers, and the wait of replay. It costs a server 6 µs per
-    /// session. Managers and the caller of pg_promote are not clients.
+    /// session and all of Primacy, the signs of HA managers, the wait of replay, and some addresses of clients. It
+    /// costs a server 6 µs per session. Managers and the caller of pg_promote are not clients.
     /// </summary>
     public const string Clients = $"""
-        SELECT count(*) FILTER (WHERE is_client AND application_name <> current_setting('application_name')
-                                  AND wait_event IS DISTINCT FROM 'Promote'
-                                      AND NOT {DatabaseQueries.IsManagerSession})::int4,
+        SELECT count(*) FILTER (WHERE is_application)::int4,
                (current_setting('max_connections')::int4 - current_setting('superuser_reserved_connections')::int4
                    - COALESCE(current_setting('reserved_connections', true)::int4, 0)
                    - count(*) FILTER (WHERE is_client))::int4,
@@ -142,8 +140,13 @@ internal static class ProbeQuery
                count(*) FILTER (WHERE application_name LIKE 'Patroni%') > 0,
                CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
                     THEN current_setting('shared_preload_libraries') END,
-               max(wait_event_type || ' ' || wait_event) FILTER (WHERE NOT is_client)
-          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id, backend_type <> 'startup' AS is_client
+               max(wait_event_type || ' ' || wait_event) FILTER (WHERE NOT is_client),
+               array_to_string((array_agg(DISTINCT host(client_addr))
+                                    FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' ')
+          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id, backend_type <> 'startup' AS is_client,
+                       backend_type <> 'startup' AND application_name <> current_setting('application_name')
+                           AND wait_event IS DISTINCT FROM 'Promote'
+                           AND NOT {DatabaseQueries.IsManagerSession} AS is_application
                   FROM pg_stat_activity) AS session
          WHERE backend_type IN ('client backend', 'startup')
         """;

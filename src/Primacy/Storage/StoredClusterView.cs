@@ -151,7 +151,8 @@ internal sealed record StoredConnectionUsage(
     [property: JsonPropertyName("longest_seconds")] double LongestWaitSeconds,
     [property: JsonPropertyName("disk_full")] bool IsDiskFull = false,
     [property: JsonPropertyName("wrapped")] string? WrappedDatabase = null,
-    [property: JsonPropertyName("read_only")] string? ReadOnlyDatabases = null
+    [property: JsonPropertyName("read_only")] string? ReadOnlyDatabases = null,
+    string? ClientAddresses = null
 );
 
 /// <summary>Stored form of a standby in its upstream's pg_stat_replication.</summary>

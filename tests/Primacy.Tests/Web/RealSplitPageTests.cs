@@ -1,5 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Playwright;
+using Npgsql;
+using Primacy.Lab;
 using Primacy.Tests.Hosting;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
@@ -52,6 +54,12 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
         );
 
         await ShowsTheSplitAsync(cluster);
+        await using (var client = new NpgsqlConnection(fixture.Lab.ConnectionString(2, LabCluster.SuperuserRole)))
+        {
+            await client.OpenAsync(Cancellation);
+            await Expect(cluster.Locator(".sides-now tbody tr").Last.Locator(".addresses"))
+                .ToHaveTextAsync("127.0.0.1");
+        }
         await LooksGoodAsync(watcher.Address!);
         await cluster.ReloadAsync();
         await ShowsTheSplitAsync(cluster);

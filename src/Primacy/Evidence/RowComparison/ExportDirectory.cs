@@ -53,7 +53,7 @@ internal sealed class ExportDirectory
     }
 
     /// <summary>Lists what an export lacks, if anything.</summary>
-    public void WriteGaps(DataDivergence result)
+    void WriteGaps(DataDivergence result)
     {
         using var file = new ExportFile(this, "not-covered", "txt");
         foreach (var gap in result.Gaps)

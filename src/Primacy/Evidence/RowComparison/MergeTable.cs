@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Primacy.Postgres;
 using Primacy.RowComparison;
@@ -10,6 +11,8 @@ namespace Primacy.Evidence.RowComparison;
 internal sealed class MergeTable : IDisposable
 {
     const string UnknownAtFork = ", or its value at the fork is unknown";
+
+    static readonly JsonSerializerOptions ForkOptions = new() { Encoder = RowJson.Options.Encoder };
 
     readonly MergeScript _script;
     readonly ExportedTable _from;
@@ -138,7 +141,7 @@ internal sealed class MergeTable : IDisposable
         var fork = sums is null
             ? null
             : new JsonObject(sums.Select(sum => KeyValuePair.Create(sum.Column, (JsonNode?)sum.Value))).ToJsonString(
-                new() { Encoder = RowJson.Options.Encoder }
+                ForkOptions
             );
         var start = _script.NumberRow(history);
         Write($"{start}\to\t{{{numbers}}}\t\\N", old, isNew: false, changed);

@@ -135,7 +135,7 @@ internal sealed partial class RecordedRowExport(
     [LoggerMessage(
         Level = LogLevel.Warning,
         Message = "The rows in the WAL of {Directory} were not exported, and "
-            + "need a backup to be read ('Read the rows' in the manual): {Reason}"
+            + "need a backup to be read (docs/design/rows.md): {Reason}"
     )]
     partial void LogFailed(string directory, string reason);
 }

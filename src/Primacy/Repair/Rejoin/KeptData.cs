@@ -72,7 +72,7 @@ internal sealed class KeptData(LocalServer local, RejoinWorkspace work, Action<s
         else if (Directory.Exists(work.Old))
             report(
                 $"Kept: the WAL since the last common checkpoint, overwritten blocks and unlogged tables, in {work.Root}. "
-                    + "To read rows from that WAL, replay old/pg_wal on a backup: see 'Read the rows' in the manual."
+                    + "To read rows from that WAL, replay old/pg_wal on a backup: see docs/design/rows.md."
             );
         var linked = DirectoryCopy
             .LinkedDirectories(Copy)

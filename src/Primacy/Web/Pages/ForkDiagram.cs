@@ -134,6 +134,8 @@ internal sealed record ForkBranch
 
     public IReadOnlyList<InstanceId> Followers { get; init; } = [];
 
+    public string? ClientAddresses { get; init; }
+
     /// <summary>keep or goes; plain if undecided.</summary>
     public required string Tone { get; init; }
 
@@ -175,6 +177,7 @@ internal sealed record ForkBranch
                 Followers = snapshot.View[side.Instance] is { } primary
                     ? [.. snapshot.View.FollowersOf(primary).Select(m => m.Id)]
                     : [],
+                ClientAddresses = snapshot.View[side.Instance]?.State?.Usage?.ClientAddresses,
                 Tone = headline.Recommendation switch
                 {
                     PrimaryRecommendation.Keep keep when keep.Instance == side.Instance => "keep",
