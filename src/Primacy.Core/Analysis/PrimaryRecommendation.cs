@@ -264,7 +264,7 @@ internal static class PrimarySelection
     {
         if (candidates.FirstOrDefault(c => HasMajority(view, c, votes)) is not { } keep)
             return null;
-        var support = $"{CountVotes(keep, votes)} of {view.Members.Count} declared members support it";
+        var support = $"{CountVotes(keep, votes)} of {view.Members.Count} members are on its side";
         var isCounted = divergences.All(d => d.IsCounted);
         if (!isCounted && FindUsedRival(candidates, keep) is { } other)
             return ClientsElsewhere(
@@ -274,7 +274,7 @@ internal static class PrimarySelection
         return new PrimaryRecommendation.Keep(
             keep.Id,
             divergences.Any(HasTransactionsOnBothSides)
-                ? $"{support}, but clients have committed on both sides, so an operator may choose otherwise"
+                ? $"{support}, but clients have committed on both sides"
                 : support
         )
         {

@@ -17,16 +17,12 @@ internal readonly record struct RowPosition(ulong Value)
     public ushort Offset => (ushort)Value;
 
     /// <summary>Parses a ctid.</summary>
-    public static RowPosition Parse(string text)
+    public static RowPosition Parse(ReadOnlySpan<byte> text)
     {
-        var comma = text.IndexOf(',', StringComparison.Ordinal);
+        var comma = text.IndexOf((byte)',');
         return new RowPosition(
-            uint.Parse(text.AsSpan(1, comma - 1), NumberStyles.None, CultureInfo.InvariantCulture),
-            ushort.Parse(
-                text.AsSpan(comma + 1, text.Length - comma - 2),
-                NumberStyles.None,
-                CultureInfo.InvariantCulture
-            )
+            uint.Parse(text[1..comma], NumberStyles.None, CultureInfo.InvariantCulture),
+            ushort.Parse(text[(comma + 1)..^1], NumberStyles.None, CultureInfo.InvariantCulture)
         );
     }
 

@@ -223,11 +223,7 @@ internal static class DivergenceCommand
             var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             error.WriteLine($"primacy: the {rows} are in {Path.GetFullPath(path)}");
-            if (Directory.EnumerateFiles(path, "merge.*.sql", SearchOption.AllDirectories).Any())
-                error.WriteLine(
-                    "primacy: to rehearse a merge, run on the kept primary: "
-                        + $"psql -d DATABASE -v dry_run=1 -f {Path.Join(path, "DATABASE", "merge.LOSER.sql")}"
-                );
+            ExportDownload.PointToMerge(error, path);
             return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -42,6 +42,8 @@ internal static class ExportDownload
                     .DefaultIfEmpty($"no rows or WAL of {cluster} are saved")
             )
                 arguments.InvocationConfiguration.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(line)}");
+            if (fetched.Length > 0)
+                PointToMerge(arguments.InvocationConfiguration.Error, target);
             return fetched;
         }
         finally
@@ -72,5 +74,16 @@ internal static class ExportDownload
                     .Order(StringComparer.Ordinal),
             ];
         }
+    }
+
+    /// <summary>Prints how to rehearse the newest merge scripts below a directory, if there are any.</summary>
+    public static void PointToMerge(TextWriter error, string directory)
+    {
+        var scripts = new DirectoryInfo(directory).EnumerateFiles("merge.*.sql", SearchOption.AllDirectories);
+        if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is { } export)
+            error.WriteLine(
+                "primacy: to rehearse a merge, run on the kept primary: psql -d DATABASE -v dry_run=1 -f "
+                    + ConsoleOutput.Sanitize(Path.Join(export.FullName, "DATABASE", "merge.LOSER.sql"))
+            );
     }
 }

@@ -82,10 +82,15 @@ internal sealed partial class ClusterWatcher(
         }
     }
 
-    /// <summary>Automation reports its decision within seconds, and that notification has the findings, too.</summary>
+    /// <summary>
+    /// A recommendation, or the decision of automation, follows within seconds, and its notification has the findings.
+    /// </summary>
     IncidentEvent WithDelay(IncidentEvent change) =>
         change is { Kind: IncidentEventKind.Changed, Incident.IsFiringSplit: true }
-        && cluster is { Repair: >= RepairMode.Fence, RepairOptions.IsShadow: false }
+        && (
+            change.Incident.Verdict.Recommendation is { IsPending: true }
+            || cluster is { Repair: >= RepairMode.Fence, RepairOptions.IsShadow: false }
+        )
             ? change with
             {
                 Delay = TimeSpan.FromSeconds(10),

@@ -30,20 +30,29 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                     AND held_by IS NOT NULL
                 """
             );
-            // A delayed notification is replaced by one that has the same findings, or newer ones.
-            if (incidentEvent.Delay == TimeSpan.Zero)
-                connection.Execute(
-                    $"""
-                    DELETE FROM delivery
-                    WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
-                        AND attempts = 0 AND held_by IS NULL AND next_attempt > max(created_at, {now})
-                        AND (SELECT at FROM event WHERE id = delivery.event) <= {incidentEvent.Incident.LastSeen}
-                    """
-                );
+            // A delayed notification is replaced by one that has the same findings or newer ones, and delays no other.
+            var due = now + incidentEvent.Delay;
+            var replaced = connection.Execute(
+                $"""
+                UPDATE delivery SET event = {eventId}, created_at = {now}
+                WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
+                    AND attempts = 0 AND held_by IS NULL AND next_attempt > max(created_at, {now})
+                    AND (SELECT at FROM event WHERE id = delivery.event) <= {incidentEvent.Incident.LastSeen}
+                """
+            );
+            connection.Execute(
+                $"""
+                UPDATE delivery SET next_attempt = min(next_attempt, {due})
+                WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
+                    AND attempts = 0
+                """
+            );
+            if (replaced > 0)
+                continue;
             connection.Execute(
                 $"""
                 INSERT INTO delivery (event, incident, receiver, created_at, next_attempt)
-                VALUES ({eventId}, {incidentEvent.Incident.Key}, {receiver}, {now}, {now + incidentEvent.Delay})
+                VALUES ({eventId}, {incidentEvent.Incident.Key}, {receiver}, {now}, {due})
                 """
             );
         }

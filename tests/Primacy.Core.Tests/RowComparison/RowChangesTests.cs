@@ -157,7 +157,10 @@ public sealed class RowChangesTests
     public void Position_is_written_as_a_ctid()
     {
         var position = new RowPosition(uint.MaxValue, 65000);
-        Assert.Equal(("(4294967295,65000)", position), (position.ToString(), RowPosition.Parse(position.ToString())));
+        Assert.Equal(
+            ("(4294967295,65000)", position),
+            (position.ToString(), RowPosition.Parse("(4294967295,65000)"u8))
+        );
     }
 
     static RowPosition At(int place) => new((uint)place / 20, (ushort)(place % 20 + 1));

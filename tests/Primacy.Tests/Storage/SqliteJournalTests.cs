@@ -65,6 +65,44 @@ public sealed class SqliteJournalTests : JournalContract
         Assert.Equal([open], journal.Incidents(includeResolved: true, limit: 1));
     }
 
+    [Theory]
+    [InlineData(2, 10, new[] { 3 }, 11)]
+    [InlineData(2, 0, new[] { 3 }, 3)]
+    [InlineData(0, 0, new[] { 1, 3 }, 3)]
+    public void Delivery_Delayed_IsReplacedByNewerFindingsAndDelaysNoOther(int seen, int delay, int[] sent, int due)
+    {
+        var journal = Reopened();
+        journal.Routing = TestRouting.All("https://hook");
+        var incident = TestIncidents.Firing("c");
+        journal.Append("c", LastKnownCluster.Empty, [incident], [TestIncidents.FiredEvent(incident)]);
+        journal.Deliveries.MarkDelivered(journal.Deliveries.NextPerIncident("https://hook", 9)[0].Id);
+
+        Change(at: 1, seenAt: 1, delayedBy: 10);
+        Change(at: 3, seen, delay);
+
+        foreach (var second in sent)
+        {
+            var next = Assert.Single(journal.Deliveries.NextPerIncident("https://hook", 9));
+            Assert.Equal((At(second), At(due)), (next.Event.At, next.NextAttempt));
+            journal.Deliveries.MarkDelivered(next.Id);
+        }
+        Assert.Empty(journal.Deliveries.NextPerIncident("https://hook", 9));
+
+        static DateTimeOffset At(int second) => TestIncidents.Start.AddSeconds(second);
+
+        void Change(int at, int seenAt, int delayedBy)
+        {
+            _time.SetUtcNow(At(at));
+            var change = new IncidentEvent(IncidentEventKind.Changed, At(at), incident with { LastSeen = At(seenAt) });
+            journal.Append(
+                "c",
+                LastKnownCluster.Empty,
+                [incident],
+                [change with { Delay = TimeSpan.FromSeconds(delayedBy) }]
+            );
+        }
+    }
+
     [Fact]
     public void Old_history_is_deleted_except_open_incidents_and_pending_deliveries()
     {

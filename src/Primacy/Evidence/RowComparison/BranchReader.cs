@@ -63,7 +63,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     public async Task ReadToAsync(DatabaseSession session, CancellationToken cancellation)
     {
         Changes.RestrictTo(session.Oid, session.Snapshot);
-        server.ExtendTo(session.SnapshotLsn);
+        server.ExtendTo(await session.WaitForFlushAsync(cancellation));
         await ReadOnAsync(isLast: true, cancellation);
     }
 

@@ -113,17 +113,19 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// <summary>The connection, or its loan if it is a reserved one.</summary>
     readonly IAsyncDisposable _owner;
 
-    DatabaseSession(PostgresConnection connection, IAsyncDisposable owner, uint oid, string name) =>
-        (_connection, _owner, Oid, Name) = (connection, owner, oid, name);
+    readonly TimeProvider _time;
+
+    /// <summary>The end of the WAL that contains everything in the snapshot.</summary>
+    Lsn _snapshotLsn;
+
+    DatabaseSession(PostgresConnection connection, IAsyncDisposable owner, TimeProvider time, uint oid, string name) =>
+        (_connection, _owner, _time, Oid, Name) = (connection, owner, time, oid, name);
 
     public uint Oid { get; }
 
     public string Name { get; }
 
     public TransactionSnapshot Snapshot { get; private set; } = null!;
-
-    /// <summary>The end of the WAL that contains everything in the snapshot.</summary>
-    public Lsn SnapshotLsn { get; private set; }
 
     public static async Task<DatabaseSession> OpenAsync(
         ConnectionSettings settings,
@@ -139,14 +141,14 @@ internal sealed class DatabaseSession : IAsyncDisposable
         var loan = reserved is null ? null : await reserved.BorrowAsync(settings, cancellation);
         var connection = loan?.Connection ?? await PostgresConnection.OpenAsync(settings, timeout, cancellation);
         connection.MessageBytesMax = RowBytesMax;
-        var session = new DatabaseSession(connection, (IAsyncDisposable?)loan ?? connection, oid, name);
+        var session = new DatabaseSession(connection, (IAsyncDisposable?)loan ?? connection, time, oid, name);
         try
         {
             await connection.QueryAsync(Begin);
             var row = await connection.QueryRowAsync(SnapshotSql);
             session.Snapshot =
                 TransactionSnapshot.Parse(row[0] ?? "") ?? throw new InvalidDataException($"its snapshot is {row[0]}");
-            session.SnapshotLsn = await session.WaitForFlushAsync(Lsn.Parse(row[1]), time, cancellation);
+            session._snapshotLsn = Lsn.Parse(row[1]);
             return session;
         }
         catch
@@ -257,17 +259,19 @@ internal sealed class DatabaseSession : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _owner.DisposeAsync();
 
-    /// <summary>Returns the position, or the end of flushed WAL if only unfinished transactions are missing.</summary>
-    async Task<Lsn> WaitForFlushAsync(Lsn position, TimeProvider time, CancellationToken cancellation)
+    /// <summary>
+    /// Returns the end of the WAL of the snapshot, or of flushed WAL if only unfinished transactions are missing.
+    /// </summary>
+    public async Task<Lsn> WaitForFlushAsync(CancellationToken cancellation)
     {
         for (var attempt = 1; ; attempt++)
         {
             var flushed = Lsn.Parse((await _connection.QueryRowAsync(FlushedSql))[0]);
-            if (flushed >= position)
-                return position;
+            if (flushed >= _snapshotLsn)
+                return _snapshotLsn;
             if (attempt == FlushAttemptsMax)
                 return flushed;
-            await Task.Delay(FlushInterval, time, cancellation);
+            await Task.Delay(FlushInterval, _time, cancellation);
         }
     }
 }

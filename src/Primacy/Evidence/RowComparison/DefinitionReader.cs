@@ -148,7 +148,7 @@ internal sealed class DefinitionReader(
         if (wanted.Length == 0)
             return rows;
         await foreach (var row in session.ReadAsync($"{catalog.Sql} WHERE c.ctid = ANY ({SqlText.TidArray(wanted)})"))
-            rows[RowPosition.Parse(row.GetString(0))] = new CatalogRow(
+            rows[RowPosition.Parse(row.Bytes(0))] = new CatalogRow(
                 (uint)row.GetInt64(1),
                 (uint)row.GetInt64(2),
                 row.Text(3),

@@ -76,11 +76,8 @@ internal sealed class ExportDirectory
         };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = OwnerOnly;
-        return new StreamWriter(
-            System.IO.Path.Combine(Path, $"{Escape(name)}.{extension}"),
-            new UTF8Encoding(encoderShouldEmitUTF8Identifier: false),
-            options
-        );
+        var file = new FileStream(System.IO.Path.Combine(Path, $"{Escape(name)}.{extension}"), options);
+        return new StreamWriter(file, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false), 8 << 10);
     }
 
     static void EnsureIsNew(string path)

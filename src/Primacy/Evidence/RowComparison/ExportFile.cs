@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using System.Text.Json;
 
 namespace Primacy.Evidence.RowComparison;
@@ -12,6 +13,8 @@ internal sealed class ExportFile(ExportDirectory directory, string name, string 
 
     /// <summary>Writes a line. The first one creates the file.</summary>
     public void WriteLine(string line) => Write(line, static (writer, text) => writer.WriteLine(text));
+
+    public void WriteLine(StringBuilder line) => Write(line, static (writer, text) => writer.WriteLine(text));
 
     /// <summary>Writes an object on one line, in a file that has no other lines.</summary>
     public void WriteLine(Action<Utf8JsonWriter> properties)

@@ -111,7 +111,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         if (changes.Rows is not { } rows)
         {
             await foreach (var row in session.ReadAsync(sql))
-                yield return (row.GetString(1), new ChangedRow(RowPosition.Parse(row.GetString(0)), null));
+                yield return (row.GetString(1), new ChangedRow(RowPosition.Parse(row.Bytes(0)), null));
             yield break;
         }
         foreach (var some in rows.Present.Chunk(RowsPerQuery))
@@ -121,7 +121,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
                 rowsByPosition[row.At] = row;
             var positions = SqlText.TidArray(some.Select(row => row.At));
             await foreach (var row in session.ReadAsync($"{sql} AND ctid = ANY ({positions})"))
-                yield return (row.GetString(1), rowsByPosition[RowPosition.Parse(row.GetString(0))]);
+                yield return (row.GetString(1), rowsByPosition[RowPosition.Parse(row.Bytes(0))]);
         }
     }
 }

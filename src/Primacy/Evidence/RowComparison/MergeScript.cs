@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
@@ -35,8 +36,7 @@ internal sealed class MergeScript(
     public string NameTable() => string.Create(CultureInfo.InvariantCulture, $"merge_rows_{++_tables}");
 
     /// <summary>Returns the first fields of a new change: its number and its group.</summary>
-    public string NumberRow(RowHistory row) =>
-        string.Create(CultureInfo.InvariantCulture, $"{++_rows}\t{from.Log.FindGroup(row.Transaction)}");
+    public (int Number, int Group) NumberRow(RowHistory row) => (++_rows, from.Log.FindGroup(row.Transaction));
 
     public void Hold(RowHistory row, string reason) => _held.TryAdd(from.Log.FindGroup(row.Transaction), reason);
 
@@ -56,6 +56,9 @@ internal sealed class MergeScript(
             Start();
         _file.WriteLine(line);
     }
+
+    /// <summary>Writes a line of the data of a COPY that has begun.</summary>
+    public void WriteData(StringBuilder line) => _file.WriteLine(line);
 
     /// <summary>Writes the end, unless the side has changed no rows.</summary>
     /// <param name="database">The relations of this side.</param>

@@ -52,13 +52,13 @@ internal sealed class MergeTable : IDisposable
     public void Insert(RowHistory? history, string?[] row)
     {
         if (Require(history) is { } known)
-            Write($"{_script.NumberRow(known)}\ti\t\\N\t\\N", row, isNew: true);
+            Write(_script.NumberRow(known), "i\t\\N\t\\N", row, isNew: true);
     }
 
     public void Delete(RowHistory? history, string?[] old)
     {
         if (Require(history) is { } known)
-            Write($"{_script.NumberRow(known)}\td\t\\N\t\\N", old, isNew: false);
+            Write(_script.NumberRow(known), "d\t\\N\t\\N", old, isNew: false);
     }
 
     public void Update(RowHistory? history, string?[] old, string?[] row)
@@ -79,7 +79,7 @@ internal sealed class MergeTable : IDisposable
         if (own.Values is null)
         {
             var numbers = _from.Rows!.Columns.Select(one => one.IsNumber ? fork.GetValueOrDefault(one.Name) : null);
-            Write($"{_script.NumberRow(history)}\tx\t\\N\t\\N", [.. numbers], isNew: true);
+            Write(_script.NumberRow(history), "x\t\\N\t\\N", [.. numbers], isNew: true);
         }
         if (own.Values is { } && other.Values is { })
             MergeColumns(history, own, other, fork);
@@ -144,19 +144,19 @@ internal sealed class MergeTable : IDisposable
                 ForkOptions
             );
         var start = _script.NumberRow(history);
-        Write($"{start}\to\t{{{numbers}}}\t\\N", old, isNew: false, changed);
-        Write($"{start}\tu\t{{{numbers}}}\t{SqlText.CopyValue(fork)}", row, isNew: true, changed);
+        Write(start, $"o\t{{{numbers}}}\t\\N", old, isNew: false, changed);
+        Write(start, $"u\t{{{numbers}}}\t{SqlText.CopyValue(fork)}", row, isNew: true, changed);
     }
 
-    void Write(string start, string?[] row, bool isNew, List<int>? changed = null)
+    void Write((int Number, int Group) start, string change, string?[] row, bool isNew, List<int>? changed = null)
     {
-        _line.Clear().Append(start);
+        _line.Clear().Append(start.Number).Append('\t').Append(start.Group).Append('\t').Append(change);
         for (var i = 0; i < _columns.Length; i++)
         {
             var at = isNew ? _columns[i].New : _columns[i].Old;
             var isNeeded = at >= 0 && (changed is null || changed.Contains(i) || (_isMatched[i] && !isNew));
             _line.Append('\t').Append(SqlText.CopyValue(isNeeded ? row[at] : null));
         }
-        _script.WriteLine(_line.ToString());
+        _script.WriteData(_line);
     }
 }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Primacy.RowComparison;
@@ -8,7 +9,14 @@ namespace Primacy.Evidence.RowComparison;
 /// <summary>Writes rows as JSON. Numbers and booleans are JSON values, all others PostgreSQL's text.</summary>
 internal static class RowJson
 {
-    public static JsonWriterOptions Options { get; } = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    public static JsonWriterOptions Options { get; } =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
+
+    /// <summary>The last time of a commit; neighbouring rows mostly have the same.</summary>
+    [ThreadStatic]
+    static (long At, JsonEncodedText Text)? s_committed;
+
+    public static JsonEncodedText Encode(string text) => JsonEncodedText.Encode(text, Options.Encoder);
 
     /// <summary>Returns the properties of a line of the changes of one side.</summary>
     public static Action<Utf8JsonWriter> Change(
@@ -19,7 +27,7 @@ internal static class RowJson
     ) =>
         json =>
         {
-            json.WriteString("change", change);
+            json.WriteString("change"u8, change);
             if (old.Values is { })
                 WriteRow(json, "old", old.Table.Columns, old.Values);
             if (row.Values is { })
@@ -60,8 +68,10 @@ internal static class RowJson
     {
         if (transaction is not { } known)
             return;
-        json.WriteNumber("transaction", known.Id);
-        json.WriteString("committed", ValuePrinter.PrintTimestamp(known.At));
+        json.WriteNumber("transaction"u8, known.Id);
+        if (s_committed is not { } last || last.At != known.At)
+            s_committed = last = (known.At, Encode(ValuePrinter.PrintTimestamp(known.At) ?? ""));
+        json.WriteString("committed"u8, last.Text);
     }
 
     static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
@@ -75,7 +85,7 @@ internal static class RowJson
         json.WriteStartObject();
         for (var i = 0; i < columns.Count; i++)
         {
-            json.WritePropertyName(columns[i].Name);
+            json.WritePropertyName(columns[i].JsonName);
             WriteValue(json, row[i], columns[i].IsNumberOrBoolean);
         }
         json.WriteEndObject();
@@ -89,6 +99,8 @@ internal static class RowJson
             json.WriteStringValue(value);
         else if (value is "t" or "f")
             json.WriteBooleanValue(value == "t");
+        else if (long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n) && n != 0)
+            json.WriteNumberValue(n);
         // NaN and Infinity are no JSON numbers.
         else if (char.IsAsciiDigit(value[^1]))
             json.WriteRawValue(value);

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
@@ -113,7 +114,7 @@ internal sealed class RowSource
         {
             if (length > lengthMax)
                 return (rows, false);
-            foreach (var value in rows[RowPosition.Parse(row.GetString(0))] = Values(row))
+            foreach (var value in rows[RowPosition.Parse(row.Bytes(0))] = Values(row))
                 length += value?.Length ?? 0;
         }
         return (rows, true);
@@ -123,7 +124,7 @@ internal sealed class RowSource
     public async IAsyncEnumerable<(RowPosition At, string?[] Row)> ReadAllAsync()
     {
         await foreach (var row in _session.ReadAsync(_sql))
-            yield return (RowPosition.Parse(row.GetString(0)), Values(row));
+            yield return (RowPosition.Parse(row.Bytes(0)), Values(row));
     }
 
     string?[] Values(ResultRow row)
@@ -154,6 +155,8 @@ internal sealed record RowColumn(
     int Stored
 )
 {
+    public JsonEncodedText JsonName { get; } = RowJson.Encode(Name);
+
     /// <summary>int8, int2, int4, float4, float8 and numeric.</summary>
     public bool IsNumber => Type is 20 or 21 or 23 or 700 or 701 or 1700;
 

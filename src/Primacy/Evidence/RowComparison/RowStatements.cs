@@ -29,7 +29,8 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     public IEnumerable<string> MissingColumns =>
         _assigned.Select(one => one.Column.Name).Where(name => !_oldIndexes.ContainsKey(name));
 
-    public string Insert(string?[] row)
+    /// <summary>Returns a statement that is valid until the next call.</summary>
+    public StringBuilder Insert(string?[] row)
     {
         _line.Clear().Append("INSERT INTO ").Append(target.Name);
         if (_assigned.Length == 0)
@@ -38,7 +39,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
             _line.Append(" (").Append(_assignedNames).Append(") OVERRIDING SYSTEM VALUE VALUES (");
         for (var i = 0; i < _assigned.Length; i++)
             _line.Append(SqlText.QuoteLiteral(row[_assigned[i].Index])).Append(i + 1 < _assigned.Length ? ", " : ")");
-        return _line.Append(target.RejectsOnConflict ? ";" : " ON CONFLICT DO NOTHING;").ToString();
+        return _line.Append(target.RejectsOnConflict ? ";" : " ON CONFLICT DO NOTHING;");
     }
 
     /// <summary>Returns null if no value has changed.</summary>

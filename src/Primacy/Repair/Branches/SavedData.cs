@@ -108,6 +108,7 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
                 )
                 {
                     DataStream = file,
+                    ModificationTime = File.GetLastWriteTimeUtc(file.SafeFileHandle),
                     Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
                 };
                 await archive.WriteEntryAsync(entry, cancellation);

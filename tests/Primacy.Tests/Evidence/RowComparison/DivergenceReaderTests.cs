@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Time.Testing;
+using Npgsql;
 using Primacy.Evidence.RowComparison;
 using Primacy.Postgres;
 using Primacy.RowComparison;
@@ -271,6 +273,36 @@ public sealed class DivergenceReaderTests
         Assert.Equal(1, Find(result, "t").Sides[0].Inserted);
         Assert.Contains("wait for a synchronous standby", Assert.Single(result.Gaps), StringComparison.Ordinal);
         Assert.Equal([], (await ReadAsync(servers, 1, 2)).Gaps);
+    }
+
+    [Fact]
+    public async Task Session_OpenTransactionHasUnflushedWal_OpensWithoutWaiting()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 1);
+        await using var client = await servers.ConnectAsync(1);
+        await using var insert = new NpgsqlCommand("BEGIN; INSERT INTO t VALUES (1)", client);
+        await insert.ExecuteNonQueryAsync(Cancellation);
+
+        // This clock stands still, so that any wait is endless.
+        await using var session = await DatabaseSession
+            .OpenAsync(
+                WalEvidenceLab.Settings(servers.Lab, 1),
+                0,
+                "postgres",
+                ProbeExtensions.GenerousTimeout,
+                new FakeTimeProvider(),
+                reserved: null,
+                Cancellation
+            )
+            .WaitAsync(ProbeExtensions.GenerousTimeout, TimeProvider.System, Cancellation);
+
+        Assert.Equal(
+            "0",
+            await session
+                .ReadAsync("SELECT count(*) FROM public.t")
+                .Select(row => row.Text(0))
+                .SingleAsync(Cancellation)
+        );
     }
 
     [Fact]

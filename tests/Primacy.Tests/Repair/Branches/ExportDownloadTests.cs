@@ -63,6 +63,25 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         Assert.Contains("already exists", (await DownloadAsync("approve")).Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Download_SeveralExports_PointsToTheNewestMergeScripts()
+    {
+        foreach (var (name, day) in ((string, int)[])[("db1-T", 1), ("db2-U", 3), ("db3-V", 2)])
+        {
+            var script = $"state/rows/orders/{name}/shop/merge.db1.sql";
+            Write(script, "");
+            File.SetLastWriteTimeUtc(_directory[script], new DateTime(2026, 3, day, 0, 0, 0, DateTimeKind.Utc));
+        }
+
+        var run = await DownloadAsync("approve");
+
+        Assert.Contains(
+            $"-f {_directory["export/rows/db2-U/DATABASE/merge.LOSER.sql"]}",
+            run.Error,
+            StringComparison.Ordinal
+        );
+    }
+
     [Theory]
     [InlineData("mute", "approve")]
     [InlineData("approve", "no rows or WAL of orders are saved")]
