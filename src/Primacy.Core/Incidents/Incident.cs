@@ -88,8 +88,8 @@ internal enum RepairPhase
 /// <param name="Incident">The incident after the change.</param>
 internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, Incident Incident)
 {
-    /// <summary>Time for which its notification waits for a newer one that replaces it.</summary>
-    public TimeSpan Delay { get; init; }
+    /// <summary>True if its notification waits some seconds for a newer one that replaces it.</summary>
+    public bool IsDelayed { get; init; }
 
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>
     public bool IsNotified =>

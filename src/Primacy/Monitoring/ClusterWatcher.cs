@@ -93,7 +93,7 @@ internal sealed partial class ClusterWatcher(
         )
             ? change with
             {
-                Delay = TimeSpan.FromSeconds(10),
+                IsDelayed = true,
             }
             : change;
 

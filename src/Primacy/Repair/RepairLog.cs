@@ -70,7 +70,7 @@ internal sealed partial class RepairLog(
         }
         LogWritten(cluster, entry.Action, entry.Text);
         if (incident is not null && entry.Next is { } next)
-            notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject));
+            notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject), entry.IsDelayed);
     }
 
     /// <summary>Saves a run before it becomes visible.</summary>
@@ -143,4 +143,7 @@ internal sealed record RepairLogEntry(
 )
 {
     public Actor Actor { get; init; } = RepairRun.Automation;
+
+    /// <inheritdoc cref="IncidentEvent.IsDelayed"/>
+    public bool IsDelayed { get; init; }
 }

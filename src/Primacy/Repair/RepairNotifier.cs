@@ -32,14 +32,16 @@ internal sealed class RepairNotifier(
     }
 
     /// <summary>Sends a notification about an incident, if it is known.</summary>
-    public void Notify(string cluster, string key, RepairProgress progress)
+    public void Notify(string cluster, string key, RepairProgress progress, bool isDelayed = false)
     {
         var open = feed.Newest.GetValueOrDefault(cluster)?.Incidents.FirstOrDefault(one => one.Key == key);
         if ((open ?? find(key)) is { } incident)
         {
             var kind =
                 incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;
-            send(new IncidentEvent(kind, time.GetUtcNow(), incident with { Repair = progress }));
+            send(
+                new IncidentEvent(kind, time.GetUtcNow(), incident with { Repair = progress }) { IsDelayed = isDelayed }
+            );
         }
     }
 }

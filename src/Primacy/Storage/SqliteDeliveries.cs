@@ -9,6 +9,8 @@ namespace Primacy.Storage;
 /// <summary>Stores deliveries, which are created in the transaction of their event.</summary>
 internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : IDeliveryStore
 {
+    static readonly TimeSpan Delay = TimeSpan.FromSeconds(10);
+
     public event Action? Added;
 
     public static void Insert(
@@ -31,12 +33,13 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                 """
             );
             // A delayed notification is replaced by one that has the same findings or newer ones, and delays no other.
-            var due = now + incidentEvent.Delay;
+            var due = incidentEvent.IsDelayed ? now + Delay : now;
             var replaced = connection.Execute(
                 $"""
                 UPDATE delivery SET event = {eventId}, created_at = {now}
-                WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key} AND outcome IS NULL
-                    AND attempts = 0 AND held_by IS NULL AND next_attempt > max(created_at, {now})
+                WHERE id = (SELECT max(id) FROM delivery
+                            WHERE receiver = {receiver} AND incident = {incidentEvent.Incident.Key})
+                    AND outcome IS NULL AND attempts = 0 AND held_by IS NULL AND next_attempt > max(created_at, {now})
                     AND (SELECT at FROM event WHERE id = delivery.event) <= {incidentEvent.Incident.LastSeen}
                 """
             );

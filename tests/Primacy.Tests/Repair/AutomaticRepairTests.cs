@@ -3,6 +3,7 @@ using Npgsql;
 using Primacy.Lab;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Hosting;
+using Primacy.Tests.Lab;
 using Xunit;
 
 namespace Primacy.Tests.Repair;
@@ -73,8 +74,10 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         );
     }
 
-    [Fact]
-    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome()
+    [Theory]
+    [InlineData("mode: rejoin, vetoTime: 0s")]
+    [InlineData("mode: protect, vetoTime: 1s, routerTime: 1s")]
+    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome(string settings)
     {
         string[] program = [Path.Combine(AppContext.BaseDirectory, "primacy")];
         Assert.SkipWhen(
@@ -84,10 +87,14 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         var command = JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program));
         await using var service = await ConfiguredRepairService.StartAsync(
             Lab,
-            $"mode: rejoin, vetoTime: 0s, rejoinCommand: {command}"
+            $"{settings}, rejoinCommand: {command}"
         );
         await Lab.PromoteAsync(2, Cancellation);
-        await WriteAsync(1);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await WriteAsync(1);
+            return service.Receiver.Bodies.Any(body => body.Contains("Primacy will", StringComparison.Ordinal));
+        });
 
         await service.NotifiedAsync("One primary again.");
         await service.PlanShowsAsync("verified:");
@@ -207,7 +214,9 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         await using var source = NpgsqlDataSource.Create(
             Lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase)
         );
-        await using var write = source.CreateCommand("CREATE TABLE sold ()");
+        await using var write = source.CreateCommand(
+            "CREATE TABLE IF NOT EXISTS sold (); INSERT INTO sold DEFAULT VALUES"
+        );
         await write.ExecuteNonQueryAsync(Cancellation);
     }
 }

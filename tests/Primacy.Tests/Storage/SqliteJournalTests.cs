@@ -66,10 +66,15 @@ public sealed class SqliteJournalTests : JournalContract
     }
 
     [Theory]
-    [InlineData(2, 10, new[] { 3 }, 11)]
-    [InlineData(2, 0, new[] { 3 }, 3)]
-    [InlineData(0, 0, new[] { 1, 3 }, 3)]
-    public void Delivery_Delayed_IsReplacedByNewerFindingsAndDelaysNoOther(int seen, int delay, int[] sent, int due)
+    [InlineData(2, true, new[] { 3 }, 11)]
+    [InlineData(2, false, new[] { 3 }, 3)]
+    [InlineData(0, false, new[] { 1, 3 }, 3)]
+    public void Delivery_Delayed_IsReplacedByNewerFindingsAndDelaysNoOther(
+        int seen,
+        bool isDelayed,
+        int[] sent,
+        int due
+    )
     {
         var journal = Reopened();
         journal.Routing = TestRouting.All("https://hook");
@@ -77,8 +82,8 @@ public sealed class SqliteJournalTests : JournalContract
         journal.Append("c", LastKnownCluster.Empty, [incident], [TestIncidents.FiredEvent(incident)]);
         journal.Deliveries.MarkDelivered(journal.Deliveries.NextPerIncident("https://hook", 9)[0].Id);
 
-        Change(at: 1, seenAt: 1, delayedBy: 10);
-        Change(at: 3, seen, delay);
+        Change(at: 1, seenAt: 1, delays: true);
+        Change(at: 3, seen, isDelayed);
 
         foreach (var second in sent)
         {
@@ -90,16 +95,11 @@ public sealed class SqliteJournalTests : JournalContract
 
         static DateTimeOffset At(int second) => TestIncidents.Start.AddSeconds(second);
 
-        void Change(int at, int seenAt, int delayedBy)
+        void Change(int at, int seenAt, bool delays)
         {
             _time.SetUtcNow(At(at));
             var change = new IncidentEvent(IncidentEventKind.Changed, At(at), incident with { LastSeen = At(seenAt) });
-            journal.Append(
-                "c",
-                LastKnownCluster.Empty,
-                [incident],
-                [change with { Delay = TimeSpan.FromSeconds(delayedBy) }]
-            );
+            journal.Append("c", LastKnownCluster.Empty, [incident], [change with { IsDelayed = delays }]);
         }
     }
 

@@ -227,6 +227,10 @@ internal sealed class RepairAutomation(
                             RepairPhase.Fenced,
                             loser.Name
                         )
+                        {
+                            // This fence was announced, and the decision about the rejoin follows.
+                            IsDelayed = !order.IsUrgent,
+                        }
                         : new(
                             Action,
                             $"Fencing {loser} failed: {result.Outcome}",
