@@ -5,7 +5,8 @@ namespace Primacy.Bench;
 /// <summary>Options of <c>bench/split-brain</c>.</summary>
 /// <param name="Rounds">Number of promotions.</param>
 /// <param name="WindowSeconds">Duration of the CPU measurement without promotions.</param>
-internal sealed record BenchOptions(int Rounds, int WindowSeconds)
+/// <param name="PauseSeconds">Time before each promotion, in which Primacy can return to its usual interval.</param>
+internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeconds = 0)
 {
     public static BenchOptions Parse(string[] arguments)
     {
@@ -17,6 +18,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
             {
                 "--rounds" => options with { Rounds = number },
                 "--window" => options with { WindowSeconds = number },
+                "--pause" => options with { PauseSeconds = number },
                 _ => throw new ArgumentException($"'{arguments[i]}' is not an option; see --help."),
             };
         }
@@ -27,7 +29,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds)
     {
         Console.WriteLine(
             """
-            bench/split-brain [--rounds 20] [--window 60]
+            bench/split-brain [--rounds 20] [--window 60] [--pause 0]
                 Promotes a standby next to a running primary, and measures the time to the notification and the CPU time
                 for Primacy and for postgres_exporter, Prometheus and Alertmanager.
             bench/probe [--instances 3,100] [--warm-up 30] [--window 30] [--scrapes 10] [--sessions 0] [--other EXECUTABLE]

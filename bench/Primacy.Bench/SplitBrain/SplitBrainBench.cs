@@ -59,7 +59,7 @@ internal sealed class SplitBrainBench(
     {
         var standby = 2 + (number % 2);
         // The time of a promotion must be independent of the poll cycles.
-        await Task.Delay(TimeSpan.FromMilliseconds(Random.Shared.Next(1000)), TimeProvider.System);
+        await Task.Delay(TimeSpan.FromSeconds(options.PauseSeconds + Random.Shared.NextDouble()), TimeProvider.System);
         var began = Stopwatch.GetTimestamp();
         await lab.PromoteAsync(standby);
         var promoted = Stopwatch.GetTimestamp();

@@ -86,8 +86,10 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         );
         var command = JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program));
         await using var service = await ConfiguredRepairService.StartAsync(
-            Lab,
-            $"{settings}, rejoinCommand: {command}"
+            Lab.Instances.Select(one => one.Port),
+            Lab.Password,
+            $"{settings}, rejoinCommand: {command}",
+            "managers: none"
         );
         await Lab.PromoteAsync(2, Cancellation);
         await LabPolling.UntilAsync(async () =>
