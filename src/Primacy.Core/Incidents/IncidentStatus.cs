@@ -37,7 +37,10 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var usual = DuringSplit(verdict.Recommendation, open, fenced, plan);
         var status = repair?.Phase switch
         {
-            RepairPhase.Failed => new(repair.Subject!, NextAction.Plan, "Retry", plan) { Detail = repair.Summary },
+            RepairPhase.Failed => new(repair.Subject!, NextAction.Plan, "Retry", usual.Command ?? plan)
+            {
+                Detail = repair.Summary,
+            },
             RepairPhase.Announced => new(usual.Headline, NextAction.Veto, "Veto", $"{plan} --veto --reason TEXT")
             {
                 Detail = repair.Summary,

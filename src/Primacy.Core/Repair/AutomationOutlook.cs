@@ -40,7 +40,7 @@ internal static class AutomationOutlook
                     : $"Fenced {veto}"
                         + (
                             waits
-                                ? $", a new one only if clients stay on the other for {HumanReadable.Elapsed(options.RouterTime)}."
+                                ? $". A new primary is only fenced if clients keep using the old one for {HumanReadable.Elapsed(options.RouterTime)}."
                                 : "."
                         )
                         + (

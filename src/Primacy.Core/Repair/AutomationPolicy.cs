@@ -81,7 +81,7 @@ internal static class AutomationPolicy
         else if (now - last.StartedAt < BlockTime)
             yield return new(
                 ObjectionCodes.RecentRepair,
-                $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC."
+                $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC, unless it is re-armed."
             );
     }
 

@@ -262,6 +262,8 @@ internal static class PlanDescription
                 + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
                 + $"its changes, and makes it a standby of {keep.Instance}.";
         }
+        foreach (var standby in repairCase.Stranded)
+            yield return $"{standby} has replayed WAL that only {loser} has: rejoin it, too.";
         foreach (var other in repairCase.Remaining)
             yield return $"{other.Instance} is a primary too: request another plan for it.";
     }

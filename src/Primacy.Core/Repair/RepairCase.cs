@@ -19,6 +19,9 @@ internal sealed record RepairCase
     /// <summary>The further primaries that are not replaced with the loser.</summary>
     public IEnumerable<RepairTarget> Remaining => Others.Where(other => Pods?.Contains(other.Instance) is not true);
 
+    /// <summary>Standbys that have replayed WAL of the loser's branch, and are not replaced with it.</summary>
+    public EquatableArray<InstanceId> Stranded { get; init; }
+
     /// <summary>The exact fork point, where the losing primary's branch starts.</summary>
     public required Lsn Fork { get; init; }
 

@@ -73,6 +73,7 @@ internal static class RepairCaseFinder
                 Keep = keep,
                 Loser = target,
                 Others = [.. others.Skip(1).Select(other => Target(view, other)).OfType<RepairTarget>()],
+                Stranded = [.. FindStranded(view, kept.Id, loser.Id).Where(one => pods?.Contains(one) is not true)],
                 Fork = fork,
                 Decision = decision.Reason,
                 IsOperatorDecision = decision.IsOperatorDecision,
@@ -85,6 +86,12 @@ internal static class RepairCaseFinder
             }
         );
     }
+
+    static IEnumerable<InstanceId> FindStranded(ClusterView view, InstanceId keep, InstanceId loser) =>
+        from one in view.DivergedMembers
+        where (one.BranchPrimary, one.OtherPrimary) == (loser, keep) && one.Bytes > 0
+        where view[one.Instance]?.State?.Role is ServerRole.Standby
+        select one.Instance;
 
     /// <summary>
     /// Returns all objections to stopping the other primary. An operator can overrule members and HA managers.

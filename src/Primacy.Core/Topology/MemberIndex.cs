@@ -12,15 +12,16 @@ internal sealed class MemberIndex(EquatableArray<Member> members)
     Dictionary<(string, int), UniqueMember> Endpoints => field ??= Index<(string, int)>(ByEndpoint);
 
     /// <summary>
-    /// Returns the member of a row in pg_stat_replication: by application name, or by address if it has the default
-    /// name.
+    /// Returns the member of a row in pg_stat_replication: by application name, or by address if that name is the
+    /// default or is shared, like the cluster_name of Debian.
     /// </summary>
     public Member? Of(StandbyLink link)
     {
-        var named = FindByName(link.ApplicationName);
-        return named != default ? named.Only
-            : link is { HasDefaultName: true, ClientAddress: { } address } ? FindByAddress(address).Only
-            : null;
+        var named = FindByName(link.ApplicationName).Only;
+        if ((named is not null && !link.HasDefaultName) || link.ClientAddress is not { } address)
+            return named;
+        var found = FindByAddress(address).Only;
+        return found is not null && (link.HasDefaultName || NameOf(found) == link.ApplicationName) ? found : named;
     }
 
     /// <summary>Returns the member at the host and port that a standby reports as its upstream.</summary>

@@ -54,15 +54,21 @@ internal sealed class ConsoleOutput(TextWriter output)
             : $"'{plain.Replace("'", @"'\''", StringComparison.Ordinal)}'";
     }
 
-    /// <summary>Writes a title and indented lines; nothing if the list is empty.</summary>
-    public void Section(string title, IReadOnlyList<string> lines)
+    /// <summary>Writes a title and indented sentences; nothing if the list is empty.</summary>
+    public void Section(string title, IReadOnlyList<string> lines) => Block(title, lines, one => Paragraph(one, "  "));
+
+    /// <summary>Writes a title and lines that are copied, and so never wrapped; nothing if there are none.</summary>
+    public void Commands(string title, IReadOnlyList<string> lines) =>
+        Block(title, lines, one => Line($"  {Sanitize(one)}"));
+
+    void Block(string title, IReadOnlyList<string> lines, Action<string> write)
     {
         if (lines.Count == 0)
             return;
         Line();
         Line(title);
         foreach (var line in lines)
-            Paragraph(line, "  ");
+            write(line);
     }
 
     /// <summary>Writes sentences after a label, wrapped between words. A command gets a line of its own.</summary>

@@ -167,7 +167,7 @@ internal static class DivergenceCommand
                 DivergenceOutput.Write(
                     screen,
                     report,
-                    fetched.Length > 0 && source is DivergenceSource.Service ? DivergenceSource.Export : source
+                    fetched.Length > 0 && source is DivergenceSource.Service ? DivergenceSource.Fetched : source
                 )
         );
         if (!report.Complete)

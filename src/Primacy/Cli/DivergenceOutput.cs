@@ -17,7 +17,7 @@ internal static class DivergenceOutput
             screen.Line(
                 $"{report.Cluster}: {string.Join(" and ", instances)} have diverged since {report.Sides[0].Fork}"
             );
-        else
+        else if (source is not DivergenceSource.Fetched || !report.Complete)
             screen.Line($"{report.Cluster}: {(report.Complete ? "no diverged servers" : "not compared")}");
         var committed = report.Complete ? "has committed" : "has committed at least";
         foreach (var side in report.Sides)
@@ -25,7 +25,7 @@ internal static class DivergenceOutput
                 $"  {ConsoleOutput.Sanitize(side.Instance)} {committed} "
                     + HumanReadable.Count(side.Commits, "transaction")
             );
-        if (source is DivergenceSource.Record)
+        if (source is DivergenceSource.Record || (source is DivergenceSource.Service && instances.Length > 0))
             screen.Line(
                 string.Create(
                     CultureInfo.InvariantCulture,
@@ -59,9 +59,9 @@ internal static class DivergenceOutput
         );
         var command = $"primacy divergence {ConsoleOutput.ShellQuoted(report.Cluster)}";
         if (report.Tables.Count > 0)
-            screen.Section("To get the rows:", ExportAdvice(source, command));
+            screen.Commands("To get the rows:", ExportAdvice(source, command));
         screen.Section("The report is incomplete:", report.NotCovered);
-        screen.Section(
+        screen.Commands(
             "Other reports of this cluster, the newest first:",
             [.. (report.OtherReports ?? []).Select(key => $"{command} --at {ConsoleOutput.ShellQuoted(key)}")]
         );
@@ -135,4 +135,7 @@ internal enum DivergenceSource
 
     /// <summary>The command has read the servers, and exported their rows.</summary>
     Export,
+
+    /// <summary>The service, whose saved data was downloaded.</summary>
+    Fetched,
 }

@@ -80,10 +80,13 @@ internal static class ExportDownload
     public static void PointToMerge(TextWriter error, string directory)
     {
         var scripts = new DirectoryInfo(directory).EnumerateFiles("merge.*.sql", SearchOption.AllDirectories);
-        if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is { } export)
-            error.WriteLine(
-                "primacy: to rehearse a merge, run on the kept primary: psql -d DATABASE -v dry_run=1 -f "
-                    + ConsoleOutput.Sanitize(Path.Join(export.FullName, "DATABASE", "merge.LOSER.sql"))
-            );
+        if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
+            return;
+        var lines =
+            from script in newest.EnumerateFiles("merge.*.sql", SearchOption.AllDirectories)
+            let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
+            orderby script.FullName
+            select $"PGDATABASE={database} psql -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";
+        new ConsoleOutput(error).Commands("Rehearse the script of the losing side on the kept primary:", [.. lines]);
     }
 }

@@ -33,6 +33,9 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
     readonly ConsoleOutput _screen = new(arguments.InvocationConfiguration.Output);
     readonly TextWriter _error = arguments.InvocationConfiguration.Error;
 
+    /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
+    bool _isRepeated;
+
     bool MayAsk => services.ReadLine is not null && !arguments.GetValue(Yes);
 
     public static Command Create(CliServices services)
@@ -71,7 +74,10 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
             logins = [.. logins.Select(one => one with { Password = password })];
         var survey = await ClusterSurvey.RunAsync(logins, cancellation);
         foreach (var one in survey.Members)
-            _screen.Line($"Found {survey.NameOf(one)} at {one}{(one == survey.Primary ? ", the primary" : "")}");
+        {
+            var role = one == survey.Primary ? ", the primary" : "";
+            _screen.Line($"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}");
+        }
         _screen.Line("A standby that does not stream now is not found. Add it to 'instances' in the file.");
         var files = await WriteFilesAsync(survey);
         if (services.Load(new() { ConfigFile = files.Configuration }, _error) is not { } options)
@@ -87,7 +93,7 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         var readsRows = options.Splits.ExportsRows ?? cluster.Repair is RepairMode.Protect;
         await script.PrepareAsync(cluster, readsRows, cancellation);
         var title = arguments.GetValue(Apply) ? "Running this" : "Add --apply, or run this in psql as a superuser";
-        _screen.Section($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
+        _screen.Commands($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
         if (arguments.GetValue(Apply))
             await script.ApplyAsync(services.Time, cancellation);
         return await CheckAsync(files, options with { Clusters = [cluster] });
@@ -104,7 +110,11 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         );
         if (File.Exists(files.Configuration))
         {
-            _screen.Line($"Kept {files.Configuration}. For other choices, edit it, or remove it and run this again.");
+            _isRepeated = true;
+            _screen.Paragraph(
+                $"Kept {files.Configuration}, and ignored the options for a new file. For other choices, edit it, or "
+                    + "remove it and run this again."
+            );
             return files;
         }
         if (ClusterNames.FindError(name) is { } error)
@@ -125,14 +135,14 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
         _screen.Line();
         var checklist = new SetupChecklist(_screen, options, services.Time);
-        while (!await checklist.RunAsync(firesAlert: true, cancellation))
+        while (!await checklist.RunAsync(firesAlert: !_isRepeated, cancellation))
         {
             if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
                 continue;
-            _screen.Section("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
+            _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
             return false;
         }
-        _screen.Section("Nothing is missing. Start the service:", [start]);
+        _screen.Commands($"Nothing is missing. Start the service{(_isRepeated ? ", unless it runs" : "")}:", [start]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Line($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;

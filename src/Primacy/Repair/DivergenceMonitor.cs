@@ -121,7 +121,14 @@ internal sealed partial class DivergenceMonitor(
     bool IsDue(ClusterSnapshot snapshot) =>
         !_latest.TryGetValue(snapshot.Cluster, out var latest)
         || latest.Incident != FindIncident(snapshot)
-        || (latest.EndedAt is { } ended && time.GetElapsedTime(ended) > latest.Pause);
+        || (latest.EndedAt is { } ended && time.GetElapsedTime(ended) > PauseAfter(latest, snapshot));
+
+    /// <summary>The first reading is at the fork, and an operator is about to choose a side by it.</summary>
+    static TimeSpan PauseAfter(Reading latest, ClusterSnapshot snapshot) =>
+        latest.Report is { IsCompletedSuccessfully: true, Result: var report }
+        && report.IsFarBehind(snapshot.Assessment.Split?.Split?.Sides ?? [])
+            ? latest.PauseForLoad
+            : latest.Pause;
 
     /// <summary>Starts reading, unless that is in progress or has just been done.</summary>
     Task<RowComparisonReport> Start(ClusterSnapshot snapshot, TimeSpan reuseFor)

@@ -25,7 +25,7 @@ internal static class DivergenceSummary
                 Number($"{report.Tables.Count - TablesMax} more tables: run 'primacy divergence {report.Cluster}'.")
             );
         if (report is { Complete: true, Tables.Count: 0 })
-            lines.Add("No side has changed any rows.");
+            lines.Add("No side had changed any rows by then.");
         foreach (var side in (report.Definitions ?? []).GroupBy(change => change.Instance))
             lines.Add(
                 $"{side.Key} has changed {HumanReadable.Count(side.Count(), "definition")}: "

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
 
@@ -36,6 +37,13 @@ internal sealed record RowComparisonReport
 
     /// <summary>The keys of the cluster's other recorded reports, the newest first; null if not looked up.</summary>
     public IReadOnlyList<string>? OtherReports { get; init; }
+
+    /// <summary>Checks whether a side has more than twice the commits that this report knows.</summary>
+    public bool IsFarBehind(IEnumerable<SplitSide> now) =>
+        Complete
+        && now.Any(side =>
+            Sides.Any(one => one.Instance == side.Instance.Name && side.ClientCommits > 2 * one.Commits)
+        );
 
     /// <summary>
     /// Returns the report for a cluster without diverged servers. Members that cannot be reached may have diverged.

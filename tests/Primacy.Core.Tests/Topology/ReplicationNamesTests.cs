@@ -64,6 +64,21 @@ public sealed class ReplicationNamesTests
         }
     }
 
+    [Theory]
+    [InlineData("walreceiver")]
+    [InlineData("15/main")]
+    public void Standbys_with_the_same_name_are_matched_by_address(string name)
+    {
+        var link = new StandbyLink(name, "10.0.0.3", "streaming", "async", null);
+        var primary = Answering("a", "10.0.0.1", State(ServerRole.Primary) with { Standbys = [link] });
+        var state = State(ServerRole.Standby) with { Upstream = new("streaming", "db1", 5432, name, null, null) };
+        var other = Answering("b", "10.0.0.2", state with { Address = "10.0.0.2" });
+        var listed = Answering("c", "10.0.0.3", state with { Address = "10.0.0.3" });
+
+        foreach (var map in Maps(primary, other, listed))
+            Assert.Equal((null, "a"), (map.UpstreamOf(other)?.Id.Name, map.UpstreamOf(listed)?.Id.Name));
+    }
+
     [Fact]
     public void Standby_that_is_catching_up_does_not_count_as_streaming()
     {

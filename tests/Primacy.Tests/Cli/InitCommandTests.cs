@@ -93,10 +93,13 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.All(files, file => Assert.DoesNotContain(_lab.Password, file.Value, StringComparison.Ordinal));
         Assert.All(files, file => Assert.False(File.GetUnixFileMode(file.Key).HasFlag(UnixFileMode.OtherRead)));
 
+        var alerts = _receiver.Received.Count();
         var second = await InitAsync(Primary, [], "--apply", "--repair", "observe");
 
         Assert.True(second.Exit == 0, $"{second}");
         Assert.Equal(files, ReadFiles());
+        Assert.EndsWith(" resolved", Assert.Single(_receiver.Received.Skip(alerts)), StringComparison.Ordinal);
+        Assert.Matches("(?m)^  -- .* ALTER ROLE primacy PASSWORD 'SCRAM[^']+';$", second.Out);
         Assert.Equal(roles, await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
         await AssertChecklistTriesReceiverAsync();
         await AssertProtectionAsync();

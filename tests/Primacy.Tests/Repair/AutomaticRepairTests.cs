@@ -106,7 +106,11 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             .. service.Receiver.Bodies.Where(body => body.Contains("\"state\":", StringComparison.Ordinal)),
         ];
         Assert.True(sent.Length <= 4, string.Join('\n', sent));
-        Assert.Contains("Nothing was lost with node-2.", sent[^1], StringComparison.Ordinal);
+        Assert.Contains(
+            "\"summary\":\"One primary again. Nothing was lost with node-2.",
+            sent[^1],
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -71,6 +71,28 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
                 .GetDateTimeOffset();
     }
 
+    [Theory]
+    [InlineData(0, 1L, true)]
+    [InlineData(6, 25L, true)]
+    [InlineData(6, 12L, false)]
+    [InlineData(0, null, false)]
+    public void Report_OfLessThanHalfOfTheCommits_IsFarBehind(long known, long? now, bool isBehind)
+    {
+        var report = RowComparisonReport.None(SplitSnapshots.At(TestIncidents.Start)) with
+        {
+            Complete = true,
+            Sides = [new("db1", "0/1", "0/2", known)],
+        };
+        var side = new SplitSide
+        {
+            Instance = new("db1"),
+            Lsn = default,
+            ClientCommits = now,
+        };
+
+        Assert.Equal(isBehind, report.IsFarBehind([side]));
+    }
+
     [Fact]
     public async Task Divergence_OfIncident_IsStoredResult()
     {

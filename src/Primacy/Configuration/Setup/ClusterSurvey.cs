@@ -21,8 +21,10 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
         ];
         if (servers.TrueForAll(one => one.Fault is not null))
         {
-            var remedy = HbaLine.For(servers[0].Fault, given[0], given[0].QuotedUser) is { } line
-                ? $"Add to its pg_hba.conf, until Primacy is set up: {line}"
+            var remedy =
+                HbaLine.For(servers[0].Fault, given[0], given[0].QuotedUser) is { } line
+                    ? $"Add to its pg_hba.conf, until Primacy is set up: {line}"
+                : servers[0].IsSilent ? "Name a member that runs"
                 : "A superuser is required, whose password may be in PGPASSWORD or ~/.pgpass";
             throw new SetupException($"{servers[0]}: {ConnectionErrors.Describe(servers[0].Fault!)}. {remedy}");
         }
@@ -79,7 +81,7 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
                 var isKnown = servers.Exists(one =>
                     $"{one}" == $"{standby}" || (one["identity"] is { } identity && identity == standby["identity"])
                 );
-                if (isKnown || !(standby.Fault is null or ServerErrorException || standby.LacksPassword))
+                if (isKnown || standby.IsSilent)
                     throw new SetupException($"the standby {link[1]} does not answer at {standby}: {ListAll}");
                 servers.Add(standby with { ApplicationName = link[1] });
             }
@@ -122,6 +124,8 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
     public string Host => Login.IsSocket ? Dns.GetHostName() : Login.ServerName;
 
     public bool LacksPassword => Fault is ConnectionFailureException { Failure: ProbeFailure.Authentication };
+
+    public bool IsSilent => Fault is not (null or ServerErrorException) && !LacksPassword;
 
     /// <summary>Returns a column of the query; null without a login.</summary>
     public string? this[string column] => Facts?.Get(Facts.Rows[0], column);

@@ -62,6 +62,12 @@ internal sealed class SetupScript(SurveyedServer primary)
             var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
             var secret = found.Rows is [] && password is not null ? $" PASSWORD '{Verifier(password)}'" : "";
             Add($"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {attributes}{secret};");
+            if (found.Rows is not [] && password is not null)
+                Add(
+                    Comment(
+                        $"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser} PASSWORD '{Verifier(password)}';"
+                    )
+                );
             Add($"GRANT pg_monitor TO {login.QuotedUser};");
             foreach (var closed in databases.Where(row => row[1] is "f" && connectsTo(row[0]!)))
                 Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");

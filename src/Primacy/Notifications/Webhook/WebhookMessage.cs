@@ -195,8 +195,11 @@ internal sealed record WebhookAnnotations(
             _ => ((string?)null, (string?)null),
         };
         string[] lines = [verdict.Summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
+        var outcome = incident.Phase is IncidentPhase.Resolved ? Headline.OfSplit(incident)?.Headline : null;
+        if (outcome is not null)
+            lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. lines];
         return new(
-            verdict.Summary,
+            outcome ?? verdict.Summary,
             string.Join('\n', lines),
             incident.Key,
             keep,

@@ -42,7 +42,7 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
         if (last?.Line != line || time.GetElapsedTime(last.At) > (last.Result.IsMet ? SuccessAgeMax : FailureAgeMax))
         {
             var result = await command.RunAsync(Timeout, time, cancellation);
-            var judged = Judge(result, member.Instance, isPrimary: primary.Id == member.Instance);
+            var judged = Judge(result, member.Instance, keep.Instance, isPrimary: primary.Id == member.Instance);
             last = new(
                 line,
                 time.GetTimestamp(),
@@ -57,11 +57,11 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
     }
 
     /// <summary>Both programs end with an error where a server has a role that it would not have in a repair.</summary>
-    static RepairRequirement Judge(StepResult result, InstanceId member, bool isPrimary)
+    static RepairRequirement Judge(StepResult result, InstanceId member, InstanceId keep, bool isPrimary)
     {
         bool Has(string text) => result.Outcome.Contains(text, StringComparison.Ordinal);
         var finding =
-            result.IsDone ? "It has passed."
+            result.IsDone ? $"The dry run against {keep} has passed."
             : Has("database is still running in state")
                 ? $"It has read its configuration and the data directory. repmgr checks no more while {member} runs."
             : isPrimary && (Has(KeptPrimary.NotAPrimary) || Has(KeptPrimary.IsLocalServer))

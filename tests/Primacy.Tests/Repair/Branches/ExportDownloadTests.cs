@@ -76,7 +76,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         var run = await DownloadAsync("approve");
 
         Assert.Contains(
-            $"-f {_directory["export/rows/db2-U/DATABASE/merge.LOSER.sql"]}",
+            $"primary:\n  PGDATABASE=shop psql -v dry_run=1 -f {_directory["export/rows/db2-U/shop/merge.db1.sql"]}\n",
             run.Error,
             StringComparison.Ordinal
         );
