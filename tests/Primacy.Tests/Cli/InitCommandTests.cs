@@ -93,7 +93,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.All(files, file => Assert.DoesNotContain(_lab.Password, file.Value, StringComparison.Ordinal));
         Assert.All(files, file => Assert.False(File.GetUnixFileMode(file.Key).HasFlag(UnixFileMode.OtherRead)));
 
-        var alerts = _receiver.Received.Count();
+        var alerts = _receiver.Received.Count;
         var second = await InitAsync(Primary, [], "--apply", "--repair", "observe");
 
         Assert.True(second.Exit == 0, $"{second}");
