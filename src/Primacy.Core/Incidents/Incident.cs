@@ -60,6 +60,13 @@ internal sealed record Incident
             }
             : this;
 
+    /// <summary>
+    /// Checks for the first moments of a split, in which its WAL is compared. A fence waits for that, and a server
+    /// admits one login of Primacy at a time, so other readers stand back.
+    /// </summary>
+    public bool IsBeingCompared(DateTimeOffset now) =>
+        Verdict.Recommendation is { IsPending: true } && (now - Since).Duration() < TimeSpan.FromSeconds(2);
+
     public static string KeyOf(string cluster, VerdictCode code, DateTimeOffset since) =>
         $"{cluster}/{code.Slug}/{since.UtcDateTime.ToString(KeyTimeFormat, CultureInfo.InvariantCulture)}";
 

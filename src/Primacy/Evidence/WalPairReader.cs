@@ -91,12 +91,18 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
             comparer.Advance();
             if (comparer.HasForked || HasFailed(comparer))
                 return;
-            var (hasOneData, hasOtherData) = (!comparer.NeedsOne, !comparer.NeedsOther);
-            if (!hasOneData)
-                hasOneData = await one.ReadIntoAsync(comparer.One, cancellation);
-            if (!hasOtherData)
-                hasOtherData = await other.ReadIntoAsync(comparer.Other, cancellation);
-            hasMore = hasOneData && hasOtherData;
+            // Each new stream begins with a login, so both are started at once.
+            hasMore = (comparer.NeedsOne, comparer.NeedsOther) switch
+            {
+                (true, true) => await Task.WhenAll(
+                    one.ReadIntoAsync(comparer.One, cancellation),
+                    other.ReadIntoAsync(comparer.Other, cancellation)
+                )
+                    is [true, true],
+                (true, false) => await one.ReadIntoAsync(comparer.One, cancellation),
+                (false, true) => await other.ReadIntoAsync(comparer.Other, cancellation),
+                _ => true,
+            };
         }
     }
 

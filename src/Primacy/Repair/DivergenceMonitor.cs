@@ -50,6 +50,8 @@ internal sealed partial class DivergenceMonitor(
         {
             foreach (var snapshot in feed.Newest.Values.Where(snapshot => snapshot.Incidents.Count > 0))
             {
+                if (snapshot.FindSplit()?.IsBeingCompared(snapshot.View.At) is true)
+                    continue;
                 if (DivergedServers.Of(snapshot.View).Count > 0 && IsDue(snapshot))
                     _ = Start(snapshot, TimeSpan.Zero);
             }

@@ -68,6 +68,20 @@ public sealed class IncidentStatusTests
         );
     }
 
+    [Theory]
+    [InlineData(true, 1.9, true)]
+    [InlineData(true, 2.0, false)]
+    [InlineData(false, 0.1, false)]
+    public void Split_WithoutARecommendation_HoldsBackOtherReadersBriefly(bool isPending, double seconds, bool holds)
+    {
+        var split = Split("a b", "a");
+        var pending = new PrimaryRecommendation.Undecidable("") { Basis = RecommendationBasis.Pending };
+        if (isPending)
+            split = split with { Verdict = split.Verdict with { Recommendation = pending } };
+
+        Assert.Equal(holds, split.IsBeingCompared(split.Since.AddSeconds(seconds)));
+    }
+
     static string Text(Incident incident) =>
         IncidentStatus.Of(incident) is var (headline, action, next, command)
             ? $"{headline} {action}: {next}: {command}"

@@ -44,7 +44,7 @@ internal sealed partial class SplitRecorder(
             // Of several replicas only one records, because a server has few WAL senders.
             var recorded = store.Options.BytesMax > 0 && policy.IsLeader ? splits : [];
             await StopAllButAsync([.. recorded.Select(split => split.Incident.Key)]);
-            foreach (var (view, incident) in recorded)
+            foreach (var (view, incident) in recorded.Where(split => !split.Incident.IsBeingCompared(split.View.At)))
                 Start(view, incident);
             if (time.GetElapsedTime(expiredAt) < ExpiryInterval)
                 continue;
