@@ -46,6 +46,9 @@ internal sealed class ProxyLink(IPEndPoint front) : IAsyncDisposable
         else if (!isWanted && _listener is { } idle)
         {
             _listener = null;
+            // A child process that is just being started has a copy of the socket, which would go on listening.
+            if (OperatingSystem.IsLinux())
+                idle.Shutdown(SocketShutdown.Both);
             idle.Dispose();
             await _accepting;
         }

@@ -110,10 +110,20 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
         await using var client = new NpgsqlConnection(Servers.Lab.ConnectionString(1) + ";Pooling=false");
         await client.OpenAsync(Cancellation);
         await ConfigureAsync(1, "ALTER SYSTEM SET synchronous_standby_names = 'gone'");
-        await using var command = new NpgsqlCommand("CREATE TEMP TABLE waits (x int)", client) { CommandTimeout = 0 };
+        const string Write = "DISCARD TEMP; CREATE TEMP TABLE waits (x int)";
+        await using var command = new NpgsqlCommand(Write, client) { CommandTimeout = 0 };
         var commit = command.ExecuteNonQueryAsync(Cancellation);
         const string Waiting = "SELECT count(*)::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
-        await Eventually.Holds(async () => await Servers.QueryAsync(1, Waiting) is "1", "the commit waits");
+        await Eventually.Holds(
+            async () =>
+            {
+                // Commits only wait once the checkpointer has read the setting.
+                if (commit.IsCompletedSuccessfully)
+                    commit = command.ExecuteNonQueryAsync(Cancellation);
+                return await Servers.QueryAsync(1, Waiting) is "1";
+            },
+            "the commit waits"
+        );
 
         Verdict? verdict = null;
         await Eventually.Holds(
