@@ -47,7 +47,10 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         );
 
         await service.PlanShowsAsync("It checks no more while node-1 is the primary.", "--readiness");
-        Assert.Equal(2, (await service.PlanAsync("--readiness")).Out.Split("has passed.").Length - 1);
+        Assert.Equal(
+            2,
+            (await service.PlanAsync("--readiness")).Out.Split("The dry run against node-1 has passed.").Length - 1
+        );
         Assert.Equal(before, await ReadStartsAsync());
 
         service.Configure($"mode: rejoin, rejoinCommand: {command.Replace("user=postgres", "user=other")}");
