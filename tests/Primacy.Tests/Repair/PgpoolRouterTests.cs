@@ -294,23 +294,41 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
 
     async Task DetachAsync(int number)
     {
-        using (var connection = await ConnectAsync())
-            await connection.RequestAsync(PcpRequest.Detach, number - 1, Cancellation);
+        await UsePcpAsync(async connection =>
+        {
+            if ((await connection.ReadBackendsAsync(Cancellation))[number - 1].IsAttached)
+                await connection.RequestAsync(PcpRequest.Detach, number - 1, Cancellation);
+        });
         await Eventually.Holds(async () => !(await ReadAttachedAsync())[number - 1], "the backend is detached");
     }
 
     async Task<List<bool>> ReadAttachedAsync()
     {
-        using var connection = await ConnectAsync();
-        return [.. (await connection.ReadBackendsAsync(Cancellation)).Select(backend => backend.IsAttached)];
+        PcpBackend[] backends = [];
+        await UsePcpAsync(async connection => backends = await connection.ReadBackendsAsync(Cancellation));
+        return [.. backends.Select(backend => backend.IsAttached)];
     }
 
-    async Task<PcpConnection> ConnectAsync()
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, _pgpool!.PcpPort, Cancellation);
-        var connection = new PcpConnection(socket);
-        await connection.LogInAsync(PgpoolServer.PcpUser, Lab.Password, Cancellation);
-        return connection;
-    }
+    /// <summary>Repeats a session until it is complete: pgpool restarts its pcp process after each change.</summary>
+    Task UsePcpAsync(Func<PcpConnection, Task> use) =>
+        Eventually.Holds(
+            async () =>
+            {
+                using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+                try
+                {
+                    await socket.ConnectAsync(IPAddress.Loopback, _pgpool!.PcpPort, Cancellation);
+                    using var connection = new PcpConnection(socket);
+                    await connection.LogInAsync(PgpoolServer.PcpUser, Lab.Password, Cancellation);
+                    await use(connection);
+                    return true;
+                }
+                catch (Exception e) when (e is IOException or SocketException or ManagerClientException)
+                {
+                    TestContext.Current.TestOutputHelper?.WriteLine($"pcp: {e.Message}");
+                    return false;
+                }
+            },
+            "pgpool completes a pcp session"
+        );
 }
