@@ -1,18 +1,20 @@
 using Microsoft.Playwright;
 using Xunit;
+using Xunit.Sdk;
 
 namespace Primacy.Tests.Web;
 
-/// <summary>Debian's Chromium, started once for all tests of a class.</summary>
+/// <summary>Debian's Chromium without its user interface, started once for all tests of a class.</summary>
 public sealed class Browser : IAsyncLifetime
 {
-    const string Chromium = "/usr/bin/chromium";
+    const string Chromium = "/usr/bin/chromium-headless-shell";
 
     /// <summary>On a busy machine, Playwright's default of five seconds is too short.</summary>
     const float PatienceMilliseconds = 60_000;
 
     IPlaywright? _playwright;
     IBrowser? _browser;
+    ITest? _test;
 
     public async ValueTask InitializeAsync()
     {
@@ -60,7 +62,11 @@ public sealed class Browser : IAsyncLifetime
     /// <param name="scheme">The preferred colour scheme.</param>
     public async Task<IPage> Open(string url, bool javaScript = true, ColorScheme scheme = ColorScheme.Light)
     {
-        Assert.SkipWhen(_browser is null, $"{Chromium} is not installed (Debian: chromium)");
+        Assert.SkipWhen(_browser is null, $"{Chromium} is not installed (Debian: chromium-headless-shell)");
+        // The pages of the previous test would go on updating themselves.
+        if (_test != TestContext.Current.Test)
+            await Task.WhenAll(_browser.Contexts.Select(previous => previous.CloseAsync()));
+        _test = TestContext.Current.Test;
         var context = await _browser.NewContextAsync(
             new BrowserNewContextOptions
             {

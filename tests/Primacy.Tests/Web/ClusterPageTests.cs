@@ -12,7 +12,9 @@ namespace Primacy.Tests.Web;
 [Trait("Category", "Slow")]
 public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
 {
-    static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
+    static readonly StoppedClock Clock = new();
+
+    static DateTimeOffset Now => Clock.GetUtcNow();
 
     [Theory]
     [InlineData(1180, ColorScheme.Light)]
@@ -53,7 +55,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     public async Task InstanceTable_OnPhone_FitsWithoutHorizontalScrolling(int width)
     {
         const string LongName = "orders-db-7.eu-central-1.postgres.internal.example.org";
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         server.Feed.Publish(
             Snapshots.From(
                 "orders",
@@ -80,7 +82,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task ClusterPage_SplitStartsAndEnds_UpdatesWithoutReload()
     {
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         server.Feed.Publish(Snapshots.Healthy(at: Now));
         var page = await browser.Open($"{server.Url}clusters/orders");
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
@@ -108,7 +110,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task ClusterPage_NextObservation_KeepsDetailsExpanded()
     {
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         server.Feed.Publish(Proofs.Split(at: Now));
         var page = await browser.Open($"{server.Url}clusters/orders");
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
@@ -165,7 +167,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     [InlineData("/clusters/none/events")]
     public async Task ClusterPage_UnknownCluster_Returns404(string path)
     {
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         using var answer = await server.Client.GetAsync(path, TestContext.Current.CancellationToken);
 
         Assert.Equal(404, (int)answer.StatusCode);
@@ -174,7 +176,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task ClusterPage_ClusterNotCheckedYet_ShowsThat()
     {
-        await using var server = await WebServer.Start(null, "later");
+        await using var server = await WebServer.Start(Clock, "later");
         var page = await browser.Open($"{server.Url}clusters/later");
 
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Not checked yet");
@@ -189,7 +191,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     /// <summary>Starts a server with a split after hours without incidents, and with a gap in the history.</summary>
     static async Task<WebServer> Split()
     {
-        var server = await WebServer.Start(null, "orders");
+        var server = await WebServer.Start(Clock, "orders");
         var split = Proofs.Split(at: Now);
         server.History = [.. split.Incidents];
         server.Roles = [.. Past(split)];

@@ -20,7 +20,7 @@ static class ManyClusters
     /// <summary>Adds healthy clusters to a server.</summary>
     public static void Fill(WebServer server, int count, string name = "cluster")
     {
-        var healthy = Snapshots.Healthy(at: TimeProvider.System.GetUtcNow());
+        var healthy = Snapshots.Healthy(at: server.Now);
         foreach (var cluster in Clusters(count, name))
         {
             server.Watched.Add(cluster);

@@ -11,12 +11,14 @@ namespace Primacy.Tests.Web;
 [Trait("Category", "Slow")]
 public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
 {
-    static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
+    static readonly StoppedClock Clock = new();
+
+    static DateTimeOffset Now => Clock.GetUtcNow();
 
     [Fact]
     public async Task Overview_ClusterSplits_ShowsItWithoutReload()
     {
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         server.Feed.Publish(Snapshots.Healthy(at: Now));
         var page = await browser.Open(server.Url);
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
@@ -47,7 +49,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [InlineData(2560, ColorScheme.Light)]
     public async Task Overview_UnhealthyClusters_ComeFirstAndAreAccessible(int width, ColorScheme scheme)
     {
-        await using var server = await WebServer.Start(null, "later");
+        await using var server = await WebServer.Start(Clock, "later");
         server.Watched.AddRange(ManyClusters.Clusters(300));
         foreach (var cluster in ManyClusters.Clusters(300))
             server.Feed.Publish(Snapshots.Healthy(cluster.Name, Now));
@@ -76,7 +78,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Search_2000Clusters_FiltersByNameAndLabelWhileTyping()
     {
-        await using var server = await WebServer.Start();
+        await using var server = await WebServer.Start(Clock);
         ManyClusters.Fill(server, 2000);
         server.Feed.Publish(Snapshots.Split("cluster-0007", Now));
         var page = await browser.Open(server.Url);
@@ -102,7 +104,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Overview_WithoutJavaScript_SearchesAndReloads()
     {
-        await using var server = await WebServer.Start();
+        await using var server = await WebServer.Start(Clock);
         ManyClusters.Fill(server, 300);
         var page = await browser.Open(server.Url, javaScript: false);
         await page.GetByLabel("Search clusters").FillAsync("cluster-0042");
@@ -117,7 +119,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Overview_ConnectionLost_ShowsNoClusterAsHealthy()
     {
-        await using var server = await WebServer.Start(null, "orders", "stock");
+        await using var server = await WebServer.Start(Clock, "orders", "stock");
         server.Feed.Publish(Snapshots.Split(at: Now));
         server.Feed.Publish(Snapshots.Healthy("stock", Now));
         var page = await browser.Open(server.Url);
@@ -138,7 +140,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Overview_ClusterRemovedAndAdded_UpdatesTiles()
     {
-        await using var server = await WebServer.Start(null, "a", "c");
+        await using var server = await WebServer.Start(Clock, "a", "c");
         server.Feed.Publish(Snapshots.Healthy("a", Now));
         server.Feed.Publish(Snapshots.Healthy("c", Now));
         var page = await browser.Open(server.Url);
@@ -153,7 +155,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Overview_SeverityChanges_MostSevereComesFirst()
     {
-        await using var server = await WebServer.Start(null, "shop", "z");
+        await using var server = await WebServer.Start(Clock, "shop", "z");
         server.Feed.Publish(Troubled());
         server.Feed.Publish(Snapshots.Healthy("z", Now));
         var page = await browser.Open(server.Url);
@@ -170,7 +172,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [Fact]
     public async Task Pages_Loaded_FetchNothingFromOtherHosts()
     {
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         server.Feed.Publish(Snapshots.Split(at: Now));
         foreach (var path in (string[])["", "clusters/orders", "silences"])
         {

@@ -15,7 +15,9 @@ public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
     : IClassFixture<Browser>,
         IClassFixture<ServiceLab>
 {
-    static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
+    static readonly StoppedClock Clock = new();
+
+    static DateTimeOffset Now => Clock.GetUtcNow();
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -52,7 +54,7 @@ public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
         Assert.Contains(seen.Standbys, standby => standby.ApplicationName == Evil);
         Assert.Contains("<script>", ((ProbeOutcome.Failed)snapshot.View.Members[2].Newest!.Outcome).Detail);
 
-        await using var server = await WebServer.Start();
+        await using var server = await WebServer.Start(Clock);
         server.Watched.Add(cluster);
         server.Feed.Publish(snapshot);
         server.Roles = [ClusterRoles.FromView(snapshot.View) with { At = Now.AddMinutes(-1) }];
@@ -65,7 +67,7 @@ public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
     public async Task Pages_HostileTextEverywhere_ShowTextAndStaySmall(int length)
     {
         var evil = Hostile.Of(length);
-        await using var server = await WebServer.Start(null, "orders");
+        await using var server = await WebServer.Start(Clock, "orders");
         var snapshot = Hostile.Everywhere(evil, Now);
         server.Feed.Publish(snapshot);
         server.Roles = [ClusterRoles.FromView(snapshot.View) with { At = Now.AddMinutes(-1) }];

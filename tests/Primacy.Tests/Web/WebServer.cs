@@ -37,6 +37,8 @@ sealed class WebServer : IAsyncDisposable
 
     public SnapshotFeed Feed => _app.Services.GetRequiredService<SnapshotFeed>();
 
+    public DateTimeOffset Now => _app.Services.GetRequiredService<TimeProvider>().GetUtcNow();
+
     public HttpClient Client { get; }
 
     public string Url => $"{_app.Urls.Single()}/";
