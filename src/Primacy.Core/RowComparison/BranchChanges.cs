@@ -11,35 +11,30 @@ namespace Primacy.RowComparison;
 /// <remarks>
 /// WAL names files, not tables, and has no values of updated and deleted rows: names and values come from the server.
 /// </remarks>
-internal sealed class BranchChanges
+/// <param name="start">Start of reading, at or before the fork.</param>
+/// <param name="fork">The last common position of the branches.</param>
+/// <param name="sizeMax">The number of changed rows that may be kept in memory.</param>
+internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 {
     const int RecentFiles = 256;
 
-    readonly Lsn _start;
-    readonly int _sizeMax;
+    readonly Lsn _start = start;
     readonly Dictionary<RelationFile, BranchFile> _files = [];
     readonly Dictionary<RelationFile, Lsn> _removed = [];
     readonly OpenTransactions _open = new();
     readonly Dictionary<uint, TransactionSnapshot> _snapshots = [];
     readonly BranchFile?[] _recentFiles = new BranchFile?[RecentFiles];
     readonly CommitApplier _committed = new();
-    uint? _next;
-    bool _isFresh;
+    TransactionBaseline _baseline;
     long _openRows;
 
-    /// <param name="start">Start of reading, at or before the fork.</param>
-    /// <param name="fork">The last common position of the branches.</param>
-    /// <param name="sizeMax">The number of changed rows that may be kept in memory.</param>
-    public BranchChanges(Lsn start, Lsn fork, int sizeMax) =>
-        (_start, Fork, To, _sizeMax) = (start, fork, start, sizeMax);
-
-    public Lsn Fork { get; }
+    public Lsn Fork { get; } = fork;
 
     /// <summary>Gets the committed transactions; null if only rows are counted.</summary>
     public TransactionLog? Log { get; init; }
 
     /// <summary>End of the last record.</summary>
-    public Lsn To { get; private set; }
+    public Lsn To { get; private set; } = start;
 
     public IReadOnlyDictionary<RelationFile, BranchFile> Files => _files;
 
@@ -124,8 +119,7 @@ internal sealed class BranchChanges
                 AddCopiedPage(record);
                 break;
             case ResourceManager.Xlog or ResourceManager.Standby:
-                if (TransactionBaseline.Find(record, _start) is { } baseline)
-                    (_next, _isFresh) = (_next ?? baseline.Next, _isFresh || baseline.IsFresh);
+                _baseline = _baseline.With(record, _start);
                 break;
         }
     }
@@ -172,30 +166,25 @@ internal sealed class BranchChanges
     void AddMultiInsert(in WalRecord record)
     {
         var content = WalRecordContent.Of(record);
-        var file = content.First.File;
+        var (file, block) = (content.First.File, content.First.Block);
         if (IsHousekeeping(file))
             return;
         var rows = HeapRecord.ReadOffsets(record, content.Main, out var count);
         if (count < 0)
             UnreadableRecords++;
         for (var i = 0; i < count; i++)
-            Add(
-                record.TransactionId,
-                file,
-                default,
-                new RowPosition(content.First.Block, HeapRecord.OffsetAt(rows, i))
-            );
+            Add(record.TransactionId, file, default, new RowPosition(block, HeapRecord.OffsetAt(rows, i)));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void Add(uint id, RelationFile file, RowPosition from, RowPosition to)
     {
         _open.GetOrAdd(id).Add(new RowChange(GetFile(file), from, to, To));
-        if (++_openRows + _committed.Size <= _sizeMax)
+        if (++_openRows + _committed.Size <= sizeMax)
             return;
         // Changes of the same row take less memory once they are applied.
         _committed.Flush();
-        IsOverLimit |= _openRows + _committed.Size > _sizeMax;
+        IsOverLimit |= _openRows + _committed.Size > sizeMax;
     }
 
     void AddStorage(in WalRecord record)
@@ -255,7 +244,7 @@ internal sealed class BranchChanges
     {
         if (transaction is { } || end.DropsFiles)
             Commits++;
-        if (!IsComplete(end))
+        if (!_baseline.Covers(end))
             CommitsWithUnknownStart++;
         if (end.DropsFiles)
             RemoveFiles(end, transaction, at);
@@ -318,11 +307,6 @@ internal sealed class BranchChanges
         _openRows -= transaction.Rows.Length;
         return transaction;
     }
-
-    /// <summary>Checks that all changes of the transaction were read. Transaction IDs wrap around.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    bool IsComplete(in TransactionEnd end) =>
-        (_next is { } next && (int)(end.TransactionId - next) >= 0) || (_isFresh && !end.WasPrepared);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     BranchFile GetFile(RelationFile id) =>

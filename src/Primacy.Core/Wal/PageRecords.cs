@@ -38,13 +38,7 @@ internal ref struct PageRecords(ReadOnlySpan<byte> bytes, Lsn start, Lsn previou
         }
         (Previous, Next) = (Next, new Lsn(Next.Value + WalReader.Align(length)));
         _rest = rest[(int)WalReader.Align(length)..];
-        record = new WalRecord
-        {
-            Lsn = Previous,
-            End = Next,
-            Format = format,
-            Bytes = rest[..(int)length],
-        };
+        record = new WalRecord(Previous, Next, format, rest[..(int)length]);
         return true;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Primacy.Topology;
 
 namespace Primacy.Wal;
@@ -18,8 +19,7 @@ internal sealed class TransactionCounter
     readonly Lsn _start;
     readonly IReadOnlySet<RelationFile>? _bookkeeping;
     uint _lastClientTransaction;
-    uint? _next;
-    bool _isFresh;
+    TransactionBaseline _baseline;
     bool _isSaturated;
     long _commits;
     long _clientCommits;
@@ -35,25 +35,11 @@ internal sealed class TransactionCounter
         (_clientTransactions, _start, From, To) = ([], start, start, start);
     }
 
-    TransactionCounter(TransactionCounter parent, Lsn fork)
+    /// <summary>Starts a new count with what another one knows about transactions in progress.</summary>
+    TransactionCounter(TransactionCounter parent, HashSet<uint> clientTransactions, Lsn from, Lsn to)
     {
-        (_clientTransactions, _start, From, To) = ([.. parent._clientTransactions], parent._start, fork, fork);
-        (_next, _isFresh, _isSaturated) = (parent._next, parent._isFresh, parent._isSaturated);
-        _bookkeeping = parent._bookkeeping;
-    }
-
-    /// <summary>Creates the count of the remaining part.</summary>
-    TransactionCounter(TransactionCounter whole, TransactionCounter beginning, DateTimeOffset? firstAt)
-    {
-        (_clientTransactions, _start, From, To) = (whole._clientTransactions, whole._start, beginning.To, whole.To);
-        (_next, _isFresh, _isSaturated) = (whole._next, whole._isFresh, whole._isSaturated);
-        _bookkeeping = whole._bookkeeping;
-        (_commits, _clientCommits) = (
-            whole._commits - beginning._commits,
-            whole._clientCommits - beginning._clientCommits
-        );
-        if (_clientCommits > 0)
-            (_firstAt, _lastAt, _longestPause) = (firstAt, whole._lastAt, whole._longestPause);
+        (_clientTransactions, _start, From, To) = (clientTransactions, parent._start, from, to);
+        (_baseline, _isSaturated, _bookkeeping) = (parent._baseline, parent._isSaturated, parent._bookkeeping);
     }
 
     public Lsn From { get; }
@@ -61,19 +47,26 @@ internal sealed class TransactionCounter
     public Lsn To { get; private set; }
 
     /// <summary>True if the start of all following transactions is known.</summary>
-    public bool HasBaseline => _next is { };
+    public bool HasBaseline => _baseline.Next is { };
 
     public TransactionCounts Counts =>
         new(From, To, _commits, _clientCommits, _firstAt, _lastAt) { LongestPause = _longestPause };
 
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
-    public TransactionCounter Branch(Lsn fork) => new(this, fork);
+    public TransactionCounter Branch(Lsn fork) => new(this, [.. _clientTransactions], fork, fork);
 
     /// <summary>Returns this count without its first part, and replaces this instance.</summary>
     /// <param name="beginning">The count of the first part.</param>
     /// <param name="firstAt">Time of the first client commit after it.</param>
-    public TransactionCounter Excluding(TransactionCounter beginning, DateTimeOffset? firstAt) =>
-        new(this, beginning, firstAt);
+    public TransactionCounter Excluding(TransactionCounter beginning, DateTimeOffset? firstAt)
+    {
+        var rest = new TransactionCounter(this, _clientTransactions, beginning.To, To);
+        rest._commits = _commits - beginning._commits;
+        rest._clientCommits = _clientCommits - beginning._clientCommits;
+        if (rest._clientCommits > 0)
+            (rest._firstAt, rest._lastAt, rest._longestPause) = (firstAt, _lastAt, _longestPause);
+        return rest;
+    }
 
     public void Add(in WalRecord record)
     {
@@ -84,10 +77,7 @@ internal sealed class TransactionCounter
                 Add(end);
         }
         else if (record.ResourceManager is ResourceManager.Xlog or ResourceManager.Standby)
-        {
-            if (TransactionBaseline.Find(record, _start) is { } baseline)
-                (_next, _isFresh) = (_next ?? baseline.Next, _isFresh || baseline.IsFresh);
-        }
+            _baseline = _baseline.With(record, _start);
         else if (
             record.TransactionId is var id and not 0
             && id != _lastClientTransaction
@@ -115,7 +105,7 @@ internal sealed class TransactionCounter
     void Add(in TransactionEnd end)
     {
         _lastClientTransaction = 0;
-        var isClientCommit = _isSaturated || !end.IsValid || end.DropsFiles || !IsComplete(end);
+        var isClientCommit = _isSaturated || !end.IsValid || end.DropsFiles || !_baseline.Covers(end);
         isClientCommit |= _clientTransactions.Remove(end.TransactionId);
         for (var i = 0; i < end.SubtransactionCount; i++)
             isClientCommit |= _clientTransactions.Remove(end.Subtransaction(i));
@@ -132,10 +122,6 @@ internal sealed class TransactionCounter
         (_firstAt, _lastAt) = (_firstAt ?? at, at);
     }
 
-    /// <summary>Checks that all changes of the transaction were read. Transaction IDs wrap around.</summary>
-    bool IsComplete(in TransactionEnd end) =>
-        (_next is { } next && (int)(end.TransactionId - next) >= 0) || (_isFresh && !end.WasPrepared);
-
     static DateTimeOffset? Time(long microseconds)
     {
         var ticks = (Int128)microseconds * TimeSpan.TicksPerMicrosecond + Epoch.Ticks;
@@ -146,11 +132,11 @@ internal sealed class TransactionCounter
 }
 
 /// <summary>
-/// A record after which the start of every transaction is known. Without it, a committed transaction may have made its
+/// The point after which the start of every transaction is known. Without it, a committed transaction may have made its
 /// changes before the first record that was read.
 /// </summary>
-/// <param name="Next">The next transaction ID, if the record contains it.</param>
-/// <param name="IsFresh">True if only prepared transactions can be older than the record.</param>
+/// <param name="Next">The next transaction ID, if a record has contained it.</param>
+/// <param name="IsFresh">True if only prepared transactions can be older than that point.</param>
 internal readonly record struct TransactionBaseline(uint? Next, bool IsFresh)
 {
     const byte ShutdownCheckpoint = 0x00;
@@ -159,26 +145,26 @@ internal readonly record struct TransactionBaseline(uint? Next, bool IsFresh)
     const byte RunningTransactions = 0x10;
     const uint RunningNextOffset = 12;
 
-    /// <summary>Returns the baseline that a record provides, or null.</summary>
+    /// <summary>Adds the baseline that a record provides, if any.</summary>
     /// <param name="start">Start of the first record that was read.</param>
-    public static TransactionBaseline? Find(in WalRecord record, Lsn start) =>
-        (record.ResourceManager, record.Operation) switch
+    public TransactionBaseline With(in WalRecord record, Lsn start)
+    {
+        var nextAt = record.Format.NextTransactionOffset;
+        TransactionBaseline found = (record.ResourceManager, record.Operation) switch
         {
-            (ResourceManager.Xlog, ShutdownCheckpoint) => new TransactionBaseline(
-                At(record, record.Format.NextTransactionOffset),
-                IsFresh: true
-            ),
-            (ResourceManager.Xlog, OnlineCheckpoint) when Redo(record) >= start => new TransactionBaseline(
-                At(record, record.Format.NextTransactionOffset),
-                IsFresh: false
-            ),
-            (ResourceManager.Xlog, EndOfRecovery) => new TransactionBaseline(null, IsFresh: true),
-            (ResourceManager.Standby, RunningTransactions) => new TransactionBaseline(
-                At(record, RunningNextOffset),
-                IsFresh: false
-            ),
-            _ => null,
+            (ResourceManager.Xlog, ShutdownCheckpoint) => new(At(record, nextAt), IsFresh: true),
+            (ResourceManager.Xlog, OnlineCheckpoint) when Redo(record) >= start => new(At(record, nextAt), false),
+            (ResourceManager.Xlog, EndOfRecovery) => new(null, IsFresh: true),
+            (ResourceManager.Standby, RunningTransactions) => new(At(record, RunningNextOffset), IsFresh: false),
+            _ => default,
         };
+        return new(Next ?? found.Next, IsFresh || found.IsFresh);
+    }
+
+    /// <summary>Checks that all changes of a transaction were read. Transaction IDs wrap around.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool Covers(in TransactionEnd end) =>
+        (Next is { } next && (int)(end.TransactionId - next) >= 0) || (IsFresh && !end.WasPrepared);
 
     /// <summary>Returns the position at which a checkpoint began; null for other records.</summary>
     public static Lsn? FindCheckpoint(in WalRecord record) =>

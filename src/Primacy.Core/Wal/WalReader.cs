@@ -66,18 +66,16 @@ internal sealed class WalReader
     public WalRecord Current
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        get =>
-            new()
-            {
-                Lsn = _previous ?? default,
-                End = new Lsn(_windowLsn.Value + (ulong)_offset + _skipped),
-                Format = Format!,
-                Bytes = _isMultiPage ? _multiPageRecord.Content : _window.AsSpan(_recordStart, _length),
-            };
+        get
+        {
+            var end = new Lsn(_windowLsn.Value + (ulong)_offset + _skipped);
+            var bytes = _isMultiPage ? _multiPageRecord.Content : _window.AsSpan(_recordStart, _length);
+            return new(_previous ?? default, end, Format!, bytes);
+        }
     }
 
     /// <summary>
-    /// Returns a buffer for the next data, to be followed by <see cref="Advance"/>. The current record stays valid.
+    /// Returns a buffer of at least this size, to be followed by <see cref="Advance"/>. The current record stays valid.
     /// </summary>
     public Memory<byte> GetMemory(int bytes)
     {
@@ -256,13 +254,7 @@ internal sealed class WalReader
 
     WalReadResult Finish(Lsn lsn, ReadOnlySpan<byte> bytes, uint checksum)
     {
-        var record = new WalRecord
-        {
-            Lsn = lsn,
-            End = CurrentPosition,
-            Format = Format!,
-            Bytes = bytes,
-        };
+        var record = new WalRecord(lsn, CurrentPosition, Format!, bytes);
         if (record.Checksum != checksum)
             return Fail($"the WAL record at {lsn} has a wrong checksum");
         if (_previous is { } previous && WalRecord.PreviousOf(bytes) != previous)

@@ -5,7 +5,8 @@ using Primacy.Topology;
 namespace Primacy.Wal;
 
 /// <summary>A WAL record with a valid checksum. It is valid until the reader moves on.</summary>
-internal readonly ref struct WalRecord
+[method: MethodImpl(MethodImplOptions.AggressiveInlining)]
+internal readonly ref struct WalRecord(Lsn lsn, Lsn end, WalFormat format, ReadOnlySpan<byte> bytes)
 {
     internal const int HeaderBytes = 24;
     internal const int ChecksumOffset = 20;
@@ -13,15 +14,15 @@ internal readonly ref struct WalRecord
     /// <summary>Maximum length of a record, rounded up.</summary>
     internal const uint BytesMax = 1 << 30;
 
-    public required Lsn Lsn { get; init; }
+    public Lsn Lsn { get; } = lsn;
 
     /// <summary>Start of the next record.</summary>
-    public required Lsn End { get; init; }
+    public Lsn End { get; } = end;
 
-    public required WalFormat Format { get; init; }
+    public WalFormat Format { get; } = format;
 
     /// <summary>The record, or the part of a long one that the reader keeps.</summary>
-    public required ReadOnlySpan<byte> Bytes { get; init; }
+    public ReadOnlySpan<byte> Bytes { get; } = bytes;
 
     /// <summary>The length according to the header.</summary>
     public uint Length => LengthOf(Bytes);
@@ -236,12 +237,8 @@ internal readonly ref struct WalRecordContent
         var cursor = new ByteCursor(record.Bytes[WalRecord.HeaderBytes..]);
         var (left, main) = ((long)record.Length - WalRecord.HeaderBytes, 0L);
         var beyond = left - cursor.Left;
-        var (first, second, block, blocks) = (
-            default(BlockReference),
-            default(BlockReference),
-            default(BlockReference),
-            0
-        );
+        var (first, second) = (default(BlockReference), default(BlockReference));
+        var (block, blocks) = (default(BlockReference), 0);
         long data = 0;
         while (cursor.Left + beyond > data)
         {
@@ -251,12 +248,10 @@ internal readonly ref struct WalRecordContent
             {
                 if (!BlockReference.TryRead(ref cursor, record.Format, block.File, out block))
                     return default;
-                (first, second) = blocks switch
-                {
-                    0 => (block, second),
-                    1 => (first, block),
-                    _ => (first, second),
-                };
+                if (blocks == 0)
+                    first = block;
+                else if (blocks == 1)
+                    second = block;
                 blocks++;
                 data += block.Bytes;
             }

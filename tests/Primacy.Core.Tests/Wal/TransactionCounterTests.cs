@@ -94,15 +94,7 @@ public sealed class TransactionCounterTests
             bytes[0] = (byte)bytes.Length;
             bytes[17] = (byte)owner;
             BitConverter.TryWriteBytes(bytes.AsSpan(4), transaction);
-            counter.Add(
-                new WalRecord
-                {
-                    Lsn = text.Start,
-                    End = text.End,
-                    Format = WalFormat.All[^1],
-                    Bytes = bytes,
-                }
-            );
+            counter.Add(new WalRecord(text.Start, text.End, WalFormat.All[^1], bytes));
         }
     }
 
