@@ -3,8 +3,8 @@ using Primacy.Wal;
 
 namespace Primacy.RowComparison;
 
-/// <summary>One side of a split: the changes on its branch, and the names of its tables.</summary>
-internal sealed class Branch(InstanceId instance, BranchChanges changes, IReadOnlyList<CatalogDatabase> databases)
+/// <summary>One side of a split: the changes on its branch, and the names of its tables in one database.</summary>
+internal sealed class Branch(InstanceId instance, BranchChanges changes, CatalogDatabase database)
 {
     readonly HashSet<(uint Database, uint Number)> _created =
     [
@@ -15,10 +15,10 @@ internal sealed class Branch(InstanceId instance, BranchChanges changes, IReadOn
 
     public BranchChanges Changes => changes;
 
-    public IReadOnlyList<CatalogDatabase> Databases => databases;
+    public CatalogDatabase Database => database;
 
     /// <summary>A new table gets its OID as the number of its first file.</summary>
-    public bool IsNew(uint database, CatalogRelation relation) => _created.Contains((database, relation.Oid));
+    public bool IsNew(CatalogRelation relation) => _created.Contains((database.Oid, relation.Oid));
 
     /// <summary>Returns whether a file was created after the fork.</summary>
     public bool IsCreated(RelationFile file) => _created.Contains((file.Database, file.Number));

@@ -5,8 +5,8 @@ using Primacy.Wal;
 namespace Primacy.RowComparison;
 
 /// <summary>
-/// Compares two branches table by table. Tables that existed at the fork have the same OID on both sides; new ones are
-/// matched by name, because both sides assign the same OIDs to different tables.
+/// Compares a database on two branches, table by table. Tables that existed at the fork have the same OID on both
+/// sides; new ones are matched by name, because both sides assign the same OIDs to different tables.
 /// </summary>
 internal sealed class BranchComparer
 {
@@ -22,9 +22,7 @@ internal sealed class BranchComparer
     public static (IReadOnlyList<ComparedTable> Tables, IReadOnlyList<string> Gaps) Compare(Branch one, Branch other)
     {
         var comparer = new BranchComparer(one, other);
-        foreach (var (database, tables) in comparer.Match())
-        foreach (var (first, second) in tables)
-            comparer.Compare(database, first, second);
+        comparer.CompareTables();
         comparer.CheckFiles(one);
         comparer.CheckFiles(other);
         return (
@@ -45,67 +43,53 @@ internal sealed class BranchComparer
             }
             : table;
 
-    /// <summary>Returns the tables of each database that both sides have, as pairs.</summary>
-    IEnumerable<(CatalogDatabase, IEnumerable<(CatalogRelation?, CatalogRelation?)>)> Match() =>
-        _one.Databases.Join(
-            _other.Databases,
-            one => one.Oid,
-            other => other.Oid,
-            (one, other) => (one, Match(one, other))
-        );
-
-    IEnumerable<(CatalogRelation?, CatalogRelation?)> Match(CatalogDatabase one, CatalogDatabase other)
+    void CompareTables()
     {
-        var others = Tables(other).ToDictionary(table => KeyOf(_other, other.Oid, table));
-        foreach (var table in Tables(one))
+        var others = Tables(_other).ToDictionary(table => KeyOf(_other, table));
+        foreach (var table in Tables(_one))
         {
-            others.Remove(KeyOf(_one, one.Oid, table), out var counterpart);
-            yield return (table, counterpart);
+            others.Remove(KeyOf(_one, table), out var counterpart);
+            Compare(table, counterpart);
         }
         foreach (var table in others.Values)
-            yield return (null, table);
+            Compare(null, table);
     }
 
-    static IEnumerable<CatalogRelation> Tables(CatalogDatabase database) =>
-        database.Relations.Where(relation => relation.IsTable);
+    static IEnumerable<CatalogRelation> Tables(Branch branch) =>
+        branch.Database.Relations.Where(relation => relation.IsTable);
 
-    static (uint, string, string) KeyOf(Branch branch, uint database, CatalogRelation table) =>
-        branch.IsNew(database, table) ? (0, table.Schema, table.Name) : (table.Oid, "", "");
+    static (uint, string, string) KeyOf(Branch branch, CatalogRelation table) =>
+        branch.IsNew(table) ? (0, table.Schema, table.Name) : (table.Oid, "", "");
 
-    void Compare(CatalogDatabase database, CatalogRelation? one, CatalogRelation? other)
+    void Compare(CatalogRelation? one, CatalogRelation? other)
     {
         var table = (one ?? other)!;
-        var file = FileAtFork(database.Oid, one, other);
+        var file = FileAtFork(one, other);
         _known.Add(file);
         var isNew =
-            one is { } && _one.IsNew(database.Oid, one)
-            || other is { } && _other.IsNew(database.Oid, other)
+            one is { } && _one.IsNew(one)
+            || other is { } && _other.IsNew(other)
             // Its creation was in progress at the fork, and was only completed on one side.
             || one is null && _one.Changes.RemovalOf(file) is null
             || other is null && _other.Changes.RemovalOf(file) is null;
-        var compared = new ComparedTable
-        {
-            Database = database.Name,
-            Schema = table.Schema,
-            Name = table.Name,
-            One = Describe(_one, one, file, isNew),
-            Other = Describe(_other, other, file, isNew),
-        };
-        if (compared.One.HasChanges || compared.Other.HasChanges)
-            _tables.Add(compared);
+        var (ones, others) = (Describe(_one, one, file, isNew), Describe(_other, other, file, isNew));
+        if (ones.HasChanges || others.HasChanges)
+            _tables.Add(new ComparedTable(_one.Database.Name, table.Schema, table.Name, ones, others));
     }
 
     /// <summary>Returns the file that the table had at the fork.</summary>
-    RelationFile FileAtFork(uint database, CatalogRelation? one, CatalogRelation? other)
+    RelationFile FileAtFork(CatalogRelation? one, CatalogRelation? other)
     {
         if (one is { } && !_one.IsCreated(one.File))
             return one.File;
         if (other is { } && !_other.IsCreated(other.File))
             return other.File;
-        // Both sides have replaced it. Unless that had happened before, its number was the OID.
-        var table = (one ?? other)!;
-        return new RelationFile(table.File.Tablespace, database, table.Oid);
+        // Both sides have replaced it. Unless that had happened before, it was the first one.
+        return FirstFile((one ?? other)!);
     }
+
+    /// <summary>The number of a relation's first file is its OID.</summary>
+    RelationFile FirstFile(CatalogRelation relation) => new(relation.File.Tablespace, _one.Database.Oid, relation.Oid);
 
     TableChanges Describe(Branch branch, CatalogRelation? table, RelationFile atFork, bool isNew)
     {
@@ -148,20 +132,13 @@ internal sealed class BranchComparer
     /// <summary>Looks for changes that belong to none of the tables.</summary>
     void CheckFiles(Branch branch)
     {
-        var relations = _one
-            .Databases.Concat(_other.Databases)
-            .SelectMany(database =>
-                database.Relations.SelectMany(relation =>
-                    new[] { relation.File, new RelationFile(relation.File.Tablespace, database.Oid, relation.Oid) }
-                )
-            );
-        _known.UnionWith(relations);
-        var readable = branch.Databases.Select(database => database.Oid).ToHashSet();
+        foreach (var relation in _one.Database.Relations.Concat(_other.Database.Relations))
+            _known.UnionWith([relation.File, FirstFile(relation)]);
         // The TOAST table of a replaced table is replaced with it.
         var replacements = _known.Select(branch.Changes.RemovalOf).OfType<Lsn>().ToHashSet();
         var unknown = branch
             .Changes.Files.Values.Where(file => !file.Rows.IsEmpty && !_known.Contains(file.Id))
-            .Where(file => readable.Contains(file.Id.Database))
+            .Where(file => file.Id.Database == branch.Database.Oid)
             .Where(file =>
                 file.RemovedAt is not { } removed
                 || (file.IsCreated ? file.WasCopiedElsewhere : !replacements.Contains(removed))
@@ -179,18 +156,8 @@ internal sealed class BranchComparer
 }
 
 /// <summary>A table that was changed on at least one of two sides.</summary>
-internal sealed record ComparedTable
+internal sealed record ComparedTable(string Database, string Schema, string Name, TableChanges One, TableChanges Other)
 {
-    public required string Database { get; init; }
-
-    public required string Schema { get; init; }
-
-    public required string Name { get; init; }
-
-    public required TableChanges One { get; init; }
-
-    public required TableChanges Other { get; init; }
-
     /// <summary>
     /// The positions at the fork of the rows that were updated or deleted on both sides. If one side has removed all
     /// rows, each one that the other has changed conflicts.

@@ -127,16 +127,13 @@ internal sealed record DivergedTableSide(
 );
 
 /// <summary>The last value of a sequence on each side.</summary>
-internal sealed record DivergedSequence
+internal sealed record DivergedSequence(
+    string Database,
+    string Schema,
+    string Name,
+    EquatableArray<SequenceValue> Sides
+)
 {
-    public required string Database { get; init; }
-
-    public required string Schema { get; init; }
-
-    public required string Name { get; init; }
-
-    public required EquatableArray<SequenceValue> Sides { get; init; }
-
     public static DivergedSequence Combine(IEnumerable<DivergedSequence> pairs)
     {
         var sequences = pairs.ToArray();

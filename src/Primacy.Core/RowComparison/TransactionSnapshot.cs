@@ -4,13 +4,8 @@ namespace Primacy.RowComparison;
 
 /// <summary>The transactions that a query can see, as pg_current_snapshot() returns them.</summary>
 /// <remarks>See https://www.postgresql.org/docs/current/functions-info.html#FUNCTIONS-PG-SNAPSHOT.</remarks>
-internal sealed class TransactionSnapshot
+internal sealed class TransactionSnapshot(uint next, HashSet<uint> inProgress)
 {
-    readonly uint _next;
-    readonly HashSet<uint> _inProgress;
-
-    TransactionSnapshot(uint next, HashSet<uint> inProgress) => (_next, _inProgress) = (next, inProgress);
-
     /// <summary>Parses "xmin:xmax:xip,xip"; null if the text has another form.</summary>
     public static TransactionSnapshot? Parse(string text)
     {
@@ -30,7 +25,7 @@ internal sealed class TransactionSnapshot
     /// <summary>
     /// Returns whether the changes of a committed transaction are visible. Transaction IDs wrap around.
     /// </summary>
-    public bool Contains(uint transaction) => (int)(transaction - _next) < 0 && !_inProgress.Contains(transaction);
+    public bool Contains(uint transaction) => (int)(transaction - next) < 0 && !inProgress.Contains(transaction);
 
     /// <summary>WAL has the lower half of these numbers only.</summary>
     static bool TryParse(string text, out uint id)

@@ -48,7 +48,10 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
     public List<StoredChange> Decode(in WalRecord record)
     {
         if (_rememberedBytes > RememberedBytesMax)
-            Forget();
+        {
+            _rows.Clear();
+            _rememberedBytes = 0;
+        }
         var changes = new List<StoredChange>();
         var content = WalRecordContent.Of(record);
         if (!record.IsComplete || content.Relation == 0)
@@ -80,11 +83,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
         }
         var isInsert = operation == HeapRecord.Insert;
         if (block is { Data.Length: > 0 })
-            Remember(
-                file,
-                to,
-                isInsert ? block.Data : Assemble(block.Data, flags: content.Main[HeapRecord.FlagsAt], old)
-            );
+            Remember(file, to, isInsert ? block.Data : Assemble(block.Data, content.Main[HeapRecord.FlagsAt], old));
         var row = _rows.GetValueOrDefault((file, to));
         changes.Add(new(file, isInsert ? RowOperation.Insert : RowOperation.Update, old, row));
     }
@@ -143,12 +142,6 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
             return;
         _rows.Add((file, position), row);
         _rememberedBytes += row.Length + BytesPerEntry;
-    }
-
-    void Forget()
-    {
-        _rows.Clear();
-        _rememberedBytes = 0;
     }
 }
 

@@ -62,7 +62,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
             if (evidence is EvidenceRequest.ReadHistory request)
                 GetTask(_histories, request.Instance, PauseAfter)
                     .StartIfDue(
-                        async _ => (await reader.ReadHistoryAsync(request.Instance, _stop.Token)).History,
+                        _ => reader.ReadHistoryAsync(request.Instance, _stop.Token),
                         isUrgent ? null : routineReads
                     );
             else if (evidence is EvidenceRequest.CompareWal comparison)

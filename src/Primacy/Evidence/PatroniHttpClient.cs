@@ -182,18 +182,10 @@ internal sealed record PatroniClusterResponse(
 {
     /// <summary>True if the leader is that of a standby cluster; null while there is no leader.</summary>
     [JsonIgnore]
-    public bool? HasStandbyLeader
-    {
-        get
-        {
-            foreach (var member in Members ?? [])
-            {
-                if (member?.Role is "standby_leader" or "leader" or "master" or "primary")
-                    return member.Role is "standby_leader";
-            }
-            return null;
-        }
-    }
+    public bool? HasStandbyLeader =>
+        Members?.FirstOrDefault(one => one?.Role is "standby_leader" or "leader" or "master" or "primary") is { } leader
+            ? leader.Role is "standby_leader"
+            : null;
 }
 
 /// <summary>Serializer metadata for Patroni's JSON; unknown properties are ignored.</summary>

@@ -12,8 +12,6 @@ namespace Primacy.Evidence;
 internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSpan timeout, TimeProvider time)
     : SqlManagerClient("pg_auto_failover", source: null, options.Monitor, timeout, time)
 {
-    const int MembersMax = 256;
-
     readonly string _query = string.Create(
         CultureInfo.InvariantCulture,
         $"""

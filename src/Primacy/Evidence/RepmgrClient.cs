@@ -16,8 +16,6 @@ internal sealed class RepmgrClient(
     TimeProvider time
 ) : SqlManagerClient("repmgr", instance.Name, settings, timeout, time)
 {
-    const int MembersMax = 256;
-
     /// <summary>
     /// The schema always has this name. See https://www.repmgr.org/docs/current/repmgr-administration-manual.html.
     /// </summary>

@@ -13,6 +13,8 @@ internal abstract class SqlManagerClient(
     TimeProvider time
 ) : IManagerClient
 {
+    protected const int MembersMax = 256;
+
     bool _hasAnswered;
 
     protected ReconnectingConnection Connection { get; } = new(settings, timeout, time);

@@ -4,86 +4,59 @@ using Primacy.Topology;
 namespace Primacy.Evidence;
 
 /// <summary>Reads the history of an instance's timeline, as far as the role's privileges allow.</summary>
-internal sealed class TimelineHistoryReader(TimeProvider time, TimeSpan timeout)
+internal sealed class TimelineHistoryReader(InstanceId instance, ConnectionSettings settings, TimeProvider time)
 {
-    public async Task<TimelineHistoryResult> ReadAsync(
-        InstanceId instance,
-        ConnectionSettings settings,
-        CancellationToken cancellation
-    )
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Returns null if the server cannot be read.</summary>
+    public async Task<TimelineHistory?> ReadAsync(CancellationToken cancellation)
     {
-        using var deadline = new Deadline(timeout, time, cancellation);
+        using var deadline = new Deadline(Timeout, time, cancellation);
         try
         {
-            return new(await ReadWithReplicationAsync(instance, settings, deadline.Token), null);
+            return await ReadWithReplicationAsync(deadline.Token);
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(e))
         {
-            if (ReplicationErrors.FindMissingReplicationPrivilege(e, settings) is not { } missing)
-                return new(null, ConnectionErrors.Describe(e));
-            return await ReadWithoutReplicationAsync(instance, settings, missing, deadline.Token);
+            return ReplicationErrors.FindMissingReplicationPrivilege(e, settings) is { } missing
+                ? await ReadWithoutReplicationAsync(missing, deadline.Token)
+                : null;
         }
     }
 
-    async Task<TimelineHistory> ReadWithReplicationAsync(
-        InstanceId instance,
-        ConnectionSettings settings,
-        CancellationToken cancellation
-    )
+    async Task<TimelineHistory> ReadWithReplicationAsync(CancellationToken cancellation)
     {
-        await using var connection = await PostgresConnection.OpenForReplicationAsync(settings, timeout, cancellation);
+        await using var connection = await PostgresConnection.OpenForReplicationAsync(settings, Timeout, cancellation);
         var info = await WalServerInfo.IdentifyAsync(connection);
-        var timeline = info.Timeline!.Value;
-        var switches = await WalServerInfo.ReadSwitchesAsync(connection, timeline);
-        return await AddFilesAsync(
-            connection,
-            CreateHistory(instance, info) with
-            {
-                Switches = switches,
-            },
-            info.SegmentBytes,
-            settings
-        );
+        var switches = await WalServerInfo.ReadSwitchesAsync(connection, info.Timeline!.Value);
+        return await AddFilesAsync(connection, CreateHistory(info) with { Switches = switches }, info.SegmentBytes);
     }
 
     /// <summary>Reads the current timeline only, with the functions that the probe uses too.</summary>
-    async Task<TimelineHistoryResult> ReadWithoutReplicationAsync(
-        InstanceId instance,
-        ConnectionSettings settings,
-        MissingPrivilege missing,
-        CancellationToken cancellation
-    )
+    async Task<TimelineHistory?> ReadWithoutReplicationAsync(MissingPrivilege missing, CancellationToken cancellation)
     {
         try
         {
-            await using var connection = await PostgresConnection.OpenAsync(settings, timeout, cancellation);
+            await using var connection = await PostgresConnection.OpenAsync(settings, Timeout, cancellation);
             var info = await WalServerInfo.ReadAsync(connection);
             info = info with { Timeline = await WalServerInfo.ReadTimelineAsync(connection) };
-            var history = CreateHistory(instance, info) with { MissingPrivileges = [missing] };
-            return new(await AddFilesAsync(connection, history, info.SegmentBytes, settings), null);
+            var history = CreateHistory(info) with { MissingPrivileges = [missing] };
+            return await AddFilesAsync(connection, history, info.SegmentBytes);
         }
         catch (Exception e) when (ReplicationErrors.IsExpected(e))
         {
-            return new(null, ConnectionErrors.Describe(e));
+            return null;
         }
     }
 
-    static async Task<TimelineHistory> AddFilesAsync(
-        PostgresConnection connection,
-        TimelineHistory history,
-        ulong segmentBytes,
-        ConnectionSettings settings
-    )
+    async Task<TimelineHistory> AddFilesAsync(PostgresConnection server, TimelineHistory history, ulong segmentBytes)
     {
         try
         {
-            history = history with { WalFiles = await WalServerInfo.ReadWalFilesAsync(connection, segmentBytes) };
-            return history.Timeline is { } timeline
-                ? history with
-                {
-                    HistoryWrittenAt = await WalServerInfo.ReadHistoryFileTimeAsync(connection, timeline),
-                }
-                : history;
+            history = history with { WalFiles = await WalServerInfo.ReadWalFilesAsync(server, segmentBytes) };
+            if (history.Timeline is not { } timeline)
+                return history;
+            return history with { HistoryWrittenAt = await WalServerInfo.ReadHistoryFileTimeAsync(server, timeline) };
         }
         catch (ServerErrorException e) when (ReplicationErrors.FindMissingFileListPrivilege(e, settings) is { } missing)
         {
@@ -91,7 +64,7 @@ internal sealed class TimelineHistoryReader(TimeProvider time, TimeSpan timeout)
         }
     }
 
-    TimelineHistory CreateHistory(InstanceId instance, WalServerInfo info) =>
+    TimelineHistory CreateHistory(WalServerInfo info) =>
         new()
         {
             Instance = instance,
@@ -100,6 +73,3 @@ internal sealed class TimelineHistoryReader(TimeProvider time, TimeSpan timeout)
             Timeline = info.Timeline,
         };
 }
-
-/// <summary>The history of an instance's timeline, or why it could not be read.</summary>
-internal sealed record TimelineHistoryResult(TimelineHistory? History, string? Error);

@@ -17,17 +17,14 @@ internal sealed class WalEvidenceReader(
     /// <summary>Time limit of one comparison; the next call reads the rest.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    static readonly TimeSpan HistoryTimeout = TimeSpan.FromSeconds(5);
-
-    readonly TimelineHistoryReader _historyReader = new(time, HistoryTimeout);
     readonly ConcurrentDictionary<(InstanceId, InstanceId), ComparisonProgress> _progress = new();
 
     /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
     public EquatableArray<TablePattern> Bookkeeping { get; init; }
 
-    /// <summary>Reads the history of an instance's timeline, or returns why that failed.</summary>
-    public Task<TimelineHistoryResult> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
-        _historyReader.ReadAsync(instance, instances[instance], cancellation);
+    /// <summary>Reads the history of an instance's timeline; null if that fails.</summary>
+    public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
+        new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
 
     /// <summary>
     /// Finds where two instances diverged and counts what each has written since, as far as the WAL can be read before
@@ -45,47 +42,29 @@ internal sealed class WalEvidenceReader(
         using var deadline = new Deadline(Deadline, time, cancellation);
         await using var one = new ComparedServer(pair.One, instances[pair.One], Deadline, time);
         await using var other = new ComparedServer(pair.Other, instances[pair.Other], Deadline, time);
-        await Task.WhenAll(one.IdentifyAsync(deadline.Token), other.IdentifyAsync(deadline.Token));
-        var why = () => deadline.HasExpired ? DescribeTimeout() : null;
-        var comparison = await CompareAsync(
-            new WalPairReader(one, other),
-            pair.PresumedFork,
-            earlier,
-            why,
-            deadline.Token
-        );
+        var comparison = await CompareAsync(new WalPairReader(one, other), pair.PresumedFork, earlier, deadline);
         cancellation.ThrowIfCancellationRequested();
         return comparison;
     }
 
-    async Task<WalComparison> CompareAsync(
-        WalPairReader reader,
-        Lsn? presumed,
-        WalComparison? earlier,
-        Func<string?> timeoutError,
-        CancellationToken cancellation
-    )
+    async Task<WalComparison> CompareAsync(WalPairReader reader, Lsn? fork, WalComparison? earlier, Deadline deadline)
     {
-        var (one, other) = (reader.One, reader.Other);
+        var (one, other, cancellation) = (reader.One, reader.Other, deadline.Token);
+        var obstacle = await reader.IdentifyAsync(cancellation);
         var key = (one.Instance, other.Instance);
         var progress = _progress.TryRemove(key, out var kept) && kept.Result == earlier ? kept : null;
-        if (FindObstacle(one, other) is { } obstacle)
-            return KeepLastResult(
-                key,
-                progress,
-                ComparisonBuilder.Build(one, other, null, timeoutError() ?? obstacle, time.GetUtcNow())
-            );
-        var canContinue = progress?.AppliesTo(one.Info!, other.Info!) is true;
-        if (!canContinue)
-            reader.Bookkeeping = await new BookkeepingReader(Bookkeeping, time).ReadAsync(
-                one.Settings,
-                other.Settings,
-                cancellation
-            );
-        var comparer = canContinue ? progress!.Comparer : await reader.StartAsync(presumed, cancellation);
+        if (obstacle is { })
+            return KeepLastResult(key, progress, Describe(one, other, null, FindTimeout(deadline) ?? obstacle));
+        var comparer = progress?.AppliesTo(one.Info!, other.Info!) is true ? progress.Comparer : null;
+        if (comparer is null)
+        {
+            var bookkeeping = new BookkeepingReader(Bookkeeping, time);
+            reader.Bookkeeping = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
+            comparer = await reader.StartAsync(fork, cancellation);
+        }
         if (comparer is { })
             await reader.ContinueAsync(comparer, cancellation);
-        var result = ComparisonBuilder.Build(one, other, comparer, timeoutError() ?? reader.Error, time.GetUtcNow());
+        var result = Describe(one, other, comparer, FindTimeout(deadline) ?? reader.Error);
         // A record that was rejected may be the torn end of WAL before a crash, overwritten since: it is read again.
         if (comparer is { One.Error: null, Other.Error: null })
             _progress[key] = new ComparisonProgress(comparer, one.Info!, other.Info!) { Result = result };
@@ -106,31 +85,17 @@ internal sealed class WalEvidenceReader(
         return progress.Result;
     }
 
-    static string? FindObstacle(ComparedServer one, ComparedServer other) =>
-        (one.Error ?? other.Error) is { } why ? why
-        : one.Info!.System != other.Info!.System
-            ? $"{one.Instance} and {other.Instance} have different system identifiers"
-        : null;
+    static string? FindTimeout(Deadline deadline) =>
+        deadline.HasExpired
+            ? $"reading did not finish within {Deadline.TotalSeconds:0} s and continues with the next check"
+            : null;
 
-    static string DescribeTimeout() =>
-        $"reading did not finish within {Deadline.TotalSeconds:0} s and continues with the next check";
-}
-
-/// <summary>Builds the comparison of a pair from what was read.</summary>
-internal static class ComparisonBuilder
-{
-    public static WalComparison Build(
-        ComparedServer one,
-        ComparedServer other,
-        WalComparer? comparer,
-        string? why,
-        DateTimeOffset now
-    ) =>
+    WalComparison Describe(ComparedServer one, ComparedServer other, WalComparer? comparer, string? why) =>
         new()
         {
             One = one.Instance,
             Other = other.Instance,
-            At = now,
+            At = time.GetUtcNow(),
             OneStartedAt = one.Info?.StartedAt ?? default,
             OtherStartedAt = other.Info?.StartedAt ?? default,
             Relation = comparer?.ProvenRelation ?? WalRelation.Unknown,

@@ -20,12 +20,25 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
     /// <summary>The reason why reading stopped early, as a sentence without a full stop.</summary>
     public string? Error { get; private set; }
 
+    /// <summary>Connects to both servers, and returns why they cannot be compared; null if they can.</summary>
+    public async Task<string?> IdentifyAsync(CancellationToken cancellation)
+    {
+        await Task.WhenAll(one.IdentifyAsync(cancellation), other.IdentifyAsync(cancellation));
+        var error = one.Error ?? other.Error;
+        return error is null && one.Info!.System != other.Info!.System
+            ? $"{one.Instance} and {other.Instance} have different system identifiers"
+            : error;
+    }
+
+    /// <summary>Returns the error in the WAL of a server or in its connection; null if there is none.</summary>
+    public string? FindFailure(WalComparer? comparer) =>
+        comparer?.One.Error ?? comparer?.Other.Error ?? one.Error ?? other.Error;
+
     /// <summary>Starts at the presumed fork, and goes back until both servers agree.</summary>
     public async Task<WalComparer?> StartAsync(Lsn? presumed, CancellationToken cancellation)
     {
         var segment = Math.Max(one.Info!.SegmentBytes, other.Info!.SegmentBytes);
-        var lesser = one.Info.FlushedLsn < other.Info.FlushedLsn ? one.Info.FlushedLsn : other.Info.FlushedLsn;
-        var last = (long)(lesser.Value / segment);
+        var last = (long)(Lsn.Min(one.Info.FlushedLsn, other.Info.FlushedLsn).Value / segment);
         var search = new SegmentSearch(presumed is { } fork ? (long)(fork.Value / segment) : last, last);
         WalComparer? best = null;
         for (var attempts = 0; search.Candidate is { } candidate; attempts++)
@@ -41,7 +54,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
             var isEnough =
                 comparer.HasCommonPast
                 && (!comparer.HasForked || comparer.HasBaseline || attempts >= BaselineAttemptsMax);
-            if (isEnough || HasFailed(comparer))
+            if (isEnough || FindFailure(comparer) is { })
                 return comparer;
             search.GoBack();
         }
@@ -65,7 +78,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
         {
             Error = ConnectionErrors.Describe(e);
         }
-        Error ??= comparer.One.Error ?? comparer.Other.Error ?? one.Error ?? other.Error;
+        Error ??= FindFailure(comparer);
         Error ??= comparer.HasCommonPast ? null : DescribeMissingWal();
     }
 
@@ -89,7 +102,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
         for (var hasMore = true; hasMore; )
         {
             comparer.Advance();
-            if (comparer.HasForked || HasFailed(comparer))
+            if (comparer.HasForked || FindFailure(comparer) is { })
                 return;
             // Each new stream begins with a login, so both are started at once.
             hasMore = (comparer.NeedsOne, comparer.NeedsOther) switch
@@ -115,9 +128,6 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
     {
         while (count() && reader.Error is null && await side.ReadIntoAsync(reader, cancellation)) { }
     }
-
-    bool HasFailed(WalComparer comparer) =>
-        (comparer.One.Error ?? comparer.Other.Error ?? one.Error ?? other.Error) is { };
 
     string DescribeMissingWal() =>
         $"{one.Instance} or {other.Instance} no longer has the WAL that shows where they diverged";

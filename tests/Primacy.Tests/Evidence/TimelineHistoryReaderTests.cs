@@ -90,11 +90,10 @@ public sealed class TimelineHistoryReaderTests
         await using var servers = await WalEvidenceLab.StartAsync();
         await servers.Lab.KillAsync(2, Cancellation);
 
-        var result = await servers.Examiner.ReadHistoryAsync(WalEvidenceLab.Id(2), Cancellation);
+        var history = await servers.Examiner.ReadHistoryAsync(WalEvidenceLab.Id(2), Cancellation);
         var comparison = await servers.CompareAsync(1, 2);
 
-        Assert.Null(result.History);
-        Assert.NotEmpty(result.Error!);
+        Assert.Null(history);
         Assert.Equal((WalRelation.Unknown, default), (comparison.Relation, comparison.OtherStartedAt));
         Assert.StartsWith("node-2 could not be read: ", comparison.UnknownReason, StringComparison.Ordinal);
     }

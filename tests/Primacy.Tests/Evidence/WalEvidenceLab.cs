@@ -60,9 +60,8 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
 
     public async Task<TimelineHistory> ReadHistoryAsync(int number)
     {
-        var result = await examiner.ReadHistoryAsync(Id(number), Cancellation);
-        Assert.Null(result.Error);
-        return Assert.IsType<TimelineHistory>(result.History);
+        var history = await examiner.ReadHistoryAsync(Id(number), Cancellation);
+        return Assert.IsType<TimelineHistory>(history);
     }
 
     /// <summary>Runs each statement in its own transaction.</summary>

@@ -118,9 +118,9 @@ public sealed class ProbeTlsTests : IDisposable
             TimeProvider.System
         );
 
-        var result = await reader.ReadHistoryAsync(Db1, TestContext.Current.CancellationToken);
+        var history = await reader.ReadHistoryAsync(Db1, TestContext.Current.CancellationToken);
 
-        Assert.NotNull(result.Error);
+        Assert.Null(history);
     }
 
     [Fact]

@@ -75,14 +75,8 @@ internal sealed class ChangeFiles : IDisposable
 
     public void Dispose()
     {
-        try
-        {
-            _json.Dispose();
-        }
-        finally
-        {
-            _sql?.Dispose();
-        }
+        using var sql = _sql;
+        _json.Dispose();
     }
 
     /// <summary>Returns what a person must know before running the statements.</summary>

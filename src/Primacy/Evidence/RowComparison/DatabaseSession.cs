@@ -9,7 +9,9 @@ namespace Primacy.Evidence.RowComparison;
 /// A read-only transaction in one database. Its snapshot stays the same, so that names, keys and rows match the WAL up
 /// to that moment while clients continue to write.
 /// </summary>
-internal sealed class DatabaseSession : IAsyncDisposable
+/// <param name="owner">The connection, or its loan if it is a reserved one.</param>
+internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDisposable owner, TimeProvider time)
+    : IAsyncDisposable
 {
     /// <summary>
     /// row_security makes a query fail that would otherwise hide rows. Views cannot be read, so that a table that was
@@ -108,22 +110,12 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// <summary>The largest row that is read; a larger one makes the report incomplete.</summary>
     const int RowBytesMax = 500 << 20;
 
-    readonly PostgresConnection _connection;
-
-    /// <summary>The connection, or its loan if it is a reserved one.</summary>
-    readonly IAsyncDisposable _owner;
-
-    readonly TimeProvider _time;
-
     /// <summary>The end of the WAL that contains everything in the snapshot.</summary>
     Lsn _snapshotLsn;
 
-    DatabaseSession(PostgresConnection connection, IAsyncDisposable owner, TimeProvider time, uint oid, string name) =>
-        (_connection, _owner, _time, Oid, Name) = (connection, owner, time, oid, name);
+    public required uint Oid { get; init; }
 
-    public uint Oid { get; }
-
-    public string Name { get; }
+    public required string Name { get; init; }
 
     public TransactionSnapshot Snapshot { get; private set; } = null!;
 
@@ -141,7 +133,8 @@ internal sealed class DatabaseSession : IAsyncDisposable
         var loan = reserved is null ? null : await reserved.BorrowAsync(settings, cancellation);
         var connection = loan?.Connection ?? await PostgresConnection.OpenAsync(settings, timeout, cancellation);
         connection.MessageBytesMax = RowBytesMax;
-        var session = new DatabaseSession(connection, (IAsyncDisposable?)loan ?? connection, time, oid, name);
+        var owner = (IAsyncDisposable?)loan ?? connection;
+        var session = new DatabaseSession(connection, owner, time) { Oid = oid, Name = name };
         try
         {
             await connection.QueryAsync(Begin);
@@ -182,40 +175,36 @@ internal sealed class DatabaseSession : IAsyncDisposable
         return (new CatalogDatabase(Oid, Name, relations), opaque);
     }
 
-    /// <summary>Returns why a table must not be queried; null if it may.</summary>
-    public static string? FindForeignFunction(ComparedTable table) =>
-        (table.One.Relation?.ForeignFunction ?? table.Other.Relation?.ForeignFunction) is { } function
+    /// <summary>Returns why the changed rows of a table cannot or must not be queried; null if they may.</summary>
+    public static string? FindObstacle(ComparedTable table)
+    {
+        if (!table.One.HasPositions || !table.Other.HasPositions)
+            return "the table was rewritten";
+        return (table.One.Relation?.ForeignFunction ?? table.Other.Relation?.ForeignFunction) is { } function
             ? $"a query could run {function} of another role. Connect as its owner, or let a superuser own it"
             : null;
+    }
 
     /// <summary>Reads the names of unlogged tables that contain rows.</summary>
-    public async Task<IReadOnlyList<string>> ReadUnloggedTablesAsync()
-    {
-        var tables = new List<string>();
-        await foreach (var row in ReadAsync(UnloggedSql))
-            tables.Add(row.GetString(0));
-        return tables;
-    }
+    public ValueTask<List<string>> ReadUnloggedTablesAsync() =>
+        ReadAsync(UnloggedSql).Select(row => row.GetString(0)).ToListAsync();
 
     /// <summary>Checks for commits that are in the WAL, but not visible until a synchronous standby has them.</summary>
     public async Task<bool> HasWaitingCommitsAsync() => await ReadAsync(WaitingSql).AnyAsync();
 
     /// <summary>Reads the last values of all sequences; false for those that the role may not read.</summary>
-    public async Task<IReadOnlyList<(string Schema, string Name, bool IsReadable, long? Value)>> ReadSequencesAsync()
-    {
-        var sequences = new List<(string, string, bool, long?)>();
-        await foreach (var row in ReadAsync(SequencesSql))
-            sequences.Add(
-                (row.GetString(0), row.GetString(1), row.GetBoolean(2), row.IsNull(3) ? null : row.GetInt64(3))
-            );
-        return sequences;
-    }
+    public ValueTask<List<(string Schema, string Name, bool IsReadable, long? Value)>> ReadSequencesAsync() =>
+        ReadAsync(SequencesSql)
+            .Select(row =>
+                (row.GetString(0), row.GetString(1), row.GetBoolean(2), row.IsNull(3) ? (long?)null : row.GetInt64(3))
+            )
+            .ToListAsync();
 
     /// <summary>
     /// Runs a query whose result may be of any size. Types write their values as text themselves: a cast could call a
     /// user's function.
     /// </summary>
-    public IAsyncEnumerable<ResultRow> ReadAsync(string sql) => new RowReader(_connection).ReadAllAsync(sql);
+    public IAsyncEnumerable<ResultRow> ReadAsync(string sql) => new RowReader(connection).ReadAllAsync(sql);
 
     /// <summary>
     /// Reads a table on both sides, which stay usable if a query fails. Returns the error of a server, without its
@@ -249,15 +238,15 @@ internal sealed class DatabaseSession : IAsyncDisposable
     /// Marks the start of reading a table, which <see cref="EndTableAsync"/> ends. With its usual costs, the planner
     /// would scan the whole table for each batch of positions.
     /// </summary>
-    public Task BeginTableAsync() => _connection.QueryAsync("SAVEPOINT reading; SET LOCAL random_page_cost = 0");
+    public Task BeginTableAsync() => connection.QueryAsync("SAVEPOINT reading; SET LOCAL random_page_cost = 0");
 
     /// <summary>
     /// Releases the lock of a table, for which its clients might wait, and makes the transaction usable again after a
     /// query has failed.
     /// </summary>
-    Task<QueryResult> EndTableAsync() => _connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
+    Task<QueryResult> EndTableAsync() => connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
 
-    public ValueTask DisposeAsync() => _owner.DisposeAsync();
+    public ValueTask DisposeAsync() => owner.DisposeAsync();
 
     /// <summary>
     /// Returns the end of the WAL of the snapshot, or of flushed WAL if only unfinished transactions are missing.
@@ -266,12 +255,12 @@ internal sealed class DatabaseSession : IAsyncDisposable
     {
         for (var attempt = 1; ; attempt++)
         {
-            var flushed = Lsn.Parse((await _connection.QueryRowAsync(FlushedSql))[0]);
+            var flushed = Lsn.Parse((await connection.QueryRowAsync(FlushedSql))[0]);
             if (flushed >= _snapshotLsn)
                 return _snapshotLsn;
             if (attempt == FlushAttemptsMax)
                 return flushed;
-            await Task.Delay(FlushInterval, _time, cancellation);
+            await Task.Delay(FlushInterval, time, cancellation);
         }
     }
 }

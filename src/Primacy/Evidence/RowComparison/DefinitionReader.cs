@@ -47,8 +47,7 @@ internal sealed class DefinitionReader(
 
     static Dictionary<string, CatalogRelation> FindCatalogs(Branch branch) =>
         branch
-            .Databases.Single()
-            .Relations.Where(relation => relation.Schema == "pg_catalog")
+            .Database.Relations.Where(relation => relation.Schema == "pg_catalog")
             .ToDictionary(relation => relation.Name);
 
     /// <summary>An object that was dropped and created again counts as altered.</summary>
@@ -123,18 +122,10 @@ internal sealed class DefinitionReader(
             return;
         if (kind is DefinitionChangeKind.Altered && row.Content is { } content && content == old?.Content)
             return;
-        _changes.Add(
-            (
-                new DefinitionChange(
-                    own.Instance,
-                    database,
-                    catalog.IsPart ? DefinitionChangeKind.Altered : kind,
-                    type,
-                    name
-                ),
-                Owner: isRelation && row.Relation == row.Id ? 0 : row.Relation
-            )
-        );
+        if (catalog.IsPart)
+            kind = DefinitionChangeKind.Altered;
+        var owner = isRelation && row.Relation == row.Id ? 0 : row.Relation;
+        _changes.Add((new DefinitionChange(own.Instance, database, kind, type, name), owner));
     }
 
     static async Task<Dictionary<RowPosition, CatalogRow>> ReadRowsAsync(

@@ -168,8 +168,8 @@ internal sealed class DivergenceBuilder(
         (ones, others) = (ones ?? others, others ?? ones);
         if (ones is null || others is null)
             return;
-        var oneBranch = new Branch(one.Instance, one.Changes, [ones]);
-        var otherBranch = new Branch(other.Instance, other.Changes, [others]);
+        var oneBranch = new Branch(one.Instance, one.Changes, ones);
+        var otherBranch = new Branch(other.Instance, other.Changes, others);
         var (tables, gaps) = BranchComparer.Compare(oneBranch, otherBranch);
         _gaps.AddRange(gaps);
         // After a gap, a position may belong to another row than at the fork.
@@ -251,21 +251,10 @@ internal sealed class DivergenceBuilder(
         var others = await ReadSequencesAsync(other, second);
         foreach (var (schema, name) in ones.Keys.Union(others.Keys))
         {
-            var (value, counterpart) = (
-                ones.GetValueOrDefault((schema, name)),
-                others.GetValueOrDefault((schema, name))
-            );
-            if (value == counterpart)
-                continue;
-            _sequences.Add(
-                new DivergedSequence
-                {
-                    Database = first.Name,
-                    Schema = schema,
-                    Name = name,
-                    Sides = [new SequenceValue(one.Instance, value), new SequenceValue(other.Instance, counterpart)],
-                }
-            );
+            var own = new SequenceValue(one.Instance, ones.GetValueOrDefault((schema, name)));
+            var counterpart = new SequenceValue(other.Instance, others.GetValueOrDefault((schema, name)));
+            if (own.Value != counterpart.Value)
+                _sequences.Add(new DivergedSequence(first.Name, schema, name, [own, counterpart]));
         }
     }
 

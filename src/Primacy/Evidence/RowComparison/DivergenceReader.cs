@@ -83,22 +83,18 @@ internal sealed class DivergenceReader(
         CancellationToken cancellation
     )
     {
-        var (ones, others) = (
-            new BranchReader(one, sizeMax, directory is { }),
-            new BranchReader(other, sizeMax, directory is { })
-        );
+        var reader = new WalPairReader(one, other);
         try
         {
-            await Task.WhenAll(one.IdentifyAsync(cancellation), other.IdentifyAsync(cancellation));
-            if ((one.Error ?? other.Error) is { } error)
-                return Unknown(one, other, error);
-            if (one.Info!.System != other.Info!.System)
-                return Unknown(one, other, $"{one.Instance} and {other.Instance} have different system identifiers");
-            one.Recording = FindRecording?.Invoke(one.Instance, one.Info);
-            other.Recording = FindRecording?.Invoke(other.Instance, other.Info);
-            var fork = await FindForkAsync(one, other, cancellation);
+            if (await reader.IdentifyAsync(cancellation) is { } obstacle)
+                return Unknown(one, other, obstacle);
+            one.Recording = FindRecording?.Invoke(one.Instance, one.Info!);
+            other.Recording = FindRecording?.Invoke(other.Instance, other.Info!);
+            var fork = await FindForkAsync(reader, cancellation);
             if (fork.Position is not { } position)
                 return Unknown(one, other, fork.Error ?? "the fork is unknown");
+            var ones = new BranchReader(one, sizeMax, directory is { });
+            var others = new BranchReader(other, sizeMax, directory is { });
             await Task.WhenAll(
                 Task.Run(() => ones.ReadAsync(position, fork.Available, cancellation), cancellation),
                 Task.Run(() => others.ReadAsync(position, fork.Available, cancellation), cancellation)
@@ -109,7 +105,7 @@ internal sealed class DivergenceReader(
                 Added = Added,
                 IsForkCertain = fork.Error is null,
             }.BuildAsync(cancellation);
-            return fork.Error is null ? result : result with { Gaps = [$"{Sentence(fork.Error)}", .. result.Gaps] };
+            return fork.Error is null ? result : result with { Gaps = [Sentence(fork.Error), .. result.Gaps] };
         }
         catch (Exception e) when (IsServerError(e, cancellation))
         {
@@ -121,18 +117,17 @@ internal sealed class DivergenceReader(
     /// Finds the last common position by comparing WAL, since equal timeline numbers and histories prove nothing.
     /// </summary>
     static async Task<(Lsn? Position, Lsn? Available, string? Error)> FindForkAsync(
-        ComparedServer one,
-        ComparedServer other,
+        WalPairReader reader,
         CancellationToken cancellation
     )
     {
+        var (one, other) = (reader.One, reader.Other);
         var presumed = TimelineHistories.FindFork(
             await ReadHistoryAsync(one, cancellation),
             await ReadHistoryAsync(other, cancellation)
         );
-        var reader = new WalPairReader(one, other);
         var comparer = await reader.StartAsync(presumed?.At, cancellation);
-        var error = reader.Error ?? comparer?.One.Error ?? comparer?.Other.Error ?? one.Error ?? other.Error;
+        var error = reader.Error ?? reader.FindFailure(comparer);
         return comparer switch
         {
             // One side has removed all WAL that the other one has, which still shows its own changes.

@@ -95,12 +95,9 @@ internal sealed class ExportDirectory
         var name = new StringBuilder();
         foreach (var one in Encoding.UTF8.GetBytes(text))
         {
-            if (
-                char.IsAsciiLetterOrDigit((char)one)
-                || one is (byte)'-' or (byte)'_'
-                || (one == '.' && name.Length > 0)
-            )
-                name.Append((char)one);
+            var letter = (char)one;
+            if (char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' || (letter == '.' && name.Length > 0))
+                name.Append(letter);
             else
                 name.Append('%').Append(Convert.ToHexString([one]));
         }

@@ -27,27 +27,16 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
             _unreadable++;
             return null;
         }
-        if (!table.One.HasPositions || !table.Other.HasPositions)
-        {
-            _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because the table was rewritten.");
-            return null;
-        }
-        if (DatabaseSession.FindForeignFunction(table) is { } function)
-        {
-            _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because {function}.");
-            return null;
-        }
+        var name = $"{table.Schema}.{table.Name}";
         // The rows of new tables do not count towards the limit while WAL is read.
-        if (Math.Max(table.One.Inserted, table.Other.Inserted) > DivergenceReader.SizeMaxDefault)
+        var hasTooMany = Math.Max(table.One.Inserted, table.Other.Inserted) > DivergenceReader.SizeMaxDefault;
+        if ((DatabaseSession.FindObstacle(table) ?? (hasTooMany ? "there are too many" : null)) is { } obstacle)
         {
-            _gaps.Add($"New keys of {table.Schema}.{table.Name} were not compared, because there are too many.");
+            _gaps.Add($"New keys of {name} were not compared, because {obstacle}.");
             return null;
         }
         var (keys, clashes) = (Enumerable.Empty<UniqueKey>(), new List<KeyClash>());
-        var isComplete = await TryAsync(
-            $"{table.Schema}.{table.Name}",
-            async () => keys = await ReadKeysAsync(first, second)
-        );
+        var isComplete = await TryAsync(name, async () => keys = await ReadKeysAsync(first, second));
         // A key fails if the other side lacks its column. The remaining ones still count.
         foreach (var key in keys)
             isComplete &= await TryAsync($"index {key.Index}", () => FindAsync(key, table, clashes));

@@ -92,8 +92,7 @@ internal sealed class RowExporter : IDisposable
     static string? FindObstacle(ComparedTable table) =>
         table.One.Relation is { IsReadable: false } || table.Other.Relation is { IsReadable: false }
             ? "Primacy's role may not read them. Connect as a role that may"
-        : !table.One.HasPositions || !table.Other.HasPositions ? "the table was rewritten"
-        : DatabaseSession.FindForeignFunction(table);
+            : DatabaseSession.FindObstacle(table);
 
     /// <summary>Returns a sentence if rows are missing.</summary>
     async Task<string?> TryExportAsync(string name, ComparedTable table, IReadOnlyList<KeyClash> clashes)
@@ -250,21 +249,9 @@ internal sealed class RowExporter : IDisposable
     )
     {
         var pairs = conflicts
-            .Select(row =>
-                (Origin: (RowPosition?)row, One: one.Table.FindPosition(row), Other: other.Table.FindPosition(row))
-            )
-            .Concat(
-                clashes
-                    .Distinct()
-                    .Select(clash =>
-                        (Origin: (RowPosition?)null, One: (RowPosition?)clash.One, Other: (RowPosition?)clash.Other)
-                    )
-            );
-        var reader = new RowPairReader<(RowPosition? Origin, RowPosition? One, RowPosition? Other)>(
-            one.Table.Rows,
-            other.Table.Rows,
-            pair => (pair.One, pair.Other)
-        );
+            .Select(row => new Conflict(row, one.Table.FindPosition(row), other.Table.FindPosition(row)))
+            .Concat(clashes.Distinct().Select(clash => new Conflict(null, clash.One, clash.Other)));
+        var reader = new RowPairReader<Conflict>(one.Table.Rows, other.Table.Rows, pair => (pair.One, pair.Other));
         await foreach (var ((origin, at, otherAt), values, otherValues) in reader.ReadAsync(pairs))
         {
             var (first, second) = (Describe(one.Table, values, at), Describe(other.Table, otherValues, otherAt));
@@ -283,4 +270,7 @@ internal sealed class RowExporter : IDisposable
             }
         }
     }
+
+    /// <summary>The positions of a row at the fork and on each side. Rows with clashing keys have no origin.</summary>
+    readonly record struct Conflict(RowPosition? Origin, RowPosition? One, RowPosition? Other);
 }
