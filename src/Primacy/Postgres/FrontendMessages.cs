@@ -10,7 +10,6 @@ namespace Primacy.Postgres;
 /// </summary>
 internal static class FrontendMessages
 {
-    const byte Statement = (byte)'S';
     const int ProtocolVersion = 3 << 16;
     const int TlsRequestCode = (1234 << 16) | 5679;
 
@@ -55,12 +54,7 @@ internal static class FrontendMessages
     }
 
     /// <summary>Requests the column descriptions of a statement.</summary>
-    public static void Describe(ArrayBufferWriter<byte> output, string name)
-    {
-        var head = Begin(output, 'D', 1 + Length(name));
-        head[0] = Statement;
-        Text(head[1..], name);
-    }
+    public static void Describe(ArrayBufferWriter<byte> output, string name) => ForStatement(output, 'D', name);
 
     /// <summary>Executes a statement and fetches all rows with all columns in text format.</summary>
     public static void BindAndExecute(ArrayBufferWriter<byte> output, string name)
@@ -74,12 +68,7 @@ internal static class FrontendMessages
     public static void Sync(ArrayBufferWriter<byte> output) => Begin(output, 'S', 0);
 
     /// <summary>Closes a prepared statement; ignored by the server if there is none of this name.</summary>
-    public static void Close(ArrayBufferWriter<byte> output, string name)
-    {
-        var head = Begin(output, 'C', 1 + Length(name));
-        head[0] = Statement;
-        Text(head[1..], name);
-    }
+    public static void Close(ArrayBufferWriter<byte> output, string name) => ForStatement(output, 'C', name);
 
     /// <summary>Sends a query in the simple protocol, which accepts several statements.</summary>
     public static void Query(ArrayBufferWriter<byte> output, string sql) => Text(Begin(output, 'Q', Length(sql)), sql);
@@ -100,6 +89,13 @@ internal static class FrontendMessages
 
     /// <summary>Ends a stream of WAL.</summary>
     public static void CopyDone(ArrayBufferWriter<byte> output) => Begin(output, 'c', 0);
+
+    static void ForStatement(ArrayBufferWriter<byte> output, char type, string name)
+    {
+        var body = Begin(output, type, 1 + Length(name));
+        body[0] = (byte)'S';
+        Text(body[1..], name);
+    }
 
     static int Length(string text) => Encoding.UTF8.GetByteCount(text) + 1;
 

@@ -15,7 +15,7 @@ internal static class ObjectOwners
     /// <param name="names">The tables and functions in it that are used.</param>
     public static string FindUntrusted(string schema, IEnumerable<string> names)
     {
-        var list = $"ARRAY[{string.Join(", ", names.Select(SqlText.QuoteLiteral))}]::name[]";
+        var list = SqlText.ArrayOf(names, "name");
         return $"""
             (SELECT min(quote_ident(r.rolname))
                FROM (SELECT nspowner FROM pg_namespace WHERE oid = {schema}

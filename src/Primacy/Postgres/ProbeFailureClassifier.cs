@@ -21,7 +21,7 @@ internal static class ProbeFailureClassifier
     {
         var (failure, message) =
             Causes(exception).Select(Recognize).FirstOrDefault(found => found is { })
-            ?? new Classification(ProbeFailure.Protocol, Innermost(exception).Message);
+            ?? new ProbeOutcome.Failed(ProbeFailure.Protocol, Innermost(exception).Message);
         return new(
             failure,
             failure is ProbeFailure.TimedOut && message.Length == 0 ? timeoutMessage : OneLine(message)
@@ -32,7 +32,7 @@ internal static class ProbeFailureClassifier
     public static bool IsTimeout(Exception exception) =>
         exception is ServerErrorException { SqlState: SqlStates.QueryCanceled };
 
-    static Classification? Recognize(Exception cause) =>
+    static ProbeOutcome.Failed? Recognize(Exception cause) =>
         cause switch
         {
             ConnectionFailureException classified => new(classified.Failure, classified.Message),
@@ -174,6 +174,4 @@ internal static class ProbeFailureClassifier
         );
         return line.Length <= DetailLengthMax ? line : string.Concat(line.AsSpan(0, DetailLengthMax), "…");
     }
-
-    sealed record Classification(ProbeFailure Failure, string Message);
 }

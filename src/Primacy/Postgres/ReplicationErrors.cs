@@ -11,7 +11,7 @@ internal static class ReplicationErrors
     /// Returns the missing privilege that makes a replication connection fail; null for other errors.
     /// </summary>
     public static MissingPrivilege? FindMissingReplicationPrivilege(Exception exception, ConnectionSettings settings) =>
-        FindServerError(exception) switch
+        (exception as ServerErrorException) switch
         {
             { SqlState: SqlStates.InsufficientPrivilege } => new(
                 HistoriesAndWal,
@@ -32,7 +32,7 @@ internal static class ReplicationErrors
 
     /// <summary>Returns the missing privilege that is needed to list WAL files; null for other errors.</summary>
     public static MissingPrivilege? FindMissingFileListPrivilege(Exception exception, ConnectionSettings settings) =>
-        FindServerError(exception) is { SqlState: SqlStates.InsufficientPrivilege }
+        exception is ServerErrorException { SqlState: SqlStates.InsufficientPrivilege }
             ? new(
                 "the modification time of the history file",
                 $"GRANT pg_monitor TO {SqlText.QuoteIdentifier(settings.User)}"
@@ -40,16 +40,9 @@ internal static class ReplicationErrors
             : null;
 
     public static bool IsWalRemoved(Exception exception) =>
-        FindServerError(exception) is { SqlState: SqlStates.UndefinedFile };
+        exception is ServerErrorException { SqlState: SqlStates.UndefinedFile };
 
     /// <summary>Returns whether the server or the network has failed, and not Primacy itself.</summary>
     public static bool IsExpected(Exception exception) =>
         ConnectionErrors.IsExpected(exception) || exception is InvalidDataException;
-
-    static ServerErrorException? FindServerError(Exception? exception)
-    {
-        while (exception is not (null or ServerErrorException))
-            exception = exception.InnerException;
-        return exception as ServerErrorException;
-    }
 }

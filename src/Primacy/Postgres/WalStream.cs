@@ -87,14 +87,8 @@ internal sealed class WalStream(PostgresConnection connection)
         if (Position != reader.Position)
             throw new InvalidDataException($"it sent WAL from {Position}, expected {reader.Position}");
         var data = Data[..(int)Math.Min((ulong)Data.Length, end.BytesSince(reader.Position))];
-        while (!data.IsEmpty)
-        {
-            var target = reader.GetMemory(data.Length);
-            var count = Math.Min(data.Length, target.Length);
-            data[..count].CopyTo(target);
-            reader.Advance(count);
-            data = data[count..];
-        }
+        data.CopyTo(reader.GetMemory(data.Length));
+        reader.Advance(data.Length);
     }
 
     /// <summary>Reports up to where WAL is written to our disk, without a flushed or applied position.</summary>
