@@ -6,7 +6,10 @@ using Primacy.Topology;
 
 namespace Primacy.Timelines;
 
-/// <summary>Creates the timeline entries for changes in the cluster, by comparing consecutive observations.</summary>
+/// <summary>
+/// Creates the timeline entries for changes in the cluster, by comparing consecutive observations. A page that shows an
+/// open incident requests its timeline every few seconds; each observation is analyzed only once.
+/// </summary>
 internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
 {
     /// <summary>Maximum length of a sentence, since names and messages of servers can be very long.</summary>
@@ -21,15 +24,31 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
     bool _hasStarted;
     bool _hasEnded;
 
-    public IReadOnlyList<TimelineEntry> All => [.. _all];
+    public string Incident => incident.Key;
 
-    /// <summary>Time of the last observation; null before the first one.</summary>
-    public DateTimeOffset? Last => _previous?.At;
+    public IReadOnlyList<TimelineEntry> All => _all;
+
+    /// <summary>Extent of the observations read so far.</summary>
+    public ObservationRange Range { get; private set; }
+
+    /// <summary>
+    /// Returns true if reading can continue. An incident that has been resolved meanwhile is read again from the start,
+    /// since its end changes the entries.
+    /// </summary>
+    public bool CanContinue(Incident current, AnalysisPolicy currentPolicy) =>
+        incident.Key == current.Key && incident.ResolvedAt == current.ResolvedAt && policy == currentPolicy;
+
+    /// <summary>Reads the observations that are new since the last call.</summary>
+    public void ReadNew(IIncidentHistory history, DateTimeOffset from, DateTimeOffset until)
+    {
+        var newer = history.ReadObservations(incident.Cluster, _previous?.At.AddTicks(1) ?? from, until, Visit);
+        Range = new(Range.First ?? newer.First, Range.Omitted + newer.Omitted);
+    }
 
     /// <summary>Compares an observation with the previous one and adds entries for the changes.</summary>
-    public void Visit(ClusterView view)
+    void Visit(ClusterView view)
     {
-        if (_all.Count >= EntriesMax || view.At <= Last)
+        if (_all.Count >= EntriesMax || view.At <= _previous?.At)
             return;
         if (_previous is { } previous)
         {
@@ -55,15 +74,9 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
     {
         foreach (var change in changes)
         {
-            _all.Add(
-                new(view.At, change.Kind, TextSanitizer.ToSingleLine(change.Text, TextMax))
-                {
-                    Mark = change.Mark,
-                    Details = change
-                        .Details.Select(detail => TextSanitizer.ToSingleLine(detail, TextMax))
-                        .ToEquatableArray(),
-                }
-            );
+            var text = TextSanitizer.ToSingleLine(change.Text, TextMax);
+            var details = change.Details.Select(detail => TextSanitizer.ToSingleLine(detail, TextMax));
+            _all.Add(new(view.At, change.Kind, text) { Mark = change.Mark, Details = details.ToEquatableArray() });
         }
     }
 

@@ -24,7 +24,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
     const int ReadersMax = 4;
 
     readonly SemaphoreSlim _lock = new(1);
-    readonly List<ObservationReader> _readers = [];
+    readonly List<ObservedEntries> _readers = [];
 
     /// <summary>Builds the timeline of an incident; returns null if the incident is not stored.</summary>
     /// <param name="policyOf">Returns the policy for analyzing a cluster's observations again.</param>
@@ -62,7 +62,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         );
         TimelineEntry[] entries =
         [
-            .. reader.Entries,
+            .. reader.All,
             // The audit log has the steps of a repair in more detail.
             .. record.Events.Where(one => one.Incident.Repair is null).Select(RecordedEntries.Of),
             .. record.AuditEntries.Select(RecordedEntries.Of),
@@ -83,9 +83,9 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         };
     }
 
-    ObservationReader ReaderOf(Incident incident, AnalysisPolicy policy)
+    ObservedEntries ReaderOf(Incident incident, AnalysisPolicy policy)
     {
-        var reader = _readers.Find(one => one.CanContinue(incident, policy)) ?? new ObservationReader(incident, policy);
+        var reader = _readers.Find(one => one.CanContinue(incident, policy)) ?? new ObservedEntries(incident, policy);
         _readers.RemoveAll(one => one.Incident == incident.Key);
         _readers.Add(reader);
         if (_readers.Count > ReadersMax)
@@ -115,39 +115,4 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         record.NextIncidentSince is { } next && next < end + After ? Later(end, next.AddTicks(-1)) : end + After;
 
     static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
-}
-
-/// <summary>
-/// Reads and caches the observations of one incident. A page that shows an open incident requests its timeline every
-/// few seconds; each observation is analyzed only once.
-/// </summary>
-internal sealed class ObservationReader(Incident incident, AnalysisPolicy policy)
-{
-    readonly ObservedEntries _entries = new(incident, policy);
-
-    public string Incident => incident.Key;
-
-    public IReadOnlyList<TimelineEntry> Entries => _entries.All;
-
-    /// <summary>Extent of the observations read so far.</summary>
-    public ObservationRange Range { get; private set; }
-
-    /// <summary>
-    /// Returns true if reading can continue. An incident that has been resolved meanwhile is read again from the start,
-    /// since its end changes the entries.
-    /// </summary>
-    public bool CanContinue(Incident current, AnalysisPolicy currentPolicy) =>
-        incident.Key == current.Key && incident.ResolvedAt == current.ResolvedAt && policy == currentPolicy;
-
-    /// <summary>Reads the observations that are new since the last call.</summary>
-    public void ReadNew(IIncidentHistory history, DateTimeOffset from, DateTimeOffset until)
-    {
-        var newer = history.ReadObservations(
-            incident.Cluster,
-            _entries.Last?.AddTicks(1) ?? from,
-            until,
-            _entries.Visit
-        );
-        Range = new(Range.First ?? newer.First, Range.Omitted + newer.Omitted);
-    }
 }

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Explaining;
 using Primacy.Topology;
+using static Primacy.Analysis.PrimaryRecommendation;
 
 namespace Primacy.Timelines;
 
@@ -95,34 +96,19 @@ internal sealed class VerdictChanges(VerdictCode code)
 
     IEnumerable<ObservedChange> Recommendations(Verdict verdict)
     {
-        var (keep, change) = verdict.Recommendation switch
+        var (keep, text) = verdict.Recommendation switch
         {
-            PrimaryRecommendation.Keep one => (
-                one.Instance.Name,
-                new ObservedChange($"Keep {one.Instance}: {one.Reason}.", ExplanationMark.Good)
-            ),
-            PrimaryRecommendation.Undecidable { TentativeChoice: { } tentative } undecided => (
+            Keep one => (one.Instance.Name, $"Keep {one.Instance}: {one.Reason}."),
+            Undecidable { TentativeChoice: { } tentative } undecided => (
                 $"?{tentative}",
-                new ObservedChange(
-                    $"Which primary to keep is undecidable, {tentative} leads so far: {undecided.Reason}.",
-                    ExplanationMark.Doubtful
-                )
+                $"Which primary to keep is undecidable, {tentative} leads so far: {undecided.Reason}."
             ),
-            PrimaryRecommendation.Undecidable { IsPending: true } pending => (
-                "pending",
-                new ObservedChange(SplitDescription.Recommendation(pending), ExplanationMark.Doubtful)
-            ),
-            PrimaryRecommendation.Undecidable undecided => (
-                "?",
-                new ObservedChange(
-                    $"Which primary to keep is undecidable: {undecided.Reason}.",
-                    ExplanationMark.Doubtful
-                )
-            ),
+            Undecidable { IsPending: true } pending => ("pending", SplitDescription.Recommendation(pending)),
+            Undecidable undecided => ("?", $"Which primary to keep is undecidable: {undecided.Reason}."),
             _ => (null, null),
         };
-        if (change is not null && keep != _keep)
-            yield return change;
+        if (text is not null && keep != _keep)
+            yield return new(text, verdict.Recommendation is Keep ? ExplanationMark.Good : ExplanationMark.Doubtful);
         _keep = keep;
     }
 
