@@ -10,14 +10,14 @@ internal sealed partial class LabCluster
     public async Task PromoteAsync(int number, CancellationToken cancellationToken = default)
     {
         var server = Answering(number);
-        if (!await QueryScalarAsync<bool>(number, "SELECT pg_is_in_recovery()", cancellationToken))
+        if (await IsPrimaryAsync(number, cancellationToken))
             throw new LabException($"{server.Instance.Name} is already a primary.");
         var sql = "SELECT pg_promote(wait => true, wait_seconds => 60)";
         if (!await QueryScalarAsync<bool>(number, sql, cancellationToken))
             throw new LabException(
                 $"{server.Instance.Name} was not promoted within 60 s, see {server.Instance.LogFile}."
             );
-        await _network.ChangeAsync(routes => routes.Release(number), cancellationToken);
+        await Network.ChangeAsync(routes => routes.Release(number), cancellationToken);
     }
 
     /// <summary>Kills all processes of a server with SIGKILL, like a crash of its host.</summary>
@@ -46,7 +46,7 @@ internal sealed partial class LabCluster
     public Task PartitionAsync(int number, CancellationToken cancellationToken = default)
     {
         _ = ServerOf(number);
-        return _network.ChangeAsync(routes => routes.Partition(number), cancellationToken);
+        return Network.ChangeAsync(routes => routes.Partition(number), cancellationToken);
     }
 
     /// <summary>
@@ -59,17 +59,17 @@ internal sealed partial class LabCluster
             _ = end == OneWayCut.Outside ? null : ServerOf(end);
         if (from == to)
             throw new LabException("FROM and TO must be different.");
-        return _network.ChangeAsync(routes => routes.Sever(new OneWayCut(from, to)), cancellationToken);
+        return Network.ChangeAsync(routes => routes.Sever(new OneWayCut(from, to)), cancellationToken);
     }
 
     /// <summary>Reconnects an instance. Data in transit is delivered.</summary>
     public Task HealAsync(int number, CancellationToken cancellationToken = default)
     {
         _ = ServerOf(number);
-        return _network.ChangeAsync(routes => routes.Heal(number), cancellationToken);
+        return Network.ChangeAsync(routes => routes.Heal(number), cancellationToken);
     }
 
-    async Task ChangeServerAsync(
+    public async Task ChangeServerAsync(
         PostgresServer server,
         Func<PostgresServer, Task> change,
         CancellationToken cancellationToken
@@ -77,7 +77,7 @@ internal sealed partial class LabCluster
     {
         using (await FileLock.TakeAsync(_directory.ServersLock, _time, cancellationToken))
             await change(server);
-        await _network.RefreshAsync(cancellationToken);
+        await Network.RefreshAsync(cancellationToken);
     }
 
     public PostgresServer Running(int number)

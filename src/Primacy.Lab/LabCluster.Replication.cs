@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 using Primacy.Lab.Registry;
 using Primacy.Lab.Servers;
@@ -31,10 +30,10 @@ internal sealed partial class LabCluster
         var followers = _servers
             .Where(other => other != primary && routes.UpstreamOf(other.Instance.Number) == number)
             .ToList();
-        List<PostgresServer> copied = [server, .. followers.Where(IsCopiedAlong)];
+        List<PostgresServer> copied = [server, .. followers.Where(IsReachable)];
 
         await CopyHotAsync(primary, copied, cancellationToken);
-        await _network.ChangeAsync(
+        await Network.ChangeAsync(
             present =>
                 followers
                     .Append(server)
@@ -47,12 +46,9 @@ internal sealed partial class LabCluster
         foreach (var follower in followers)
             PointTo(primary.Instance, follower.Instance);
         await Task.WhenAll(copied.Select(standby => standby.StartAsync(cancellationToken)));
-        await _network.RefreshAsync(cancellationToken);
+        await Network.RefreshAsync(cancellationToken);
         await StreamingAsync(primary, copied, cancellationToken);
         return new RejoinResult(primary.Instance, [.. copied.Select(standby => standby.Instance)]);
-
-        bool IsCopiedAlong(PostgresServer other) =>
-            other.Processes is { AreRunning: true, AreFrozen: false } && !routes.IsPartitioned(other.Instance.Number);
     }
 
     async Task<PostgresServer> PrimaryForAsync(int number, int? primaryNumber, CancellationToken cancellationToken)
@@ -63,13 +59,7 @@ internal sealed partial class LabCluster
         var primaries = new List<PostgresServer>();
         foreach (var server in primaryNumber is { } chosen ? [Answering(chosen)] : others)
         {
-            if (
-                await QueryScalarAsync<bool>(
-                    server.Instance.Number,
-                    "SELECT NOT pg_is_in_recovery()",
-                    cancellationToken
-                )
-            )
+            if (await IsPrimaryAsync(server.Instance.Number, cancellationToken))
                 primaries.Add(server);
         }
         return primaries switch
@@ -89,6 +79,9 @@ internal sealed partial class LabCluster
         };
     }
 
+    Task<bool> IsPrimaryAsync(int number, CancellationToken cancellationToken) =>
+        QueryScalarAsync<bool>(number, "SELECT NOT pg_is_in_recovery()", cancellationToken);
+
     bool IsReachable(PostgresServer server) =>
         server.Processes is { AreRunning: true, AreFrozen: false }
         && !_directory.ReadRoutes().IsPartitioned(server.Instance.Number);
@@ -100,7 +93,7 @@ internal sealed partial class LabCluster
     )
     {
         await using var connection = await OpenAsync(primary.Instance.Number, cancellationToken);
-        await Task.WhenAll(copied.Select(server => ClearAsync(server, cancellationToken)));
+        await Task.WhenAll(copied.Select(server => server.ClearAsync(cancellationToken)));
         string[] targets = [.. copied.Select(server => server.Instance.DataDirectory)];
         await BaseBackup.TakeAsync(connection, primary.Instance.DataDirectory, targets, _account, cancellationToken);
         foreach (var server in copied)
@@ -118,16 +111,8 @@ internal sealed partial class LabCluster
 
     void PointTo(LabInstance upstream, LabInstance standby)
     {
-        var (host, port) = _network.UpstreamAddress(upstream, standby);
+        var (host, port) = Network.UpstreamAddress(upstream, standby);
         ServerConfiguration.PointTo(standby, host, port, Password, _account);
-    }
-
-    static async Task ClearAsync(PostgresServer server, CancellationToken cancellationToken)
-    {
-        await server.Processes.DiscardAsync(cancellationToken);
-        // The directory may be left over from an attempt that was killed.
-        if (System.IO.Directory.Exists(server.Instance.DataDirectory))
-            System.IO.Directory.Delete(server.Instance.DataDirectory, recursive: true);
     }
 
     public async Task StreamingAsync(
@@ -155,10 +140,8 @@ internal sealed partial class LabCluster
             return;
         var log = standbys.First(standby => standby.Instance.Name == missing[0]).Instance.LogFile;
         throw new LabException(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{string.Join(", ", missing)} did not stream from {primary.Instance.Name} within "
-            ) + $"{StreamingTimeout.TotalSeconds:0} s. Last lines of {log}:\n{LogTail.Read(log, lines: 12)}"
+            $"{string.Join(", ", missing)} did not stream from {primary.Instance.Name} within "
+                + $"{StreamingTimeout.TotalSeconds:0} s. Last lines of {log}:\n{LogTail.Read(log, lines: 12)}"
         );
     }
 
@@ -173,31 +156,15 @@ internal sealed partial class LabCluster
             throw new LabException("An instance cannot be a standby of itself.");
         using (await FileLock.TakeAsync(_directory.ServersLock, _time, cancellationToken))
         {
-            const string IsPrimary = "SELECT NOT pg_is_in_recovery()";
             var isRunning = server.Processes.AreRunning;
-            if (isRunning && await QueryScalarAsync<bool>(number, IsPrimary, cancellationToken))
+            if (isRunning && await IsPrimaryAsync(number, cancellationToken))
                 throw new LabException(
                     $"{server.Instance.Name} is a primary. Stop it first: primacy lab stop {number}"
                 );
             MakeStandby(server.Instance, followed.Instance);
-            await _network.ChangeAsync(routes => routes.Follow(number, upstream), cancellationToken);
+            await Network.ChangeAsync(routes => routes.Follow(number, upstream), cancellationToken);
             if (isRunning)
                 await ExecuteAsync(number, "SELECT pg_reload_conf()", cancellationToken);
         }
-    }
-
-    /// <summary>Deletes the data of an instance, and lets the caller create and start another server.</summary>
-    public async Task ReplaceAsync(int number, Func<PostgresServer, Task> replace, CancellationToken cancellationToken)
-    {
-        await _network.ChangeAsync(routes => routes.Release(number), cancellationToken);
-        await ChangeServerAsync(
-            ServerOf(number),
-            async server =>
-            {
-                await ClearAsync(server, cancellationToken);
-                await replace(server);
-            },
-            cancellationToken
-        );
     }
 }

@@ -19,7 +19,7 @@ internal sealed partial class LabCluster
     {
         Check(options);
         var account = ServerAccount.Choose();
-        var registry = await LabRegistry.OpenAsync(options.BaseDirectory, options.Time);
+        var registry = await LabRegistry.OpenAsync(path: null, TimeProvider.System);
         var binaries = await PostgresSource.GetAsync(options.PostgresMajor, account, progress, cancellationToken);
         // Installing Debian's package creates the user postgres, which later commands choose.
         account = ServerAccount.Choose();
@@ -85,7 +85,7 @@ internal sealed partial class LabCluster
         };
         var directory = registry.Create(options.Name, account);
         directory.Write(manifest);
-        return new LabCluster(directory, manifest, account, options.Time) { _isOwned = true };
+        return new LabCluster(directory, manifest, account, TimeProvider.System) { _isOwned = true };
     }
 
     static string FreeSubnet(LabRegistry registry) =>
@@ -106,7 +106,7 @@ internal sealed partial class LabCluster
 
         progress?.Report($"Creating a database cluster of PostgreSQL {PostgresVersion}");
         await Task.WhenAll(
-            _network.StartAsync(cancellationToken),
+            Network.StartAsync(cancellationToken),
             primary.InitializeAsync(options.WalSegmentMebibytes, cancellationToken)
         );
         ServerConfiguration.Write(primary.Instance, _account);
@@ -116,13 +116,13 @@ internal sealed partial class LabCluster
         progress?.Report($"Starting {primary.Instance.Name}");
         await primary.StartAsync(cancellationToken);
         await ExecuteAsync(primary.Instance.Number, Roles(), cancellationToken);
-        await _network.RefreshAsync(cancellationToken);
+        await Network.RefreshAsync(cancellationToken);
         if (standbys is not [])
             progress?.Report(
                 $"Starting its standbys: {string.Join(", ", standbys.Select(server => server.Instance.Name))}"
             );
         await Task.WhenAll(standbys.Select(server => server.StartAsync(cancellationToken)));
-        await _network.RefreshAsync(cancellationToken);
+        await Network.RefreshAsync(cancellationToken);
         await StreamingAsync(primary, standbys, cancellationToken);
     }
 

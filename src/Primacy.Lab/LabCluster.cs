@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 using Primacy.Lab.Binaries;
 using Primacy.Lab.Networking;
@@ -21,7 +20,6 @@ internal sealed partial class LabCluster : IAsyncDisposable
     public const string ShopDatabase = "shop";
 
     readonly LabDirectory _directory;
-    readonly ILabNetwork _network;
     readonly ServerAccount _account;
     readonly TimeProvider _time;
     readonly IReadOnlyList<PostgresServer> _servers;
@@ -34,7 +32,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
         _manifest = manifest;
         _account = account;
         _time = time;
-        _network = manifest.Subnet is { } subnet
+        Network = manifest.Subnet is { } subnet
             ? new NamespaceNetwork(directory, subnet, time)
             : new LabProxy(directory, manifest.ProxyCommand, time);
         var binaries = new PostgresBinaries(
@@ -49,11 +47,13 @@ internal sealed partial class LabCluster : IAsyncDisposable
                 instance,
                 binaries,
                 account,
-                _network.CommandPrefix(instance.Number),
+                Network.CommandPrefix(instance.Number),
                 time
             )),
         ];
     }
+
+    public ILabNetwork Network { get; }
 
     public string Name => _manifest.Name;
 
@@ -172,7 +172,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
     public async Task RemoveAsync(CancellationToken cancellationToken)
     {
         _isOwned = false;
-        await _network.DisposeAsync();
+        await Network.DisposeAsync();
         await LabRemoval.RemoveAsync(_directory, _time, cancellationToken);
     }
 
@@ -181,7 +181,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
         if (_isOwned)
             await RemoveAsync(CancellationToken.None);
         else
-            await _network.DisposeAsync();
+            await Network.DisposeAsync();
     }
 
     async Task<NpgsqlConnection> OpenAsync(int number, CancellationToken cancellationToken)
@@ -212,10 +212,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
     public PostgresServer ServerOf(int number) =>
         _servers.FirstOrDefault(server => server.Instance.Number == number)
         ?? throw new LabException(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"The lab '{Name}' has no instance {number}: its instances are 1 to {_servers.Count}."
-            )
+            $"The lab '{Name}' has no instance {number}: its instances are 1 to {_servers.Count}."
         );
 
     /// <summary>Generous, because frozen servers are not queried, and others may be slow on a busy machine.</summary>
@@ -246,7 +243,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
             Name = Name,
             PostgresVersion = PostgresVersion,
             Directory = Directory,
-            IsProxyRunning = await _network.IsUpAsync(cancellationToken),
+            IsProxyRunning = await Network.IsUpAsync(cancellationToken),
             Conninfo = Conninfo(),
             PasswordFile = PasswordFile,
             Instances = await Task.WhenAll(_servers.Select(server => StatusAsync(server, routes, cancellationToken))),

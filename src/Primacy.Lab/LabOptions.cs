@@ -14,9 +14,6 @@ internal sealed record LabOptions
     /// <summary>The size of WAL segments in MiB, at most 32; null for that of initdb.</summary>
     public int? WalSegmentMebibytes { get; init; }
 
-    /// <summary>The directory of all labs; null for the default.</summary>
-    public string? BaseDirectory { get; init; }
-
     public LabNetworkKind Network { get; init; } = LabNetworkKind.Proxy;
 
     /// <summary>
@@ -24,8 +21,6 @@ internal sealed record LabOptions
     /// runs in this process, and the lab cannot outlive it.
     /// </summary>
     public IReadOnlyList<string>? ProxyCommand { get; init; }
-
-    public TimeProvider Time { get; init; } = TimeProvider.System;
 }
 
 internal enum LabNetworkKind

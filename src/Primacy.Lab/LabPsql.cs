@@ -1,5 +1,5 @@
-using CliWrap;
 using CliWrap.Buffered;
+using Primacy.Lab.Servers;
 
 namespace Primacy.Lab;
 
@@ -7,9 +7,8 @@ internal static class LabPsql
 {
     /// <summary>Returns the psql of the lab's PostgreSQL, or else one on the path; null if there is none.</summary>
     public static string? Find(LabCluster lab) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "")
-            .Split(Path.PathSeparator)
-            .Prepend(lab.PostgresDirectory)
+        ExternalProgram
+            .SearchPath.Prepend(lab.PostgresDirectory)
             .Select(directory => Path.Combine(directory, "psql"))
             .FirstOrDefault(File.Exists);
 
@@ -27,10 +26,9 @@ internal static class LabPsql
     )
     {
         var connection = ConnectionOf(lab.Instances[number - 1], database);
-        return new Command("env")
-            .WithArguments(["-i", Find(lab) ?? "psql", "--no-psqlrc", .. options, "--file", script, connection])
+        return ExternalProgram
+            .Command("env", ["-i", Find(lab) ?? "psql", "--no-psqlrc", .. options, "--file", script, connection])
             .WithWorkingDirectory(Path.GetDirectoryName(script)!)
-            .WithValidation(CommandResultValidation.None)
             .ExecuteBufferedAsync(cancellation);
     }
 }

@@ -98,6 +98,14 @@ internal static class LabExtensions
         await lab.StreamingAsync(successor, standbys, cancellationToken);
     }
 
+    /// <summary>Returns the first column of the first row.</summary>
+    public static Task<T?> QueryAsync<T>(
+        this KubernetesLab lab,
+        string pod,
+        string sql,
+        CancellationToken cancellation
+    ) => lab.DatabaseOf(pod).QueryAsync<T>(sql, cancellation);
+
     /// <summary>Returns the primary; null unless there is exactly one and all other pods stream from it.</summary>
     public static async Task<string?> OnePrimaryAsync(this KubernetesLab lab, CancellationToken cancellation)
     {
@@ -108,5 +116,25 @@ internal static class LabExtensions
             && await lab.QueryAsync<long>(primary, Streaming, cancellation) == lab.Release.Replicas - 1
             ? primary
             : null;
+    }
+
+    /// <summary>Deletes the data of an instance, and lets the caller create and start another server.</summary>
+    static async Task ReplaceAsync(
+        this LabCluster lab,
+        int number,
+        Func<PostgresServer, Task> replace,
+        CancellationToken cancellationToken
+    )
+    {
+        await lab.Network.ChangeAsync(routes => routes.Release(number), cancellationToken);
+        await lab.ChangeServerAsync(
+            lab.ServerOf(number),
+            async server =>
+            {
+                await server.ClearAsync(cancellationToken);
+                await replace(server);
+            },
+            cancellationToken
+        );
     }
 }

@@ -1,4 +1,3 @@
-using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Lab.Servers;
 
@@ -51,10 +50,9 @@ internal static class AptPackage
     /// <summary>Returns the last line of the error; null on success.</summary>
     static async Task<string?> AptAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
-        var result = await Cli.Wrap("apt-get")
-            .WithArguments(arguments)
+        var result = await ExternalProgram
+            .Command("apt-get", arguments)
             .WithEnvironmentVariables(new Dictionary<string, string?> { ["DEBIAN_FRONTEND"] = "noninteractive" })
-            .WithValidation(CommandResultValidation.None)
             .ExecuteBufferedAsync(cancellationToken);
         return result.ExitCode == 0
             ? null
@@ -63,12 +61,8 @@ internal static class AptPackage
 }
 
 /// <summary>A file that is deleted when disposed, unless it existed before.</summary>
-internal sealed class TemporaryFile : IDisposable
+internal sealed class TemporaryFile(string? created) : IDisposable
 {
-    readonly string? _created;
-
-    TemporaryFile(string? created) => _created = created;
-
     public static TemporaryFile Create(string path, string content, bool isProgram)
     {
         if (File.Exists(path))
@@ -82,7 +76,7 @@ internal sealed class TemporaryFile : IDisposable
 
     public void Dispose()
     {
-        if (_created is not null)
-            File.Delete(_created);
+        if (created is not null)
+            File.Delete(created);
     }
 }

@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
-using CliWrap;
 using CliWrap.Buffered;
+using Primacy.Lab.Servers;
 
 namespace Primacy.Lab.Binaries;
 
@@ -44,7 +44,7 @@ internal static class CondaPackage
             failures.Add($"conda-forge: no PostgreSQL {major} is known for {RuntimeInformation.RuntimeIdentifier}");
             return null;
         }
-        if (FindManager() is not { } manager)
+        if (Managers.FirstOrDefault(ExternalProgram.IsInPath) is not { } manager)
         {
             failures.Add($"conda-forge: none of {string.Join(", ", Managers)} is in PATH");
             return null;
@@ -75,13 +75,6 @@ internal static class CondaPackage
         }
     }
 
-    static string? FindManager() =>
-        Managers.FirstOrDefault(manager =>
-            (Environment.GetEnvironmentVariable("PATH") ?? "")
-                .Split(':')
-                .Any(directory => File.Exists(Path.Combine(directory, manager)))
-        );
-
     static async Task InstallAsync(
         string manager,
         (string Version, string Sha256) package,
@@ -92,15 +85,11 @@ internal static class CondaPackage
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(Timeout);
         var specification = $"postgresql[version={package.Version},sha256={package.Sha256}]";
+        string[] source = ["--override-channels", "--channel", "conda-forge", specification];
+        var command = ExternalProgram.Command(manager, ["create", "--yes", "--prefix", directory, .. source]);
         try
         {
-            var result = await Cli.Wrap(manager)
-                .WithArguments([
-                    .. (string[])["create", "--yes", "--prefix", directory],
-                    .. (string[])["--override-channels", "--channel", "conda-forge", specification],
-                ])
-                .WithValidation(CommandResultValidation.None)
-                .ExecuteBufferedAsync(timeout.Token);
+            var result = await command.ExecuteBufferedAsync(timeout.Token);
             if (result.ExitCode != 0)
                 throw new LabException(
                     $"'{manager} create {specification}' failed with exit code {result.ExitCode}: "

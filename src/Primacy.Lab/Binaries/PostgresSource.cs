@@ -28,13 +28,11 @@ internal static class PostgresSource
     {
         if (major is { } requested && !IsSupported(requested))
             throw new LabException($"PostgreSQL {requested} is not supported: use {WalFormat.Supported}.");
-        if (
-            await PostgresSearch.ExplicitAsync(account, cancellationToken) is { } chosen
-            && (major ?? chosen.Major) == chosen.Major
-        )
+        var search = new PostgresSearch(account);
+        if (await search.ExplicitAsync(cancellationToken) is { } chosen && chosen.Matches(major))
             return chosen;
-        var installed = await PostgresSearch.InstalledAsync(account, cancellationToken);
-        return installed.FirstOrDefault(binaries => (major ?? binaries.Major) == binaries.Major)
+        var installed = await search.InstalledAsync(cancellationToken);
+        return installed.FirstOrDefault(binaries => binaries.Matches(major))
             ?? await FetchAsync(major, account, progress, cancellationToken);
     }
 
@@ -45,6 +43,7 @@ internal static class PostgresSource
         CancellationToken cancellationToken
     )
     {
+        var search = new PostgresSearch(account);
         var failures = new List<string>();
         var download = major ?? DownloadedMajor;
         if (
@@ -56,8 +55,8 @@ internal static class PostgresSource
         var package = major is null ? "postgresql" : $"postgresql-{major}";
         if (await AptPackage.InstallAsync(package, failures, progress, cancellationToken))
         {
-            var installed = await PostgresSearch.InstalledAsync(account, cancellationToken);
-            if (installed.FirstOrDefault(binaries => (major ?? binaries.Major) == binaries.Major) is { } packaged)
+            var installed = await search.InstalledAsync(cancellationToken);
+            if (installed.FirstOrDefault(binaries => binaries.Matches(major)) is { } packaged)
                 return packaged;
             failures.Add($"apt: {package} is installed, but the user {account.Name} cannot run its server");
         }
@@ -77,7 +76,7 @@ internal static class PostgresSource
 
         async Task<PostgresBinaries?> InspectAsync(string source, string directory)
         {
-            var binaries = await PostgresSearch.InspectAsync(directory, account, cancellationToken);
+            var binaries = await search.InspectAsync(directory, cancellationToken);
             if (binaries is null)
                 failures.Add($"{source}: the user {account.Name} cannot run the binaries in '{directory}'");
             return binaries;
@@ -185,10 +184,12 @@ internal sealed record PostgresBinaries(int Major, string Version, string Direct
 {
     /// <summary>False for npm's packages, which contain only what starts a server.</summary>
     public bool IsComplete => File.Exists(Path.Combine(Directory, "pg_rewind"));
+
+    public bool Matches(int? requestedMajor) => requestedMajor is null || requestedMajor == Major;
 }
 
-/// <summary>Finds installed PostgreSQL server binaries.</summary>
-internal static partial class PostgresSearch
+/// <summary>Finds installed PostgreSQL server binaries that an account can run.</summary>
+internal sealed partial class PostgresSearch(ServerAccount account)
 {
     public const string Variable = "PRIMACY_LAB_POSTGRES";
 
@@ -207,15 +208,12 @@ internal static partial class PostgresSearch
     /// <summary>
     /// Returns the binaries in the directory that the user set, which take precedence; null when it is not set.
     /// </summary>
-    public static async Task<PostgresBinaries?> ExplicitAsync(
-        ServerAccount account,
-        CancellationToken cancellationToken
-    )
+    public async Task<PostgresBinaries?> ExplicitAsync(CancellationToken cancellationToken)
     {
         var directory = Environment.GetEnvironmentVariable(Variable);
         if (string.IsNullOrEmpty(directory))
             return null;
-        return await InspectAsync(directory, account, cancellationToken)
+        return await InspectAsync(directory, cancellationToken)
             ?? throw new LabException(
                 $"{Variable} must be a directory with {string.Join(", ", Programs)} of PostgreSQL "
                     + $"{WalFormat.Supported} that the user {account.Name} can run, got '{directory}'."
@@ -223,13 +221,10 @@ internal static partial class PostgresSearch
     }
 
     /// <summary>Returns all usable installations: complete ones first, then the newest.</summary>
-    public static async Task<IReadOnlyList<PostgresBinaries>> InstalledAsync(
-        ServerAccount account,
-        CancellationToken cancellationToken
-    )
+    public async Task<IReadOnlyList<PostgresBinaries>> InstalledAsync(CancellationToken cancellationToken)
     {
         var found = await Task.WhenAll(
-            Candidates().Distinct().Select(directory => InspectAsync(directory, account, cancellationToken))
+            Candidates().Distinct().Select(directory => InspectAsync(directory, cancellationToken))
         );
         return
         [
@@ -244,11 +239,7 @@ internal static partial class PostgresSearch
     /// Runs the server binary to get its version, under the account of the servers, which may not have access to the
     /// directory.
     /// </summary>
-    public static async Task<PostgresBinaries?> InspectAsync(
-        string directory,
-        ServerAccount account,
-        CancellationToken cancellationToken
-    )
+    public async Task<PostgresBinaries?> InspectAsync(string directory, CancellationToken cancellationToken)
     {
         if (!Programs.All(program => File.Exists(Path.Combine(directory, program))))
             return null;
@@ -279,7 +270,7 @@ internal static partial class PostgresSearch
         foreach (var directory in BinaryCache.BinDirectories())
             yield return directory;
         // The libraries and templates are beside the target of a link in PATH, not beside the link.
-        foreach (var directory in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':'))
+        foreach (var directory in ExternalProgram.SearchPath)
         {
             var server = new FileInfo(Path.Combine(directory, "postgres"));
             if (server.Exists)

@@ -10,45 +10,29 @@ internal sealed class KubeletApi(LabApiClient client, TimeProvider time)
     static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Binds a pod to the node, which is the task of the scheduler.</summary>
-    public Task BindAsync(LabPod pod, CancellationToken cancellation) =>
-        pod.Spec.NodeName is { Length: > 0 }
-            ? Task.CompletedTask
-            : RetryAsync(
-                () =>
-                    client.SendAsync(
-                        HttpMethod.Post,
-                        $"{pod.Path}/binding",
-                        $$"""
-{
-  "metadata": { "name": "{{pod.Metadata.Name}}", "uid": "{{pod.Metadata.Uid}}" },
-  "target": { "kind": "Node", "name": "{{LabNode.Name}}" }
-}
-""",
-                        cancellation
-                    ),
-                cancellation
-            );
+    public async Task BindAsync(LabPod pod, CancellationToken cancellation)
+    {
+        var binding = $$"""
+            {
+              "metadata": { "name": "{{pod.Metadata.Name}}", "uid": "{{pod.Metadata.Uid}}" },
+              "target": { "kind": "Node", "name": "{{LabNode.Name}}" }
+            }
+            """;
+        if (string.IsNullOrEmpty(pod.Spec.NodeName))
+            await RetryAsync(HttpMethod.Post, $"{pod.Path}/binding", binding, cancellation);
+    }
 
     /// <summary>Reports the status of a pod. Returns true when it is accepted or the pod no longer exists.</summary>
     public Task<bool> TryReportAsync(LabPod pod, PodStatus status, CancellationToken cancellation) =>
-        TryAsync(
-            () => client.SendAsync(HttpMethod.Patch, $"{pod.Path}/status", status.ToPatch(pod), cancellation),
-            cancellation
-        );
+        TryAsync(HttpMethod.Patch, $"{pod.Path}/status", status.ToPatch(pod), cancellation);
 
     /// <summary>Deletes the pod object after its container has ended.</summary>
-    public Task RemoveAsync(LabPod pod, CancellationToken cancellation) =>
-        RetryAsync(
-            () =>
-                client.SendAsync(
-                    HttpMethod.Delete,
-                    pod.Path,
-                    // A new pod with the same name may already exist.
-                    $$"""{ "gracePeriodSeconds": 0, "preconditions": { "uid": "{{pod.Metadata.Uid}}" } }""",
-                    cancellation
-                ),
-            cancellation
-        );
+    public Task RemoveAsync(LabPod pod, CancellationToken cancellation)
+    {
+        // A new pod with the same name may already exist.
+        var options = $$"""{ "gracePeriodSeconds": 0, "preconditions": { "uid": "{{pod.Metadata.Uid}}" } }""";
+        return RetryAsync(HttpMethod.Delete, pod.Path, options, cancellation);
+    }
 
     public Task<JsonNode> SecretAsync(string space, string name, CancellationToken cancellation) =>
         client.GetAsync($"api/v1/namespaces/{space}/secrets/{name}", cancellation);
@@ -66,17 +50,17 @@ internal sealed class KubeletApi(LabApiClient client, TimeProvider time)
             _ => e is IOException,
         };
 
-    async Task RetryAsync(Func<Task> act, CancellationToken cancellation)
+    async Task RetryAsync(HttpMethod method, string path, string body, CancellationToken cancellation)
     {
-        while (!await TryAsync(act, cancellation))
+        while (!await TryAsync(method, path, body, cancellation))
             await Task.Delay(RetryDelay, time, cancellation);
     }
 
-    static async Task<bool> TryAsync(Func<Task> act, CancellationToken cancellation)
+    async Task<bool> TryAsync(HttpMethod method, string path, string body, CancellationToken cancellation)
     {
         try
         {
-            await act();
+            await client.SendAsync(method, path, body, cancellation);
             return true;
         }
         catch (HttpRequestException gone) when (gone.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Conflict)
@@ -90,18 +74,12 @@ internal sealed class KubeletApi(LabApiClient client, TimeProvider time)
     }
 }
 
-internal sealed record PodStatus
+internal sealed record PodStatus(string Address, DateTimeOffset Since, int Restarts)
 {
-    public required string Address { get; init; }
-
-    public required DateTimeOffset Since { get; init; }
-
     /// <summary>Whether the container runs; otherwise it is starting.</summary>
     public bool IsRunning { get; init; }
 
     public bool IsReady { get; init; }
-
-    public int Restarts { get; init; }
 
     /// <summary>
     /// Returns the merge patch. See https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/.
@@ -151,19 +129,12 @@ internal sealed record PodStatus
         };
 }
 
-/// <summary>Lists and watches all pods, and reconnects when the API server was unavailable.</summary>
-internal sealed class PodWatch(LabApiClient client, TimeProvider time)
+/// <summary>Lists and watches all pods for a node, and reconnects when the API server was unavailable.</summary>
+internal sealed class PodWatch(LabApiClient client, LabNode node)
 {
     static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
     string? _version;
-
-    /// <summary>Receives all pods. Those that are missing no longer exist.</summary>
-    public required Action<IReadOnlyCollection<LabPod>> Listed { get; init; }
-
-    public required Action<LabPod> Changed { get; init; }
-
-    public required Action<LabPod> Gone { get; init; }
 
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -176,7 +147,7 @@ internal sealed class PodWatch(LabApiClient client, TimeProvider time)
             }
             catch (Exception e) when (e is HttpRequestException || KubeletApi.IsUnavailable(e, cancellation))
             {
-                await Task.Delay(RetryDelay, time, cancellation);
+                await Task.Delay(RetryDelay, node.Time, cancellation);
             }
         }
     }
@@ -184,19 +155,14 @@ internal sealed class PodWatch(LabApiClient client, TimeProvider time)
     async Task<string> ListAsync(CancellationToken cancellation)
     {
         var pods = await client.GetAsync("api/v1/pods", cancellation);
-        Listed(LabPod.ReadList(pods));
+        node.Replace(LabPod.ReadList(pods));
         return (string)pods["metadata"]!["resourceVersion"]!;
     }
 
     async Task FollowAsync(string version, CancellationToken cancellation)
     {
         var path = $"api/v1/pods?watch=true&allowWatchBookmarks=true&resourceVersion={version}";
-        using var request = new HttpRequestMessage(HttpMethod.Get, path);
-        using var response = await client.Http.SendAsync(
-            request,
-            HttpCompletionOption.ResponseHeadersRead,
-            cancellation
-        );
+        using var response = await client.Http.GetAsync(path, HttpCompletionOption.ResponseHeadersRead, cancellation);
         if (response.StatusCode is HttpStatusCode.Gone)
             _version = null;
         else
@@ -221,8 +187,8 @@ internal sealed class PodWatch(LabApiClient client, TimeProvider time)
             return;
         var pod = LabPod.Read(item);
         if (type is "DELETED")
-            Gone(pod);
+            node.Remove(pod);
         else
-            Changed(pod);
+            node.Put(pod);
     }
 }

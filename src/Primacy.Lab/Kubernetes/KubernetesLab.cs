@@ -30,13 +30,8 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
     KubernetesLab(string directory, KubernetesLabOptions options)
     {
         (_directory, _guard) = (directory, CleanupProcess.Start(directory));
-        Release = new PostgresqlHaChart
-        {
-            Password = RandomNumberGenerator.GetHexString(24, lowercase: true),
-            Port = _addresses.IsFree(PortDefault) ? PortDefault : PortPicker.Pick(1, [])[0],
-            ReconnectAttempts = options.Reconnect.Attempts,
-            ReconnectIntervalSeconds = options.Reconnect.IntervalSeconds,
-        };
+        var port = _addresses.IsFree(PortDefault) ? PortDefault : PortPicker.Pick(1, [])[0];
+        Release = new PostgresqlHaChart(port, RandomNumberGenerator.GetHexString(24, lowercase: true), options);
     }
 
     public PostgresqlHaChart Release { get; }
@@ -177,6 +172,7 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         var volumes = Path.Combine(_directory, "volumes");
         programs.Account.CreateDirectory(volumes);
         _node = new LabNode(Client, volumes, _addresses, programs, _time, progress);
+        _node.Start();
         await MakeObjectsAsync(cancellation);
         foreach (var pod in Release.Pods)
             await ReadyAsync(pod, formerUid: null, cancellation);
@@ -201,7 +197,7 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         Task CreateAsync(string path, string json) => Client.SendAsync(HttpMethod.Post, path, json, cancellation);
     }
 
-    PodDatabase DatabaseOf(string pod) =>
+    public PodDatabase DatabaseOf(string pod) =>
         new(_addresses.Of(Release.Namespace, pod), Release.Port, Release.Password, TimeSpan.FromSeconds(5));
 
     public async Task<IReadOnlyList<string>> PrimariesAsync(CancellationToken cancellation)
@@ -214,10 +210,6 @@ internal sealed partial class KubernetesLab : IAsyncDisposable
         }
         return primaries;
     }
-
-    /// <summary>Returns the first column of the first row.</summary>
-    public Task<T?> QueryAsync<T>(string pod, string sql, CancellationToken cancellation) =>
-        DatabaseOf(pod).QueryAsync<T>(sql, cancellation);
 }
 
 internal sealed record KubernetesLabOptions

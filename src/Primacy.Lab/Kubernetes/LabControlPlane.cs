@@ -1,7 +1,6 @@
-using System.Globalization;
 using System.Text.RegularExpressions;
-using CliWrap;
 using CliWrap.Buffered;
+using Primacy.Lab.Registry;
 using Primacy.Lab.Servers;
 
 namespace Primacy.Lab.Kubernetes;
@@ -49,9 +48,9 @@ internal sealed class LabControlPlane : IAsyncDisposable
     /// <summary>A client with the rights of a cluster administrator.</summary>
     public LabApiClient Client { get; }
 
-    string Server => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{_apiPort}");
+    string Server => $"https://127.0.0.1:{_apiPort}";
 
-    string EtcdServer => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_etcdPort}");
+    string EtcdServer => $"http://127.0.0.1:{_etcdPort}";
 
     /// <summary>Starts the control plane below a directory, and returns when it accepts pods.</summary>
     public static async Task<LabControlPlane> StartAsync(
@@ -84,7 +83,7 @@ internal sealed class LabControlPlane : IAsyncDisposable
     public async Task StartApiServerAsync(CancellationToken cancellation)
     {
         _apiServer = StartApiServer();
-        await UntilAsync(_apiServer, token => AnswersAsync("readyz", token), cancellation);
+        await UntilAsync(_apiServer, () => AnswersAsync("readyz", cancellation), cancellation);
     }
 
     /// <summary>Kills the API server with SIGKILL, which interrupts watches in the middle of a line.</summary>
@@ -104,12 +103,12 @@ internal sealed class LabControlPlane : IAsyncDisposable
     {
         _etcd = StartEtcd();
         await StartApiServerAsync(cancellation);
-        await UntilAsync(_apiServer!, token => AnswersAsync("api/v1/namespaces/default", token), cancellation);
+        await UntilAsync(_apiServer!, () => AnswersAsync("api/v1/namespaces/default", cancellation), cancellation);
         if (!_programs.RunsControllers)
             return;
         _controllers = StartControllers();
         // Pods are rejected until the namespace has its default service account.
-        await UntilAsync(_controllers, token => Client.HasAccountAsync("default", token), cancellation);
+        await UntilAsync(_controllers, () => Client.HasAccountAsync("default", cancellation), cancellation);
     }
 
     LabProcess StartEtcd() =>
@@ -132,7 +131,7 @@ internal sealed class LabControlPlane : IAsyncDisposable
             $"--etcd-servers={EtcdServer}",
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",
-            string.Create(CultureInfo.InvariantCulture, $"--secure-port={_apiPort}"),
+            $"--secure-port={_apiPort}",
             "--endpoint-reconciler-type=none",
             $"--tls-cert-file={At("server.crt")}",
             $"--tls-private-key-file={At("server.key")}",
@@ -173,14 +172,10 @@ internal sealed class LabControlPlane : IAsyncDisposable
     LabProcess Start(string name, string program, params IReadOnlyList<string> arguments) =>
         LabProcess.Start(program, arguments, _directory, At($"{name}.log"));
 
-    async Task UntilAsync(
-        LabProcess process,
-        Func<CancellationToken, Task<bool>> condition,
-        CancellationToken cancellation
-    )
+    async Task UntilAsync(LabProcess process, Func<Task<bool>> condition, CancellationToken cancellation)
     {
         var isReady = await Polling.UntilAsync(
-            async () => process.HasExited || await condition(cancellation),
+            async () => process.HasExited || await condition(),
             Timeout,
             _time,
             cancellation
@@ -214,11 +209,7 @@ internal sealed class LabControlPlane : IAsyncDisposable
 
     string At(string name) => Path.Combine(_directory, name);
 
-    void Write(string name, string content)
-    {
-        File.WriteAllText(At(name), content);
-        File.SetUnixFileMode(At(name), UnixFileMode.UserRead | UnixFileMode.UserWrite);
-    }
+    void Write(string name, string content) => LabDirectory.Replace(At(name), content);
 }
 
 /// <summary>
@@ -267,10 +258,7 @@ internal sealed partial record ControlPlanePrograms(string Folder, Version Versi
 
     static async Task<Version> VersionOfAsync(string program, CancellationToken cancellation)
     {
-        var result = await Cli.Wrap(program)
-            .WithArguments(["--version"])
-            .WithValidation(CommandResultValidation.None)
-            .ExecuteBufferedAsync(cancellation);
+        var result = await ExternalProgram.Command(program, ["--version"]).ExecuteBufferedAsync(cancellation);
         return VersionPattern().Match(result.StandardOutput) is { Success: true } match
             ? Version.Parse(match.Groups[1].Value)
             : throw new LabException($"'{program} --version' did not print a version: {result.StandardError.Trim()}");

@@ -1,6 +1,5 @@
-using System.Globalization;
 using System.Net;
-using System.Net.Sockets;
+using Primacy.Lab.Servers;
 
 namespace Primacy.Lab.Kubernetes;
 
@@ -8,7 +7,14 @@ namespace Primacy.Lab.Kubernetes;
 /// Simulates a node with its kubelet, and the scheduler. The PostgreSQL server of each pod is a local process with an
 /// IP address of its own.
 /// </summary>
-internal sealed class LabNode : IAsyncDisposable
+internal sealed class LabNode(
+    LabApiClient client,
+    string volumes,
+    PodAddresses addresses,
+    RepmgrPrograms programs,
+    TimeProvider time,
+    IProgress<string>? progress
+) : IAsyncDisposable
 {
     public const string Name = "lab";
 
@@ -20,40 +26,18 @@ internal sealed class LabNode : IAsyncDisposable
 
     public const string Alone = "alone";
 
-    readonly string _volumes;
-    readonly PodAddresses _addresses;
-    readonly RepmgrPrograms _programs;
-    readonly IProgress<string>? _progress;
     readonly CancellationTokenSource _end = new();
     readonly Dictionary<string, PodWorker> _workers = [];
     readonly Dictionary<(string, string), Task<bool>> _latestByName = [];
-    readonly Task _following;
+    Task _following = Task.CompletedTask;
 
-    public LabNode(
-        LabApiClient client,
-        string volumes,
-        PodAddresses addresses,
-        RepmgrPrograms programs,
-        TimeProvider time,
-        IProgress<string>? progress
-    )
-    {
-        (_volumes, _addresses, _programs, _progress, Time) = (volumes, addresses, programs, progress, time);
-        Api = new KubeletApi(client, time);
-        var watch = new PodWatch(client, time)
-        {
-            Listed = Replace,
-            Changed = Put,
-            Gone = Remove,
-        };
-        _following = watch.RunAsync(_end.Token);
-    }
+    public KubeletApi Api { get; } = new(client, time);
 
-    public KubeletApi Api { get; }
+    public TimeProvider Time => time;
 
-    public TimeProvider Time { get; }
+    public void Start() => _following = new PodWatch(client, this).RunAsync(_end.Token);
 
-    public void Report(string sentence) => _progress?.Report(sentence);
+    public void Report(string sentence) => progress?.Report(sentence);
 
     public PodPlacement PlaceOf(LabPod pod, bool isAlone)
     {
@@ -61,23 +45,19 @@ internal sealed class LabNode : IAsyncDisposable
         var claim = pod
             .Spec.Volumes?.Select(volume => volume.PersistentVolumeClaim?.ClaimName)
             .FirstOrDefault(c => c is not null);
-        return new PodPlacement(
-            _addresses.Of(space, name),
-            Path.Combine(_volumes, $"{space}.{claim ?? name}"),
-            isAlone
-        );
+        return new PodPlacement(addresses.Of(space, name), Path.Combine(volumes, $"{space}.{claim ?? name}"), isAlone);
     }
 
-    /// <summary>Creates the container of a pod. Only Bitnami's postgresql-repmgr image runs; others are idle.</summary>
-    public async Task<IContainer> ContainerOfAsync(LabPod pod, PodPlacement place, CancellationToken cancellation)
+    /// <summary>Creates the container of a pod; null for other images than Bitnami's postgresql-repmgr.</summary>
+    public async Task<RepmgrContainer?> ContainerOfAsync(LabPod pod, PodPlacement place, CancellationToken cancellation)
     {
         var container = pod.Spec.Containers.FirstOrDefault(c =>
             c.Image?.Contains("postgresql-repmgr", StringComparison.Ordinal) is true
         );
         if (container is null)
-            return new IdleContainer();
-        var environment = await PodEnvironment.ReadAsync(pod, container, place.Address, Api, cancellation);
-        return new RepmgrContainer(RepmgrSettings.From(environment), place, _addresses, _programs, Time);
+            return null;
+        var environment = await new PodEnvironment(pod, place.Address, Api).ReadAsync(container, cancellation);
+        return new RepmgrContainer(new RepmgrSettings(environment), place, addresses, programs, Time);
     }
 
     public async ValueTask DisposeAsync()
@@ -91,7 +71,8 @@ internal sealed class LabNode : IAsyncDisposable
         _end.Dispose();
     }
 
-    void Replace(IReadOnlyCollection<LabPod> pods)
+    /// <summary>Receives all pods. Those that are missing no longer exist.</summary>
+    public void Replace(IReadOnlyCollection<LabPod> pods)
     {
         var present = pods.Select(pod => pod.Metadata.Uid).ToHashSet();
         foreach (var worker in _workers.Where(worker => !present.Contains(worker.Key)).Select(worker => worker.Value))
@@ -100,7 +81,7 @@ internal sealed class LabNode : IAsyncDisposable
             Put(pod);
     }
 
-    void Put(LabPod pod)
+    public void Put(LabPod pod)
     {
         if (_workers.TryGetValue(pod.Metadata.Uid, out var known))
             known.Update(pod);
@@ -108,7 +89,7 @@ internal sealed class LabNode : IAsyncDisposable
             Begin(pod);
     }
 
-    void Remove(LabPod pod)
+    public void Remove(LabPod pod)
     {
         if (_workers.TryGetValue(pod.Metadata.Uid, out var worker))
             worker.HandleForcedDeletion();
@@ -140,10 +121,7 @@ internal sealed class PodAddresses
 
     readonly Lock _lock = new();
     readonly Dictionary<(string Namespace, string Pod), string> _taken = [];
-    readonly string _network = string.Create(
-        CultureInfo.InvariantCulture,
-        $"127.{Random.Shared.Next(64, 255)}.{Random.Shared.Next(0, 255)}"
-    );
+    readonly string _network = $"127.{Random.Shared.Next(64, 255)}.{Random.Shared.Next(0, 255)}";
 
     /// <summary>Returns the address of a pod, which need not exist yet.</summary>
     public string Of(string space, string pod)
@@ -165,21 +143,9 @@ internal sealed class PodAddresses
             : throw new LabException($"'{host}' is not the DNS name of a pod of a headless Service.");
 
     /// <summary>Returns true if pods can use a port. Another process may listen on it on all addresses.</summary>
-    public bool IsFree(int port)
-    {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            socket.Bind(new IPEndPoint(IPAddress.Parse(Numbered(1)), port));
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
+    public bool IsFree(int port) => PortPicker.IsFree(IPAddress.Parse(Numbered(1)), port);
 
-    string Numbered(int number) => string.Create(CultureInfo.InvariantCulture, $"{_network}.{number}");
+    string Numbered(int number) => $"{_network}.{number}";
 }
 
 /// <summary>The address and volume of a pod.</summary>

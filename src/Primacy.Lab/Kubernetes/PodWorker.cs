@@ -98,17 +98,18 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
     /// <summary>Runs the container once, from its start to its end.</summary>
     async Task RunContainerAsync(PodPlacement place, int restarts, CancellationToken ending, CancellationToken lab)
     {
-        var status = new PodStatus
-        {
-            Address = place.Address,
-            Since = node.Time.GetUtcNow(),
-            Restarts = restarts,
-        };
+        var status = new PodStatus(place.Address, Since: node.Time.GetUtcNow(), restarts);
         await ReportAsync(status, ending);
-        IContainer? container = null;
+        RepmgrContainer? container = null;
         try
         {
             container = await node.ContainerOfAsync(_pod, place, ending);
+            // Other images do not run. Their pods are ready until they end.
+            while (container is null)
+            {
+                await ReportAsync(status with { IsRunning = true, IsReady = true }, ending);
+                await Task.Delay(ProbePeriod, node.Time, ending);
+            }
             await container.StartAsync(ending);
             while (!container.Exited.IsCompleted)
             {
@@ -130,7 +131,7 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
         }
     }
 
-    async Task EndAsync(IContainer container, CancellationToken lab)
+    async Task EndAsync(RepmgrContainer container, CancellationToken lab)
     {
         using var gracePeriod = CancellationTokenSource.CreateLinkedTokenSource(_gracePeriod.Token, lab);
         if (_ending.IsCancellationRequested)
@@ -148,63 +149,19 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
     static bool IsExpected(Exception e) => e is LabException or NpgsqlException or IOException or HttpRequestException;
 }
 
-/// <summary>The container of a pod, from its start to its end.</summary>
-internal interface IContainer
-{
-    /// <summary>
-    /// Completes when the container has ended by itself or was killed. Valid after <see cref="StartAsync"/> was called.
-    /// </summary>
-    Task Exited { get; }
-
-    /// <summary>Starts the container, and returns when it runs.</summary>
-    Task StartAsync(CancellationToken cancellation);
-
-    Task<bool> IsReadyAsync(CancellationToken cancellation);
-
-    /// <summary>Runs the preStop hook and stops the container, and kills it when the grace period ends.</summary>
-    Task StopAsync(CancellationToken gracePeriod);
-
-    Task KillAsync();
-}
-
-internal sealed class IdleContainer : IContainer
-{
-    readonly TaskCompletionSource _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    public Task Exited => _end.Task;
-
-    public Task StartAsync(CancellationToken cancellation) => Task.CompletedTask;
-
-    public Task<bool> IsReadyAsync(CancellationToken cancellation) => Task.FromResult(true);
-
-    public Task StopAsync(CancellationToken gracePeriod) => KillAsync();
-
-    public Task KillAsync()
-    {
-        _end.TrySetResult();
-        return Task.CompletedTask;
-    }
-}
-
 /// <summary>
 /// Resolves the environment variables of a container. See
 /// https://kubernetes.io/docs/tasks/inject-data-application/define-interdependent-environment-variables/.
 /// </summary>
-internal static partial class PodEnvironment
+internal sealed partial class PodEnvironment(LabPod pod, string address, KubeletApi api)
 {
-    public static async Task<IReadOnlyDictionary<string, string>> ReadAsync(
-        LabPod pod,
-        LabPod.Container container,
-        string address,
-        KubeletApi api,
-        CancellationToken cancellation
-    )
+    public async Task<Dictionary<string, string>> ReadAsync(LabPod.Container container, CancellationToken cancellation)
     {
         var values = new Dictionary<string, string>();
         foreach (var variable in container.Env ?? [])
             values[variable.Name] = variable.ValueFrom switch
             {
-                { SecretKeyRef: { } key } => await SecretAsync(pod, key, api, cancellation),
+                { SecretKeyRef: { } key } => await SecretAsync(key, cancellation),
                 { FieldRef.FieldPath: "metadata.name" } => pod.Metadata.Name,
                 { FieldRef.FieldPath: "metadata.namespace" } => pod.Metadata.Namespace,
                 { FieldRef.FieldPath: "status.podIP" } => address,
@@ -217,12 +174,7 @@ internal static partial class PodEnvironment
         return values;
     }
 
-    static async Task<string> SecretAsync(
-        LabPod pod,
-        LabPod.SecretKey key,
-        KubeletApi api,
-        CancellationToken cancellation
-    )
+    async Task<string> SecretAsync(LabPod.SecretKey key, CancellationToken cancellation)
     {
         var secret = await api.SecretAsync(pod.Metadata.Namespace, key.Name, cancellation);
         return (string?)secret["data"]?[key.Key] is { } value

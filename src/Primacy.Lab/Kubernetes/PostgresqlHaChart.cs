@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 
 namespace Primacy.Lab.Kubernetes;
@@ -7,33 +6,23 @@ namespace Primacy.Lab.Kubernetes;
 /// The objects of a release of Bitnami's postgresql-ha chart, reduced to the fields that Primacy and the lab read. See
 /// https://github.com/bitnami/charts/tree/main/bitnami/postgresql-ha.
 /// </summary>
-internal sealed record PostgresqlHaChart
+internal sealed record PostgresqlHaChart(int Port, string Password, KubernetesLabOptions Options)
 {
     const string DatabasePart = "postgresql";
     const string PoolerPart = "pgpool";
 
-    public string Namespace { get; init; } = "shop";
+    public string Namespace { get; } = "shop";
 
-    public string Release { get; init; } = "orders";
+    public string Release { get; } = "orders";
 
-    public int Replicas { get; init; } = 3;
-
-    public int Port { get; init; } = 5432;
-
-    public required string Password { get; init; }
-
-    /// <summary>The number of failed attempts after which repmgrd considers the primary lost.</summary>
-    public int ReconnectAttempts { get; init; } = 2;
-
-    public int ReconnectIntervalSeconds { get; init; } = 3;
+    public int Replicas { get; } = 3;
 
     /// <summary>The name of the StatefulSet and of the Secret.</summary>
     public string Name => $"{Release}-postgresql-ha-postgresql";
 
     public string Pooler => $"{Release}-postgresql-ha-pgpool";
 
-    public IReadOnlyList<string> Pods =>
-        [.. Enumerable.Range(0, Replicas).Select(i => string.Create(CultureInfo.InvariantCulture, $"{Name}-{i}"))];
+    public IReadOnlyList<string> Pods => [.. Enumerable.Range(0, Replicas).Select(i => $"{Name}-{i}")];
 
     public string Secret =>
         $$"""
@@ -106,8 +95,8 @@ internal sealed record PostgresqlHaChart
               { "name": "REPMGR_NODE_NETWORK_NAME", "value": "{{NetworkName("$(MY_POD_NAME)")}}" },
               { "name": "REPMGR_PORT_NUMBER", "value": "{{Port}}" },
               { "name": "REPMGR_CONNECT_TIMEOUT", "value": "5" },
-              { "name": "REPMGR_RECONNECT_ATTEMPTS", "value": "{{ReconnectAttempts}}" },
-              { "name": "REPMGR_RECONNECT_INTERVAL", "value": "{{ReconnectIntervalSeconds}}" }
+              { "name": "REPMGR_RECONNECT_ATTEMPTS", "value": "{{Options.Reconnect.Attempts}}" },
+              { "name": "REPMGR_RECONNECT_INTERVAL", "value": "{{Options.Reconnect.IntervalSeconds}}" }
             ]
             """;
 

@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Net.Sockets;
+using CliWrap;
 using CliWrap.Buffered;
 using Npgsql;
 using Primacy.Lab.Servers;
@@ -16,7 +16,7 @@ internal sealed class RepmgrContainer(
     PodAddresses addresses,
     RepmgrPrograms programs,
     TimeProvider time
-) : IContainer
+)
 {
     static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
@@ -32,7 +32,10 @@ internal sealed class RepmgrContainer(
     LabProcess? _server;
     LabProcess? _daemon;
 
-    /// <summary>The image runs repmgrd in the foreground. It exits when the server does.</summary>
+    /// <summary>
+    /// Completes when the container has ended by itself or was killed. The image runs repmgrd in the foreground, which
+    /// exits when the server does.
+    /// </summary>
     public Task Exited => Task.WhenAny(_killed.Task, _server?.Exited ?? _killed.Task, _daemon?.Exited ?? _killed.Task);
 
     ServerProcesses Processes => new(_files.Data, time);
@@ -123,7 +126,7 @@ internal sealed class RepmgrContainer(
         );
         if (!isThere)
             throw new LabException($"{upstream} did not become the primary within {StartTimeout.TotalSeconds:0} s.");
-        string[] source = ["-h", addresses.Resolve(upstream), "-p", Text(settings.Port), "-U", settings.User];
+        string[] source = ["-h", addresses.Resolve(upstream), "-p", $"{settings.Port}", "-U", settings.User];
         string[] clone = ["-d", settings.Database, "standby", "clone", "--fast-checkpoint", "--force"];
         await RepmgrAsync([.. source, .. clone], cancellation);
         await StartServerAsync(cancellation);
@@ -145,7 +148,7 @@ internal sealed class RepmgrContainer(
     {
         // The process ID in it may have been reused.
         File.Delete(Path.Combine(_files.Data, "postmaster.pid"));
-        string[] own = ["-D", _files.Data, "-h", place.Address, "-p", Text(settings.Port)];
+        string[] own = ["-D", _files.Data, "-h", place.Address, "-p", $"{settings.Port}"];
         var server = _server = Start(programs.At("postgres"), own, _files.ServerLog);
         var answers = await Polling.UntilAsync(
             async () => server.HasExited || await IsReadyAsync(cancellation),
@@ -164,21 +167,23 @@ internal sealed class RepmgrContainer(
 
     async Task RunAsync(string program, IReadOnlyList<string> arguments, CancellationToken cancellation)
     {
-        var command = programs.Account.Command(program, arguments, place.Volume);
-        var environment = command.EnvironmentVariables.Concat(_files.Environment);
-        var result = await command
-            .WithEnvironmentVariables(environment.ToDictionary(pair => pair.Key, pair => pair.Value))
-            .ExecuteBufferedAsync(cancellation);
+        var result = await Command(program, arguments, entrance: []).ExecuteBufferedAsync(cancellation);
         if (result.ExitCode != 0)
             throw new LabException(
-                $"{Path.GetFileName(program)} failed with exit code {Text(result.ExitCode)}: {result.StandardError.Trim()}"
+                $"{Path.GetFileName(program)} failed with exit code {result.ExitCode}: {result.StandardError.Trim()}"
             );
     }
 
     LabProcess Start(string program, IReadOnlyList<string> arguments, string log) =>
-        LabProcess.Start(programs.Account, program, arguments, place.Volume, log, _files.Environment);
+        new(Command("/bin/sh", LabProcess.ShellArguments(program, arguments, log), entrance: ["setsid"]), log);
 
-    static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
+    Command Command(string program, IReadOnlyList<string> arguments, IReadOnlyList<string> entrance)
+    {
+        var command = programs.Account.Command(program, arguments, place.Volume, entrance);
+        return command.WithEnvironmentVariables(
+            new Dictionary<string, string?>(command.EnvironmentVariables) { ["PGPASSFILE"] = _files.Passwords }
+        );
+    }
 }
 
 /// <summary>Queries the PostgreSQL server of a pod, each time over a new connection.</summary>

@@ -33,12 +33,9 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
         }
     }
 
-    public IReadOnlyDictionary<string, string?> Environment =>
-        new Dictionary<string, string?> { ["PGPASSFILE"] = Passwords };
+    public string Passwords => At("pgpass");
 
     string PrimaryMark => At("primary-role.lock");
-
-    string Passwords => At("pgpass");
 
     /// <summary>Writes the files other than those of the data directory.</summary>
     public void Write()
@@ -92,18 +89,10 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
 
     /// <summary>See https://www.repmgr.org/docs/current/configuration-file.html.</summary>
     string RepmgrConfiguration() =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"""
+        $"""
             node_id = {settings.NodeId}
             node_name = '{settings.NodeName}'
-            conninfo = 'host={place.Address} port={settings.Port} user={settings.User} dbname={settings.Database}
-            """
-        )
-        + string.Create(
-            CultureInfo.InvariantCulture,
-            $"""
-             connect_timeout={settings.ConnectTimeout.TotalSeconds}'
+            conninfo = '{Conninfo} connect_timeout={settings.ConnectTimeout.TotalSeconds}'
             data_directory = '{Data}'
             pg_bindir = '{programs.Postgres.Directory}'
             failover = automatic
@@ -115,8 +104,9 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
             event_notifications = 'standby_promote'
             event_notification_command = 'touch {PrimaryMark}'
 
-            """
-        );
+            """;
+
+    string Conninfo => $"host={place.Address} port={settings.Port} user={settings.User} dbname={settings.Database}";
 
     string At(string name) => Path.Combine(place.Volume, name);
 }
@@ -134,7 +124,7 @@ internal sealed record RepmgrPrograms(PostgresBinaries Postgres, ServerAccount A
     public static async Task<RepmgrPrograms> FindAsync(CancellationToken cancellation)
     {
         var account = ServerAccount.Choose();
-        foreach (var installed in await PostgresSearch.InstalledAsync(account, cancellation))
+        foreach (var installed in await new PostgresSearch(account).InstalledAsync(cancellation))
         {
             var programs = new RepmgrPrograms(installed, account);
             if (File.Exists(programs.Repmgr) && File.Exists(programs.Daemon))
@@ -151,7 +141,7 @@ internal sealed record RepmgrPrograms(PostgresBinaries Postgres, ServerAccount A
 /// The settings of the image from its environment variables. See
 /// https://github.com/bitnami/containers/tree/main/bitnami/postgresql-repmgr#configuration.
 /// </summary>
-internal sealed partial record RepmgrSettings
+internal sealed partial class RepmgrSettings(IReadOnlyDictionary<string, string> environment)
 {
     public const string Superuser = "postgres";
 
@@ -159,32 +149,34 @@ internal sealed partial record RepmgrSettings
     const int FirstId = 1000;
 
     /// <summary>The name of the pod.</summary>
-    public required string NodeName { get; init; }
+    public string NodeName { get; } = Required(environment, "REPMGR_NODE_NAME");
 
     /// <summary>The DNS name of the pod.</summary>
-    public required string NetworkName { get; init; }
+    public string NetworkName { get; } = Required(environment, "REPMGR_NODE_NETWORK_NAME");
 
     /// <summary>The DNS name of the initial primary.</summary>
-    public required string PrimaryHost { get; init; }
+    public string PrimaryHost { get; } = Required(environment, "REPMGR_PRIMARY_HOST");
 
     /// <summary>The DNS names of all pods, including this one.</summary>
-    public required IReadOnlyList<string> Partners { get; init; }
+    public IReadOnlyList<string> Partners { get; } =
+        Required(environment, "REPMGR_PARTNER_NODES").Split(',', StringSplitOptions.RemoveEmptyEntries);
 
-    public required int Port { get; init; }
+    public int Port { get; } = Number(environment, "REPMGR_PORT_NUMBER", 5432);
 
-    public required string SuperuserPassword { get; init; }
+    public string SuperuserPassword { get; } = Required(environment, "POSTGRES_PASSWORD");
 
-    public required string User { get; init; }
+    public string User { get; } = environment.GetValueOrDefault("REPMGR_USERNAME", "repmgr");
 
-    public required string Password { get; init; }
+    public string Password { get; } = Required(environment, "REPMGR_PASSWORD");
 
-    public required string Database { get; init; }
+    public string Database { get; } = environment.GetValueOrDefault("REPMGR_DATABASE", "repmgr");
 
-    public required TimeSpan ConnectTimeout { get; init; }
+    public TimeSpan ConnectTimeout { get; } = TimeSpan.FromSeconds(Number(environment, "REPMGR_CONNECT_TIMEOUT", 5));
 
-    public required int ReconnectAttempts { get; init; }
+    public int ReconnectAttempts { get; } = Number(environment, "REPMGR_RECONNECT_ATTEMPTS", 3);
 
-    public required TimeSpan ReconnectInterval { get; init; }
+    public TimeSpan ReconnectInterval { get; } =
+        TimeSpan.FromSeconds(Number(environment, "REPMGR_RECONNECT_INTERVAL", 5));
 
     public int NodeId => FirstId + int.Parse(Ordinal().Match(NodeName).ValueSpan, CultureInfo.InvariantCulture);
 
@@ -200,36 +192,15 @@ internal sealed partial record RepmgrSettings
         return primary == NetworkName ? null : primary;
     }
 
-    public static RepmgrSettings From(IReadOnlyDictionary<string, string> environment)
-    {
-        return new RepmgrSettings
-        {
-            NodeName = Required("REPMGR_NODE_NAME"),
-            NetworkName = Required("REPMGR_NODE_NETWORK_NAME"),
-            PrimaryHost = Required("REPMGR_PRIMARY_HOST"),
-            Partners = Required("REPMGR_PARTNER_NODES").Split(',', StringSplitOptions.RemoveEmptyEntries),
-            Port = Number("REPMGR_PORT_NUMBER", 5432),
-            SuperuserPassword = Required("POSTGRES_PASSWORD"),
-            User = environment.GetValueOrDefault("REPMGR_USERNAME", "repmgr"),
-            Password = Required("REPMGR_PASSWORD"),
-            Database = environment.GetValueOrDefault("REPMGR_DATABASE", "repmgr"),
-            ConnectTimeout = TimeSpan.FromSeconds(Number("REPMGR_CONNECT_TIMEOUT", 5)),
-            ReconnectAttempts = Number("REPMGR_RECONNECT_ATTEMPTS", 3),
-            ReconnectInterval = TimeSpan.FromSeconds(Number("REPMGR_RECONNECT_INTERVAL", 5)),
-        };
+    static string Required(IReadOnlyDictionary<string, string> environment, string name) =>
+        environment.TryGetValue(name, out var value) && value is not ""
+            ? value
+            : throw new LabException($"The environment variable {name} of the container is not set.");
 
-        string Required(string name) =>
-            environment.TryGetValue(name, out var value) && value is not ""
-                ? value
-                : throw new LabException($"The environment variable {name} of the container is not set.");
-
-        int Number(string name, int defaultValue) =>
-            !environment.TryGetValue(name, out var value) ? defaultValue
-            : int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number
-            : throw new LabException(
-                $"The environment variable {name} of the container must be a number, got '{value}'."
-            );
-    }
+    static int Number(IReadOnlyDictionary<string, string> environment, string name, int defaultValue) =>
+        !environment.TryGetValue(name, out var value) ? defaultValue
+        : int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number
+        : throw new LabException($"The environment variable {name} of the container must be a number, got '{value}'.");
 
     [GeneratedRegex(@"\d+\z")]
     private static partial Regex Ordinal();

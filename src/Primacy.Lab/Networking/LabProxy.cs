@@ -15,12 +15,10 @@ internal sealed class LabProxy(LabDirectory directory, IReadOnlyList<string>? co
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        if (command is not null)
-        {
+        if (command is null)
+            _server = await ProxyServer.StartAsync(directory, time);
+        else
             await StartProcessAsync(command, cancellationToken);
-            return;
-        }
-        _server = await ProxyServer.StartAsync(directory, time);
     }
 
     public Task<bool> IsUpAsync(CancellationToken cancellationToken) =>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using CliWrap;
@@ -136,7 +135,7 @@ internal sealed class NamespaceNames(LabDirectory directory)
 
     string Prefix => $"primacy-{Path.GetFileName(directory.Path)}-";
 
-    public string Of(int number) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{number}");
+    public string Of(int number) => $"{Prefix}{number}";
 
     public static string FileOf(string name) => Path.Combine(NamespaceDirectory, name);
 
@@ -149,13 +148,9 @@ internal sealed class NamespaceNames(LabDirectory directory)
 /// <summary>Runs ip, nft and nsenter with commands on standard input.</summary>
 internal static class NetworkCommand
 {
-    public static readonly string[] Programs = ["ip", "nft", "nsenter"];
+    static readonly string[] Programs = ["ip", "nft", "nsenter"];
 
-    public static IReadOnlyList<string> Missing()
-    {
-        var path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':');
-        return [.. Programs.Where(program => !path.Any(place => File.Exists(Path.Combine(place, program))))];
-    }
+    public static IReadOnlyList<string> Missing() => [.. Programs.Where(program => !ExternalProgram.IsInPath(program))];
 
     public static Task RunAsync(string program, string[] arguments, CancellationToken cancellationToken) =>
         RunAsync(program, arguments, "", cancellationToken);
@@ -167,10 +162,9 @@ internal static class NetworkCommand
         CancellationToken cancellationToken
     )
     {
-        var result = await Cli.Wrap(program)
-            .WithArguments(arguments)
+        var result = await ExternalProgram
+            .Command(program, arguments)
             .WithStandardInputPipe(PipeSource.FromString(input))
-            .WithValidation(CommandResultValidation.None)
             .ExecuteBufferedAsync(cancellationToken);
         if (result.ExitCode != 0)
             throw new LabException(
@@ -197,15 +191,8 @@ internal static class Subnet
             .Where(unicast => unicast.Address.AddressFamily == AddressFamily.InterNetwork)
             .Select(unicast => unicast.Address.ToString())
             .Select(address => address[..address.LastIndexOf('.')])
-            .Concat(taken)
-            .ToHashSet();
-        string[] free =
-        [
-            .. Enumerable
-                .Range(0, 512)
-                .Select(i => string.Create(CultureInfo.InvariantCulture, $"198.{18 + i / 256}.{i % 256}"))
-                .Where(subnet => !used.Contains(subnet)),
-        ];
+            .Concat(taken);
+        var free = Enumerable.Range(0, 512).Select(i => $"198.{18 + i / 256}.{i % 256}").Except(used).ToArray();
         return free is []
             ? throw new LabException(
                 "All 512 subnets for labs are in use. Remove labs with: primacy lab down --name NAME"
@@ -216,8 +203,7 @@ internal static class Subnet
     /// <summary>The address of this machine.</summary>
     public static string Outside(string subnet) => $"{subnet}.1";
 
-    public static string Instance(string subnet, int number) =>
-        string.Create(CultureInfo.InvariantCulture, $"{subnet}.{FirstInstance + number - 1}");
+    public static string Instance(string subnet, int number) => $"{subnet}.{FirstInstance + number - 1}";
 }
 
 /// <summary>

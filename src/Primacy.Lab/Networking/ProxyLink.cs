@@ -179,32 +179,19 @@ internal sealed class ProxyConnection(Socket client, AsyncGate gate)
 /// <summary>An asynchronous gate: callers pass while it is open and wait while it is closed.</summary>
 internal sealed class AsyncGate
 {
-    static readonly TaskCompletionSource Open = Opened();
+    /// <summary>Completed when the gate opens; null while it is open.</summary>
+    TaskCompletionSource? _opened;
 
-    readonly Lock _lock = new();
-    TaskCompletionSource _passage = Open;
+    public bool IsClosed => _opened is not null;
 
-    public bool IsClosed => !_passage.Task.IsCompleted;
-
-    public Task PassAsync(CancellationToken cancellationToken) => _passage.Task.WaitAsync(cancellationToken);
+    public Task PassAsync(CancellationToken cancellationToken) =>
+        _opened?.Task.WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
     public void Set(bool isClosed)
     {
-        lock (_lock)
-        {
-            if (isClosed == IsClosed)
-                return;
-            if (isClosed)
-                _passage = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            else
-                _passage.SetResult();
-        }
-    }
-
-    static TaskCompletionSource Opened()
-    {
-        var open = new TaskCompletionSource();
-        open.SetResult();
-        return open;
+        if (isClosed)
+            Interlocked.CompareExchange(ref _opened, new(TaskCreationOptions.RunContinuationsAsynchronously), null);
+        else
+            Interlocked.Exchange(ref _opened, null)?.SetResult();
     }
 }

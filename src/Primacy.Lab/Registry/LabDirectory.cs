@@ -52,23 +52,7 @@ internal sealed record LabDirectory(string Path)
     public IReadOnlyList<LabInstance> Instances() => ReadManifest() is { } manifest ? Instances(manifest) : [];
 
     public IReadOnlyList<LabInstance> Instances(LabManifest manifest) =>
-        [
-            .. manifest.Instances.Select(ports =>
-            {
-                var name = LabInstance.NameOf(ports.Number);
-                return new LabInstance
-                {
-                    Number = ports.Number,
-                    Host = manifest.Subnet is { } subnet ? Subnet.Instance(subnet, ports.Number) : LabInstance.Loopback,
-                    Port = ports.Port,
-                    RealPort = ports.RealPort,
-                    UpstreamPort = ports.UpstreamPort,
-                    DataDirectory = System.IO.Path.Combine(Path, name),
-                    SocketDirectory = Path,
-                    LogFile = System.IO.Path.Combine(Path, $"{name}.log"),
-                };
-            }),
-        ];
+        [.. manifest.Instances.Select(ports => new LabInstance(ports, manifest.HostOf(ports.Number), Path))];
 
     /// <summary>Replaces a file atomically, and makes it readable only for its owner.</summary>
     public static void Replace(string file, string content)
@@ -122,6 +106,9 @@ internal sealed record LabManifest
 
     /// <summary>The command that restarts the proxy; null when it runs in the owner's process.</summary>
     public IReadOnlyList<string>? ProxyCommand { get; init; }
+
+    public string HostOf(int number) =>
+        Subnet is null ? LabInstance.Loopback : Networking.Subnet.Instance(Subnet, number);
 }
 
 /// <summary>A process, identified by its ID and start time, since IDs are reused.</summary>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Lab.Networking;
@@ -7,21 +6,12 @@ using Primacy.Lab.Servers;
 namespace Primacy.Lab.Registry;
 
 /// <summary>All labs of a user on this machine.</summary>
-internal sealed class LabRegistry
+internal sealed class LabRegistry(string root, TimeProvider time)
 {
     const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     /// <summary>Linux limits socket paths to 107 bytes, and the longest one here is .s.PGSQL.12345.lock.</summary>
     const int PathLengthMax = 85;
-
-    readonly string _path;
-    readonly TimeProvider _time;
-
-    LabRegistry(string path, TimeProvider time)
-    {
-        _path = path;
-        _time = time;
-    }
 
     /// <summary>
     /// The default is not below $TMPDIR, which may have a long path or be inaccessible for the servers' account.
@@ -29,17 +19,17 @@ internal sealed class LabRegistry
     public static async Task<LabRegistry> OpenAsync(string? path, TimeProvider time)
     {
         var user = LibC.EffectiveUserId();
-        path = Path.GetFullPath(path ?? string.Create(CultureInfo.InvariantCulture, $"/tmp/primacy-lab-{user}"));
+        path = Path.GetFullPath(path ?? $"/tmp/primacy-lab-{user}");
         // The servers' account needs access to subdirectories. Other users do not need to list them.
         Directory.CreateDirectory(path, OwnerOnly | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute);
         var owner = await Cli.Wrap("stat").WithArguments(["-c", "%u %F", path]).ExecuteBufferedAsync();
-        if (owner.StandardOutput.Trim() != string.Create(CultureInfo.InvariantCulture, $"{user} directory"))
+        if (owner.StandardOutput.Trim() != $"{user} directory")
             throw new LabException($"'{path}' belongs to another user and cannot be used for labs. Remove it.");
         return new LabRegistry(path, time);
     }
 
     public Task<IDisposable> LockAsync(CancellationToken cancellationToken) =>
-        FileLock.TakeAsync(Path.Combine(_path, ".lock"), _time, cancellationToken);
+        FileLock.TakeAsync(Path.Combine(root, ".lock"), time, cancellationToken);
 
     /// <summary>Returns all labs, sorted by name.</summary>
     public IReadOnlyList<(LabDirectory Directory, LabManifest Manifest)> List() =>
@@ -81,7 +71,7 @@ internal sealed class LabRegistry
                 $"The lab '{name}' is already running. Inspect it with 'primacy lab status', remove it with "
                     + "'primacy lab down', or start another with --name."
             );
-        var path = Path.Combine(_path, $"{name}-{Random.Shared.GetHexString(6, lowercase: true)}");
+        var path = Path.Combine(root, $"{name}-{Random.Shared.GetHexString(6, lowercase: true)}");
         if (path.Length > PathLengthMax)
             throw new LabException(
                 $"The path '{path}' must have at most {PathLengthMax} characters, as it contains sockets."
@@ -99,12 +89,12 @@ internal sealed class LabRegistry
             if (manifest is { IsKept: true } or { Owner.IsAlive: true })
                 continue;
             progress?.Report($"Removing the lab '{manifest?.Name ?? directory.Path}', whose owner was killed");
-            await LabRemoval.RemoveAsync(directory, _time, cancellationToken);
+            await LabRemoval.RemoveAsync(directory, time, cancellationToken);
         }
     }
 
     IEnumerable<LabDirectory> Directories() =>
-        Directory.EnumerateDirectories(_path).Select(path => new LabDirectory(path));
+        Directory.EnumerateDirectories(root).Select(path => new LabDirectory(path));
 }
 
 /// <summary>A lock between processes, which the kernel releases when its owner ends.</summary>
@@ -115,15 +105,9 @@ internal static class FileLock
     public static async Task<IDisposable> TakeAsync(string path, TimeProvider time, CancellationToken cancellationToken)
     {
         FileStream? held = null;
-        var isTaken = await Polling.UntilAsync(
-            () => (held = TryTake(path)) is not null,
-            Timeout,
-            time,
-            cancellationToken
-        );
-        return isTaken && held is not null
-            ? held
-            : throw new LabException($"Another command has locked '{path}' for more than {Timeout.TotalSeconds:0} s.");
+        await Polling.UntilAsync(() => (held = TryTake(path)) is not null, Timeout, time, cancellationToken);
+        return held
+            ?? throw new LabException($"Another command has locked '{path}' for more than {Timeout.TotalSeconds:0} s.");
     }
 
     static FileStream? TryTake(string path)

@@ -3,16 +3,14 @@ using CliWrap;
 
 namespace Primacy.Lab.Servers;
 
-/// <summary>A background process whose output is written to a file.</summary>
-internal sealed class LabProcess
+/// <summary>A background process, started at once, whose output is written to a file.</summary>
+internal sealed class LabProcess(Command command, string log)
 {
     const string Redirect = "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1";
 
-    readonly CommandTask<CommandResult> _running;
+    readonly CommandTask<CommandResult> _running = command.ExecuteAsync();
 
-    LabProcess(CommandTask<CommandResult> running, string log) => (_running, Log) = (running, log);
-
-    public string Log { get; }
+    public string Log => log;
 
     public int Id => _running.ProcessId;
 
@@ -21,35 +19,16 @@ internal sealed class LabProcess
     public bool HasExited => _running.Task.IsCompleted;
 
     /// <summary>Starts a program under the current account.</summary>
-    public static LabProcess Start(string program, IReadOnlyList<string> arguments, string directory, string log) =>
-        Start(
-            // In its own session, since Ctrl+C in a terminal interrupts the whole process group.
-            Cli.Wrap("setsid")
-                .WithArguments(["/bin/sh", "-c", Redirect, "sh", log, program, .. arguments])
-                .WithWorkingDirectory(directory)
-                .WithValidation(CommandResultValidation.None),
-            log
-        );
-
-    /// <summary>Starts a program under the account of the servers.</summary>
-    public static LabProcess Start(
-        ServerAccount account,
-        string program,
-        IReadOnlyList<string> arguments,
-        string directory,
-        string log,
-        IReadOnlyDictionary<string, string?> environment
-    )
+    public static LabProcess Start(string program, IReadOnlyList<string> arguments, string directory, string log)
     {
-        string[] words = ["-c", Redirect, "sh", log, program, .. arguments];
-        var command = account.Command("/bin/sh", words, directory, ["setsid"]);
-        return Start(
-            command.WithEnvironmentVariables(
-                command.EnvironmentVariables.Concat(environment).ToDictionary(pair => pair.Key, pair => pair.Value)
-            ),
-            log
-        );
+        // In its own session, since Ctrl+C in a terminal interrupts the whole process group.
+        var command = ExternalProgram.Command("setsid", ["/bin/sh", .. ShellArguments(program, arguments, log)]);
+        return new LabProcess(command.WithWorkingDirectory(directory), log);
     }
+
+    /// <summary>Returns the arguments with which a shell runs a program and appends its output to a log.</summary>
+    public static string[] ShellArguments(string program, IReadOnlyList<string> arguments, string log) =>
+        ["-c", Redirect, "sh", log, program, .. arguments];
 
     /// <summary>Sends a signal, unless the process has exited, as its ID may have been reused.</summary>
     public void Send(UnixSignal signal)
@@ -63,15 +42,13 @@ internal sealed class LabProcess
         Send(UnixSignal.Kill);
         await Exited;
     }
-
-    static LabProcess Start(Command command, string log) => new(command.ExecuteAsync(), log);
 }
 
 /// <summary>
 /// A separate process that, when this one ends or is killed, ends all processes working in a directory and deletes it.
 /// Processes that were started indirectly would otherwise survive a killed test.
 /// </summary>
-internal sealed class CleanupProcess : IAsyncDisposable
+internal sealed class CleanupProcess(Process process) : IAsyncDisposable
 {
     /// <summary>SIGQUIT lets a postmaster remove its shared memory. After two seconds, the rest is killed.</summary>
     const string Script = """
@@ -85,10 +62,6 @@ internal sealed class CleanupProcess : IAsyncDisposable
         done
         rm -rf "$1"
         """;
-
-    readonly Process _process;
-
-    CleanupProcess(Process process) => _process = process;
 
     public static CleanupProcess Start(string directory) =>
         new(
@@ -104,8 +77,8 @@ internal sealed class CleanupProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        _process.StandardInput.Close();
-        await _process.WaitForExitAsync();
-        _process.Dispose();
+        process.StandardInput.Close();
+        await process.WaitForExitAsync();
+        process.Dispose();
     }
 }

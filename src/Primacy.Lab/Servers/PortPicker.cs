@@ -40,7 +40,7 @@ internal static class PortPicker
         for (var attempt = 0; ports.Count < count && attempt < AttemptsMax; attempt++)
         {
             var port = Random.Shared.Next(Lowest, limit);
-            if (!owned.Contains(port) && IsFree(port))
+            if (!owned.Contains(port) && IsFree(IPAddress.Loopback, port))
                 ports.Add(port);
         }
         return ports.Count == count
@@ -52,12 +52,12 @@ internal static class PortPicker
     /// Binds without listening. A child process that another thread is starting holds a copy of the socket for a
     /// moment, and a listening copy would block the port.
     /// </summary>
-    static bool IsFree(int port)
+    public static bool IsFree(IPAddress address, int port)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            socket.Bind(new IPEndPoint(address, port));
             return true;
         }
         catch (SocketException)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Lab.Binaries;
@@ -60,12 +59,8 @@ internal sealed class PostgresServer(
         // Other processes can work in the directory, such as the 'postgres -C' of a readiness check.
         if (Processes.Postmaster is null)
             RemoveStaleLocks();
-        var timeout = StartTimeoutSeconds.ToString(CultureInfo.InvariantCulture);
-        var result = await Run(
-                "pg_ctl",
-                ["start", "-s", "-w", "-t", timeout, "-D", instance.DataDirectory, "-l", instance.LogFile],
-                entrance
-            )
+        string[] paths = ["-D", instance.DataDirectory, "-l", instance.LogFile];
+        var result = await Run("pg_ctl", ["start", "-s", "-w", "-t", $"{StartTimeoutSeconds}", .. paths], entrance)
             .ExecuteBufferedAsync(cancellationToken);
         if (result.ExitCode == 0)
             return;
@@ -87,14 +82,22 @@ internal sealed class PostgresServer(
             );
     }
 
+    /// <summary>Ends the server and deletes its data.</summary>
+    public async Task ClearAsync(CancellationToken cancellationToken)
+    {
+        await Processes.DiscardAsync(cancellationToken);
+        // The directory may be left over from an attempt that was killed.
+        if (Directory.Exists(instance.DataDirectory))
+            Directory.Delete(instance.DataDirectory, recursive: true);
+    }
+
     /// <summary>
     /// A killed postmaster may remain in the process table as a zombie, which would prevent the next start.
     /// </summary>
     void RemoveStaleLocks()
     {
         File.Delete(Path.Combine(instance.DataDirectory, "postmaster.pid"));
-        var socket = string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{instance.RealPort}.lock");
-        File.Delete(Path.Combine(instance.SocketDirectory, socket));
+        File.Delete(Path.Combine(instance.SocketDirectory, $".s.PGSQL.{instance.RealPort}.lock"));
     }
 
     Command Run(string program, IReadOnlyList<string> arguments, IReadOnlyList<string> from) =>
@@ -154,10 +157,8 @@ internal static class ServerConfiguration
     public static void PointTo(LabInstance standby, string host, int port, string password, ServerAccount account) =>
         account.WriteFile(
             Path.Combine(standby.DataDirectory, UpstreamFile),
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"primary_conninfo = 'host={host} port={port} user={ReplicationRole} password={password} "
-            ) + "sslmode=disable gssencmode=disable'\n"
+            $"primary_conninfo = 'host={host} port={port} user={ReplicationRole} password={password} "
+                + "sslmode=disable gssencmode=disable'\n"
         );
 
     /// <summary>See https://www.postgresql.org/docs/current/runtime-config-replication.html.</summary>
@@ -169,9 +170,7 @@ internal static class ServerConfiguration
     /// directory, so that a killed server leaves none behind.
     /// </summary>
     static string Settings(LabInstance instance) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"""
+        $"""
             listen_addresses = '{instance.Host}'
             port = {instance.RealPort}
             unix_socket_directories = '{instance.SocketDirectory}'
@@ -196,6 +195,5 @@ internal static class ServerConfiguration
             timezone = 'UTC'
             lc_messages = 'C'
 
-            """
-        );
+            """;
 }

@@ -44,13 +44,12 @@ internal sealed record ServerAccount(string Name, uint UserId, uint GroupId, boo
     )
     {
         string[] words = [.. entrance ?? [], .. Switched(), program, .. arguments];
-        return Cli.Wrap(words[0])
-            .WithArguments(words[1..])
+        return ExternalProgram
+            .Command(words[0], words[1..])
             .WithWorkingDirectory(directory)
             .WithEnvironmentVariables(
                 new Dictionary<string, string?>(Environment) { ["HOME"] = directory, ["LC_ALL"] = "C" }
-            )
-            .WithValidation(CommandResultValidation.None);
+            );
     }
 
     public void CreateDirectory(string path)
@@ -74,16 +73,7 @@ internal sealed record ServerAccount(string Name, uint UserId, uint GroupId, boo
 
     /// <summary>Returns the words that run the command after them under this account.</summary>
     public IEnumerable<string> Switched() =>
-        IsOtherUser
-            ?
-            [
-                "setpriv",
-                string.Create(CultureInfo.InvariantCulture, $"--reuid={UserId}"),
-                string.Create(CultureInfo.InvariantCulture, $"--regid={GroupId}"),
-                "--clear-groups",
-                "--",
-            ]
-            : [];
+        IsOtherUser ? ["setpriv", $"--reuid={UserId}", $"--regid={GroupId}", "--clear-groups", "--"] : [];
 
     static ServerAccount? Parse(string line) =>
         line.Split(':') is [var name, _, var user, var group, ..]

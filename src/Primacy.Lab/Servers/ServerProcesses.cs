@@ -176,8 +176,7 @@ internal static class ProcessTable
     static string? LinkOf(int id, string name)
     {
         Span<byte> target = stackalloc byte[PathBytesMax];
-        var path = string.Create(CultureInfo.InvariantCulture, $"/proc/{id}/{name}");
-        var length = (int)LibC.ReadLink(path, target, target.Length);
+        var length = (int)LibC.ReadLink($"/proc/{id}/{name}", target, target.Length);
         return length < 0 ? null : Encoding.UTF8.GetString(target[..length]);
     }
 
@@ -188,7 +187,7 @@ internal static class ProcessTable
     {
         try
         {
-            var text = File.ReadAllText($"/proc/{id.ToString(CultureInfo.InvariantCulture)}/stat");
+            var text = File.ReadAllText($"/proc/{id}/stat");
             return text[(text.LastIndexOf(')') + 2)..].Split(' ');
         }
         catch (Exception gone) when (gone is IOException or UnauthorizedAccessException)

@@ -1,3 +1,4 @@
+using Primacy.Peers;
 using Xunit;
 
 namespace Primacy.Tests.Kubernetes;

@@ -23,7 +23,7 @@ public sealed class RepmgrRoleTests
         string? upstream
     )
     {
-        var settings = RepmgrSettings.From(
+        var settings = new RepmgrSettings(
             new Dictionary<string, string>
             {
                 ["REPMGR_NODE_NAME"] = $"{own}-0",
