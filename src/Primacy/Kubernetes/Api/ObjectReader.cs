@@ -23,12 +23,12 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
         {
             ObjectKind.Pod => ReadPod(meta, raw),
             ObjectKind.StatefulSet => ReadStatefulSet(meta, raw.Spec),
-            ObjectKind.Service => new Service(meta) { Selector = Selector(raw.Spec) },
+            ObjectKind.Service => new Service(meta) { Selector = ReadStrings(raw.Spec?.Selector) },
             ObjectKind.Endpoints => new Endpoints(meta) { Ready = ReadTargets(raw.Subsets) },
             ObjectKind.EndpointSlice => new EndpointSlice(meta) { Ready = ReadTargets(raw.Endpoints) },
             ObjectKind.ConfigMap => new ConfigMap(meta),
             ObjectKind.Lease => new Lease(meta) { Holder = raw.Spec?.HolderIdentity, RenewedAt = raw.Spec?.RenewTime },
-            ObjectKind.Secret => new KubernetesSecret(meta) { Data = ReadData(raw.Data) },
+            ObjectKind.Secret => new KubernetesSecret(meta) { Data = ReadStrings(raw.Data) },
             ObjectKind.CnpgCluster or ObjectKind.EdbCluster => new CnpgCluster(meta, kind)
             {
                 CurrentPrimary = raw.Status?.CurrentPrimary,
@@ -129,22 +129,14 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                 .OrderBy(target => target.Address, StringComparer.Ordinal),
         ];
 
-    static EquatableArray<KeyValue> Selector(RawObject.SpecPart? spec) =>
-        spec?.Selector is { ValueKind: JsonValueKind.Object } selector
+    static EquatableArray<KeyValue> ReadStrings(JsonElement? element) =>
+        element is { ValueKind: JsonValueKind.Object } map
             ? Sort(
-                selector
-                    .EnumerateObject()
-                    .Where(label => label.Value.ValueKind is JsonValueKind.String)
-                    .Select(label => new KeyValue(label.Name, label.Value.GetString()!))
+                map.EnumerateObject()
+                    .Where(entry => entry.Value.ValueKind is JsonValueKind.String)
+                    .Select(entry => new KeyValue(entry.Name, entry.Value.GetString()!))
             )
             : [];
-
-    static EquatableArray<KeyValue> ReadData(Dictionary<string, JsonElement>? data) =>
-        Sort(
-            (data ?? [])
-                .Where(entry => entry.Value.ValueKind is JsonValueKind.String)
-                .Select(entry => new KeyValue(entry.Key, entry.Value.GetString()!))
-        );
 
     static EquatableArray<KeyValue> Select(Dictionary<string, string>? metadata, Func<string, bool> isWanted) =>
         metadata is null ? [] : Sort(metadata.Where(p => isWanted(p.Key)).Select(p => new KeyValue(p.Key, p.Value)));

@@ -21,50 +21,32 @@ internal sealed record RawObject
     public List<Endpoint>? Endpoints { get; init; }
 
     /// <summary>Set for a Secret.</summary>
-    public Dictionary<string, JsonElement>? Data { get; init; }
+    public JsonElement Data { get; init; }
 
-    internal sealed record SpecPart
-    {
-        public int? Replicas { get; init; }
+    /// <param name="Selector">A map of labels in a Service; other kinds use other formats.</param>
+    /// <param name="Replica">Set for a Cluster of CloudNativePG.</param>
+    internal sealed record SpecPart(
+        int? Replicas,
+        OrdinalPart? Ordinals,
+        string? ServiceName,
+        TemplatePart? Template,
+        JsonElement Selector,
+        string? Hostname,
+        string? Subdomain,
+        List<Container>? Containers,
+        List<Volume>? Volumes,
+        string? HolderIdentity,
+        string? RenewTime,
+        ReplicaPart? Replica
+    );
 
-        public OrdinalPart? Ordinals { get; init; }
-
-        public string? ServiceName { get; init; }
-
-        public TemplatePart? Template { get; init; }
-
-        /// <summary>A map of labels in a Service; other kinds use other formats.</summary>
-        public JsonElement Selector { get; init; }
-
-        public string? Hostname { get; init; }
-
-        public string? Subdomain { get; init; }
-
-        public List<Container>? Containers { get; init; }
-
-        public List<Volume>? Volumes { get; init; }
-
-        public string? HolderIdentity { get; init; }
-
-        public string? RenewTime { get; init; }
-
-        /// <summary>Set for a Cluster of CloudNativePG.</summary>
-        public ReplicaPart? Replica { get; init; }
-    }
-
-    internal sealed record StatusPart
-    {
-        [JsonPropertyName("podIP")]
-        public string? PodIp { get; init; }
-
-        public string? Phase { get; init; }
-
-        public List<Condition>? Conditions { get; init; }
-
-        public string? CurrentPrimary { get; init; }
-
-        public string? TargetPrimary { get; init; }
-    }
+    internal sealed record StatusPart(
+        [property: JsonPropertyName("podIP")] string? PodIp,
+        string? Phase,
+        List<Condition>? Conditions,
+        string? CurrentPrimary,
+        string? TargetPrimary
+    );
 
     internal sealed record ReplicaPart(bool? Enabled, string? Primary, string? Self);
 
@@ -98,29 +80,20 @@ internal sealed record RawObject
 }
 
 /// <summary>The metadata of an object or a list in the JSON of the Kubernetes API.</summary>
-internal sealed record RawMetadata
-{
-    public string? Name { get; init; }
+/// <param name="Continue">The token for the next page of a list.</param>
+internal sealed record RawMetadata(
+    string? Name,
+    string? Namespace,
+    string? ResourceVersion,
+    string? Continue,
+    DateTimeOffset? CreationTimestamp,
+    string? DeletionTimestamp,
+    Dictionary<string, string>? Labels,
+    Dictionary<string, string>? Annotations,
+    List<RawOwnerReference>? OwnerReferences
+);
 
-    public string? Namespace { get; init; }
-
-    public string? ResourceVersion { get; init; }
-
-    /// <summary>The token for the next page of a list.</summary>
-    public string? Continue { get; init; }
-
-    public DateTimeOffset? CreationTimestamp { get; init; }
-
-    public string? DeletionTimestamp { get; init; }
-
-    public Dictionary<string, string>? Labels { get; init; }
-
-    public Dictionary<string, string>? Annotations { get; init; }
-
-    public List<OwnerReference>? OwnerReferences { get; init; }
-
-    internal sealed record OwnerReference(string? Kind, string? Name, bool? Controller);
-}
+internal sealed record RawOwnerReference(string? Kind, string? Name, bool? Controller);
 
 /// <summary>The error at the end of a watch stream.</summary>
 /// <param name="Code">The equivalent HTTP status.</param>

@@ -15,27 +15,24 @@ internal static class ClusterAssembler
     )
     {
         var assigned = new HashSet<(string, string)>();
-        var clusters = new List<DiscoveredCluster>();
-        var remaining = new HashSet<ClusterKey>();
         var skipped = new List<SkippedPod>();
+        var clusters = new List<ClusterObjects>();
         foreach (var (preset, objects) in objectsByPreset)
-        {
-            var found = Assemble(preset, objects, assigned);
-            clusters.AddRange(found.Clusters);
-            remaining.UnionWith(found.RemainingClusters);
-            skipped.AddRange(found.SkippedPods);
-        }
-        skipped.RemoveAll(pod => assigned.Contains((pod.Namespace, pod.Name)));
-        return new DiscoveryResult([.. clusters], [.. remaining], [.. skipped]);
+            clusters.AddRange(Group(preset, objects, assigned, skipped));
+        return new DiscoveryResult(
+            [.. clusters.Select(cluster => cluster.ToCluster()).Where(cluster => cluster.Instances.Count > 0)],
+            [.. clusters.Select(cluster => cluster.Key).Distinct()],
+            [.. skipped.Where(pod => !assigned.Contains((pod.Namespace, pod.Name)))]
+        );
     }
 
-    static DiscoveryResult Assemble(
+    static ClusterObjects[] Group(
         IPreset preset,
         IReadOnlyCollection<KubernetesObject> objects,
-        HashSet<(string, string)> assigned
+        HashSet<(string, string)> assigned,
+        List<SkippedPod> skipped
     )
     {
-        var skipped = new List<SkippedPod>();
         var clusters = new SortedDictionary<(string Namespace, string Name), ClusterObjects>();
         foreach (var item in objects)
         {
@@ -47,9 +44,9 @@ internal static class ClusterAssembler
             }
             var key = (item.Namespace, name);
             if (!clusters.TryGetValue(key, out var cluster))
-                clusters[key] = cluster = new ClusterObjects(new ClusterKey(preset.Name, item.Namespace, name));
+                clusters[key] = cluster = new ClusterObjects(preset, new ClusterKey(preset.Name, item.Namespace, name));
             if (item is not Pod pod)
-                cluster.Add(preset, item);
+                cluster.Add(item);
             else if (GetSkipReason(preset, pod) is { } reason)
             {
                 skipped.Add(Skip(preset, pod, reason));
@@ -59,11 +56,7 @@ internal static class ClusterAssembler
             else if (assigned.Add((pod.Namespace, pod.Name)))
                 cluster.Pods.Add(pod);
         }
-        return new DiscoveryResult(
-            [.. clusters.Values.Select(cluster => cluster.ToCluster(preset)).Where(c => c.Instances.Count > 0)],
-            [.. clusters.Values.Select(cluster => cluster.Key)],
-            [.. skipped]
-        );
+        return [.. clusters.Values];
     }
 
     static string? GetSkipReason(IPreset preset, Pod pod) =>
@@ -73,7 +66,7 @@ internal static class ClusterAssembler
 }
 
 /// <summary>All objects of one cluster, as the preset groups them.</summary>
-internal sealed class ClusterObjects(ClusterKey key)
+internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
 {
     public ClusterKey Key => key;
 
@@ -93,7 +86,7 @@ internal sealed class ClusterObjects(ClusterKey key)
     /// <summary>Objects that may record the current leader.</summary>
     public List<KubernetesObject> LeaderObjects { get; } = [];
 
-    public void Add(IPreset preset, KubernetesObject item)
+    public void Add(KubernetesObject item)
     {
         if (item is StatefulSet set && preset.HasInstances(set))
             StatefulSets.Add(set);
@@ -107,10 +100,10 @@ internal sealed class ClusterObjects(ClusterKey key)
             LeaderObjects.Add(item);
     }
 
-    public DiscoveredCluster ToCluster(IPreset preset) =>
+    public DiscoveredCluster ToCluster() =>
         new(key)
         {
-            Instances = ListInstances(preset),
+            Instances = ListInstances(),
             StatefulSets =
             [
                 .. StatefulSets
@@ -138,7 +131,7 @@ internal sealed class ClusterObjects(ClusterKey key)
         };
 
     /// <summary>Lists the existing pods and those that a StatefulSet declares but that do not exist yet.</summary>
-    EquatableArray<DiscoveredInstance> ListInstances(IPreset preset)
+    EquatableArray<DiscoveredInstance> ListInstances()
     {
         var instances = Pods.Select(pod => new DiscoveredInstance(pod.Name, preset.GetPort(pod.Meta, pod.Ports))
             {

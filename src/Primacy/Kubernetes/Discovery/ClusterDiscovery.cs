@@ -10,7 +10,6 @@ namespace Primacy.Kubernetes.Discovery;
 /// Discovers PostgreSQL clusters in Kubernetes and keeps watching them. This class only runs the watches;
 /// ClusterAssembler and ExpectedMembership interpret the objects.
 /// </summary>
-/// <param name="options">Selects the namespaces, presets and credentials.</param>
 /// <param name="store">Persists the expected membership across restarts.</param>
 internal sealed partial class ClusterDiscovery(
     KubernetesOptions options,
@@ -36,6 +35,7 @@ internal sealed partial class ClusterDiscovery(
     readonly Dictionary<ClusterKey, EquatableArray<SecretReference>> _secretReferences = [];
     readonly HashSet<ClusterKey> _installed = [];
     readonly ObjectReader _reader = new(Annotations(options));
+    PresetCache[] _presets = [];
     EquatableArray<ExpectedCluster> _expected;
     ImmutableDictionary<ClusterKey, DatedReport[]> _reports = ImmutableDictionary<ClusterKey, DatedReport[]>.Empty;
     DiscoveryResult _result = DiscoveryResult.Empty;
@@ -53,17 +53,14 @@ internal sealed partial class ClusterDiscovery(
     public async Task RunAsync(Action<EquatableArray<ClusterTarget>> onChanged, CancellationToken cancellation)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        PresetCache[] presets =
-        [
-            .. SelectPresets(options).Select(preset => new PresetCache(preset, [.. CreateCaches(preset)])),
-        ];
+        _presets = [.. SelectPresets(options).Select(preset => new PresetCache(preset, [.. CreateCaches(preset)]))];
         _expected = [.. Load().Where(known => IsWanted(known.Key))];
         // Monitor the known clusters even if the API server is unreachable at startup.
         if (_expected.Count > 0 && options.Secret is null)
-            onChanged([.. _expected.Select(known => CreateTarget(known, presets, DiscoveryResult.Empty))]);
+            onChanged([.. _expected.Select(known => CreateTarget(known, DiscoveryResult.Empty))]);
         await using var secrets = new SecretWatches(CreateWatch, _changed.Set, time);
         Task[] watches = [.. _watches.Select(watch => watch.RunAsync(stop.Token))];
-        var review = ReviewAsync(presets, secrets, onChanged, stop.Token);
+        var review = ReviewAsync(secrets, onChanged, stop.Token);
         try
         {
             // These tasks never complete normally, so the first one to end has failed.
@@ -83,7 +80,6 @@ internal sealed partial class ClusterDiscovery(
             .Concat(options.Selectors.Select(selector => new SelectorPreset(selector)));
 
     async Task ReviewAsync(
-        PresetCache[] presets,
         SecretWatches secrets,
         Action<EquatableArray<ClusterTarget>> onChanged,
         CancellationToken cancellation
@@ -94,9 +90,9 @@ internal sealed partial class ClusterDiscovery(
         {
             await _changed.WaitAsync(ReviewInterval, time, cancellation);
             await Task.Delay(SettleDelay, time, cancellation);
-            if (!presets.All(preset => preset.IsReady))
+            if (!_presets.All(preset => preset.IsReady))
                 continue;
-            var targets = await DiscoverAsync(presets, secrets);
+            var targets = await DiscoverAsync(secrets);
             if (targets == current)
                 continue;
             current = targets;
@@ -104,19 +100,19 @@ internal sealed partial class ClusterDiscovery(
         }
     }
 
-    async Task<EquatableArray<ClusterTarget>> DiscoverAsync(PresetCache[] presets, SecretWatches secrets)
+    async Task<EquatableArray<ClusterTarget>> DiscoverAsync(SecretWatches secrets)
     {
         var now = time.GetUtcNow();
-        var all = ClusterAssembler.Assemble(presets.Select(preset => (preset.Preset, preset.Objects)));
+        var all = ClusterAssembler.Assemble(_presets.Select(preset => (preset.Preset, preset.Objects)));
         var found = all with
         {
             Clusters = [.. all.Clusters.Where(cluster => IsWanted(cluster.Key))],
-            UnreadablePresets = [.. presets.Where(preset => preset.IsIncomplete).Select(preset => preset.Preset.Name)],
+            UnreadablePresets = [.. _presets.Where(preset => preset.IsIncomplete).Select(preset => preset.Preset.Name)],
         };
         var known = ExpectedMembership.Reconcile(_expected, found, now, options.Forget);
         Save(known);
         Volatile.Write(ref _result, found);
-        Volatile.Write(ref _reports, DateReports(presets, found, now));
+        Volatile.Write(ref _reports, DateReports(found, now));
         UpdateSecretReferences(found, known);
         _installed.IntersectWith(known.Select(cluster => cluster.Key));
         await secrets.WatchOnlyAsync(
@@ -124,9 +120,7 @@ internal sealed partial class ClusterDiscovery(
         );
         return
         [
-            .. known
-                .Select(cluster => WithCredentials(CreateTarget(cluster, presets, found), secrets))
-                .OfType<ClusterTarget>(),
+            .. known.Select(cluster => WithCredentials(CreateTarget(cluster, found), secrets)).OfType<ClusterTarget>(),
         ];
     }
 
@@ -193,32 +187,28 @@ internal sealed partial class ClusterDiscovery(
         }
     }
 
-    ImmutableDictionary<ClusterKey, DatedReport[]> DateReports(
-        PresetCache[] presets,
-        DiscoveryResult found,
-        DateTimeOffset now
-    )
+    ImmutableDictionary<ClusterKey, DatedReport[]> DateReports(DiscoveryResult found, DateTimeOffset now)
     {
         _renewals.Keep(found.Clusters.Select(cluster => cluster.Key).ToHashSet());
         return found.Clusters.ToImmutableDictionary(
             cluster => cluster.Key,
-            cluster =>
-                cluster
-                    .Reports.Select(report => ToDatedReport(presets, cluster.Key, report, now))
-                    .OfType<DatedReport>()
-                    .ToArray()
+            cluster => DateReports(cluster, now).ToArray()
         );
     }
 
-    DatedReport? ToDatedReport(PresetCache[] presets, ClusterKey cluster, UndatedReport report, DateTimeOffset now)
+    IEnumerable<DatedReport> DateReports(DiscoveredCluster cluster, DateTimeOffset now)
     {
-        var preset = Array.Find(presets, preset => preset.Preset.Name == cluster.Preset)!;
-        if (report.RenewalToken is null)
-            return new DatedReport(report.Report, preset, report.SourceKind, null);
-        return _renewals.RenewedAt(cluster, report, now) is { } renewed
-            ? new DatedReport(report.Report, preset, report.SourceKind, renewed)
-            : null;
+        var cache = FindPreset(cluster.Key)!;
+        foreach (var report in cluster.Reports)
+        {
+            if (report.RenewalToken is null)
+                yield return new DatedReport(report, cache, RenewedAt: null);
+            else if (_renewals.RenewedAt(cluster.Key, report, now) is { } renewed)
+                yield return new DatedReport(report, cache, renewed);
+        }
     }
+
+    PresetCache? FindPreset(ClusterKey cluster) => Array.Find(_presets, cache => cache.Preset.Name == cluster.Preset);
 
     /// <summary>An expected cluster without any remaining objects keeps its last known Secret.</summary>
     void UpdateSecretReferences(DiscoveryResult found, EquatableArray<ExpectedCluster> known)
@@ -227,14 +217,11 @@ internal sealed partial class ClusterDiscovery(
             return;
         foreach (var cluster in found.Clusters)
         {
-            if (source.Reference is { Name: var name } own)
-                _secretReferences[cluster.Key] =
-                [
-                    own with
-                    {
-                        Name = name.Replace("{cluster}", cluster.Key.Name, StringComparison.Ordinal),
-                    },
-                ];
+            if (source.Reference is { } own)
+            {
+                var name = own.Name.Replace("{cluster}", cluster.Key.Name, StringComparison.Ordinal);
+                _secretReferences[cluster.Key] = [own with { Name = name }];
+            }
             else if (cluster.Secrets.Count > 0)
                 _secretReferences[cluster.Key] = cluster.Secrets;
         }
@@ -252,9 +239,9 @@ internal sealed partial class ClusterDiscovery(
             IsLastResort = reference.IsLastResort,
         };
 
-    ClusterTarget CreateTarget(ExpectedCluster cluster, PresetCache[] presets, DiscoveryResult found)
+    ClusterTarget CreateTarget(ExpectedCluster cluster, DiscoveryResult found)
     {
-        var preset = Array.Find(presets, preset => preset.Preset.Name == cluster.Key.Preset)?.Preset;
+        var preset = FindPreset(cluster.Key)?.Preset;
         var current = found.Clusters.FirstOrDefault(discovered => discovered.Key == cluster.Key);
         return new(cluster.Key, cluster.Instances)
         {

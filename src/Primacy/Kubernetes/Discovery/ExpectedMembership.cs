@@ -102,27 +102,19 @@ internal static class ExpectedMembership
             foreach (var instance in cluster.Instances.Where(instance => instance.Address is not null))
                 owners[(instance.Address!, instance.Port)] = (cluster.Key, instance.Name);
         }
-        return
-        [
-            .. clusters.Select(cluster =>
-                cluster with
-                {
-                    Instances =
-                    [
-                        .. cluster.Instances.Select(instance =>
-                            instance.Address is { } address
-                            && owners.TryGetValue((address, instance.Port), out var owner)
-                            && owner != (cluster.Key, instance.Name)
-                                ? instance with
-                                {
-                                    Address = null,
-                                }
-                                : instance
-                        ),
-                    ],
-                }
-            ),
-        ];
+        return [.. clusters.Select(cluster => cluster with { Instances = [.. ClearIn(cluster)] })];
+
+        IEnumerable<ExpectedInstance> ClearIn(ExpectedCluster cluster)
+        {
+            foreach (var instance in cluster.Instances)
+            {
+                var isReused =
+                    instance.Address is { } address
+                    && owners.TryGetValue((address, instance.Port), out var owner)
+                    && owner != (cluster.Key, instance.Name);
+                yield return isReused ? instance with { Address = null } : instance;
+            }
+        }
     }
 }
 

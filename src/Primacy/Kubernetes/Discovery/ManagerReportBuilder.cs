@@ -11,8 +11,10 @@ namespace Primacy.Kubernetes.Discovery;
 /// </summary>
 internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluster)
 {
+    IEnumerable<KubernetesObject> LeaderObjects => cluster.LeaderObjects.Concat(cluster.Endpoints);
+
     public IEnumerable<UndatedReport> Build() =>
-        cluster.LeaderObjects.Concat(cluster.Endpoints).Any(preset.IsStandbyCluster)
+        LeaderObjects.Any(preset.IsStandbyCluster)
             ? BuildAll().Select(report => report with { Report = ForStandbyCluster(report.Report) })
             : BuildAll();
 
@@ -38,9 +40,7 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
             if (FromService(service) is { } report)
                 yield return report;
         }
-        foreach (
-            var item in cluster.LeaderObjects.Concat(cluster.Endpoints).OrderBy(t => t.Name, StringComparer.Ordinal)
-        )
+        foreach (var item in LeaderObjects.OrderBy(t => t.Name, StringComparer.Ordinal))
         {
             if (preset.GetLeader(item) is { } leader)
                 yield return FromLeader(item, leader);
@@ -54,23 +54,10 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
     IEnumerable<ServicePods> ListServices()
     {
         var slices = cluster.EndpointSlices.Where(slice => slice.Service is not null).ToLookup(slice => slice.Service!);
-        return slices
-            .Select(service => new ServicePods(
-                service.First().Namespace,
-                service.Key,
-                [.. service.SelectMany(slice => slice.Ready)],
-                ObjectKind.EndpointSlice
-            ))
-            .Concat(
-                cluster
-                    .Endpoints.Where(endpoints => !slices.Contains(endpoints.Name))
-                    .Select(endpoints => new ServicePods(
-                        endpoints.Namespace,
-                        endpoints.Name,
-                        endpoints.Ready,
-                        ObjectKind.Endpoints
-                    ))
-            );
+        foreach (var group in slices)
+            yield return new(group.Key, [.. group.SelectMany(slice => slice.Ready)], ObjectKind.EndpointSlice);
+        foreach (var endpoints in cluster.Endpoints.Where(endpoints => !slices.Contains(endpoints.Name)))
+            yield return new(endpoints.Name, endpoints.Ready, ObjectKind.Endpoints);
     }
 
     UndatedReport? FromPodLabels()
@@ -95,37 +82,21 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
     /// A read-write Service leads to the primary, so a pod that is not behind it is reported as a standby. A read-only
     /// Service reports only the pods behind it, as standbys.
     /// </summary>
-    UndatedReport? FromService(ServicePods service) =>
-        FindServiceRole(service.Name) switch
+    UndatedReport? FromService(ServicePods service)
+    {
+        var role = FindServiceRole(service.Name);
+        var behind = cluster.Pods.Where(pod => IsBehind(service, pod));
+        ReportedMember[] members = role switch
         {
-            ServerRole.Primary => FromService(
-                service,
-                [.. cluster.Pods.Select(pod => ForPrimaryService(service, pod))],
-                isPartial: false
-            ),
-            ServerRole.Standby => FromService(
-                service,
-                [
-                    .. cluster
-                        .Pods.Where(pod => IsBehind(service, pod))
-                        .Select(pod => CreateMember(pod, ServerRole.Standby, "behind the read-only Service")),
-                ],
-                isPartial: true
-            ),
-            _ => null,
+            ServerRole.Primary => [.. cluster.Pods.Select(pod => ForPrimaryService(service, pod))],
+            ServerRole.Standby => [.. behind.Select(pod => CreateMember(pod, role, "behind the read-only Service"))],
+            _ => [],
         };
-
-    static UndatedReport? FromService(ServicePods service, ReportedMember[] members, bool isPartial) =>
-        members.Length == 0
-            ? null
-            : new UndatedReport(
-                CreateReport("Kubernetes", $"Service {service.Namespace}/{service.Name}", members) with
-                {
-                    IsPartial = isPartial,
-                },
-                service.Source,
-                null
-            );
+        if (members.Length == 0)
+            return null;
+        var report = CreateReport("Kubernetes", $"Service {cluster.Key.Namespace}/{service.Name}", members);
+        return new UndatedReport(report with { IsPartial = role is ServerRole.Standby }, service.Source, null);
+    }
 
     static ReportedMember ForPrimaryService(ServicePods service, Pod pod) =>
         IsBehind(service, pod)
@@ -197,12 +168,7 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
 /// <summary>The pods that receive the connections to a Service.</summary>
 /// <param name="Ready">The addresses of the pods.</param>
 /// <param name="Source">The kind of object that lists them.</param>
-internal sealed record ServicePods(
-    string Namespace,
-    string Name,
-    EquatableArray<Endpoints.Target> Ready,
-    ObjectKind Source
-);
+internal sealed record ServicePods(string Name, EquatableArray<Endpoints.Target> Ready, ObjectKind Source);
 
 /// <summary>A manager report whose time is not known yet.</summary>
 /// <param name="Report">The report, without its time.</param>
@@ -245,34 +211,18 @@ internal sealed class LeaseRenewalTracker
 }
 
 /// <summary>A manager report together with the source that determines how current it is.</summary>
-/// <param name="SourceKind">The kind of object that it was read from.</param>
 /// <param name="RenewedAt">The time of the last renewal; null if the report holds until the object changes.</param>
-internal sealed record DatedReport(
-    ManagerReport Report,
-    PresetCache Cache,
-    ObjectKind SourceKind,
-    DateTimeOffset? RenewedAt
-)
+internal sealed record DatedReport(UndatedReport Undated, PresetCache Cache, DateTimeOffset? RenewedAt)
 {
     /// <summary>Rounds the time, so that a report does not differ at every probe.</summary>
     static readonly TimeSpan Precision = TimeSpan.FromSeconds(5);
 
     /// <summary>The report with the time at which it was known to be valid; null if that is unknown.</summary>
-    public ManagerReport? Current
-    {
-        get
-        {
-            if (RenewedAt is { } renewed)
-                return Report with { At = renewed };
-            // A broken connection looks like a silent one until the ping times out.
-            return Cache.GetCurrentAsOf(SourceKind) is { } current
-                ? Report with
-                {
-                    At = Round(current - KubernetesConnection.DetectionTime),
-                }
-                : null;
-        }
-    }
+    public ManagerReport? Current => (RenewedAt ?? WatchedUntil) is { } at ? Undated.Report with { At = at } : null;
+
+    /// <summary>A broken connection looks like a silent one until the ping times out.</summary>
+    DateTimeOffset? WatchedUntil =>
+        Cache.GetCurrentAsOf(Undated.SourceKind) is { } at ? Round(at - KubernetesConnection.DetectionTime) : null;
 
     static DateTimeOffset Round(DateTimeOffset at) => new(at.UtcTicks - (at.UtcTicks % Precision.Ticks), TimeSpan.Zero);
 }

@@ -145,7 +145,7 @@ internal sealed class LeaseReplicaCoordinator(
             },
             incident,
             now
-        ) ?? _policy.FindUpdateInProgress(FindUpdateClaim(receiver, incident), incident, now);
+        ) ?? _policy.FindAttemptInProgress(FindUpdateClaim(receiver, incident), incident, now);
 
     NotificationLogEntry? FindUpdateClaim(string receiver, Incident incident) =>
         notifications.Find(NotificationSubject.OfUpdate(receiver, incident));

@@ -67,13 +67,13 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     public Mute? FindDeferral(NotificationLogEntry? entry, ReplicaStatus status, Incident incident, DateTimeOffset now)
     {
         if (status.NotifiesImmediately || IsResponsible(entry, incident))
-            return FindAttemptEnd(entry, incident) is { } end && now < end ? Defer(incident, end, entry!.By) : null;
+            return FindAttemptInProgress(entry, incident, now);
         var at = CanStepIn(entry, incident) ? StepInAt(entry, incident, status) : now + ReevaluationInterval;
         return at <= now ? null : Defer(incident, at, status.Holder);
     }
 
-    /// <summary>Returns a deferral while another replica is sending a change or the resolution.</summary>
-    public Mute? FindUpdateInProgress(NotificationLogEntry? claim, Incident incident, DateTimeOffset now) =>
+    /// <summary>Returns a deferral while another replica is sending what it has claimed.</summary>
+    public Mute? FindAttemptInProgress(NotificationLogEntry? claim, Incident incident, DateTimeOffset now) =>
         FindAttemptEnd(claim, incident) is { } end && now < end ? Defer(incident, end, claim!.By) : null;
 
     /// <summary>
