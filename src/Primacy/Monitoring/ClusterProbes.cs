@@ -136,17 +136,10 @@ internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl adm
     }
 
     static bool IsUnchanged(ServerState? now, ServerState? before) =>
-        now is { }
-        && before is { }
-        && (now.Role, now.Timeline, now.StartedAt, now.IsReadOnly, now.Upstream?.Status, now.Upstream?.Host)
-            == (
-                before.Role,
-                before.Timeline,
-                before.StartedAt,
-                before.IsReadOnly,
-                before.Upstream?.Status,
-                before.Upstream?.Host
-            );
+        now is { } && before is { } && Essentials(now) == Essentials(before);
+
+    static (ServerRole, TimelineId?, DateTimeOffset, bool, string?, string?) Essentials(ServerState state) =>
+        (state.Role, state.Timeline, state.StartedAt, state.IsReadOnly, state.Upstream?.Status, state.Upstream?.Host);
 
     public async ValueTask DisposeAsync()
     {

@@ -4,32 +4,17 @@ using Primacy.Topology;
 namespace Primacy.Monitoring;
 
 /// <summary>Polls the HA managers of a cluster in the background, independently of one another.</summary>
-internal sealed class ManagerPoller : IAsyncDisposable
+internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) : IAsyncDisposable
 {
     /// <summary>
     /// Patroni runs a query for each request, and the state of managers changes within seconds, not faster.
     /// </summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    readonly TimeProvider _time;
-    readonly string _cluster;
-    readonly IManagerReportFeed? _feed;
     readonly CancellationTokenSource _stop = new();
-    readonly IManagerClient[] _clients;
-    readonly ManagerReport?[] _reports;
-    readonly (CancellationTokenSource? End, DateTimeOffset StartedAt)[] _cycles;
+    readonly PolledManager[] _managers = [.. CreateClients(cluster, time).Select(client => new PolledManager(client))];
     readonly Lock _gate = new();
     Task[] _polling = [];
-
-    public ManagerPoller(ClusterOptions cluster, TimeProvider time)
-    {
-        _time = time;
-        _cluster = cluster.Name;
-        _feed = cluster.Managers.ReportFeed;
-        _clients = [.. CreateClients(cluster, time)];
-        _reports = new ManagerReport?[_clients.Length];
-        _cycles = new (CancellationTokenSource?, DateTimeOffset)[_clients.Length];
-    }
 
     /// <summary>
     /// The latest report of each manager that has answered. Rethrows unexpected errors of the poller, which must not
@@ -44,22 +29,14 @@ internal sealed class ManagerPoller : IAsyncDisposable
                 if (polling.IsFaulted)
                     polling.GetAwaiter().GetResult();
             }
-            if (_clients.Length == 0)
+            if (_managers.Length == 0)
                 return PushedReports;
-            return
-            [
-                .. Enumerable
-                    .Range(0, _reports.Length)
-                    .Select(i => Volatile.Read(ref _reports[i]))
-                    .OfType<ManagerReport>(),
-                .. PushedReports,
-            ];
+            return [.. _managers.Select(manager => manager.Report).OfType<ManagerReport>(), .. PushedReports];
         }
     }
 
     /// <summary>Starts polling in the background.</summary>
-    public void Start() =>
-        _polling = [.. Enumerable.Range(0, _clients.Length).Select(index => Task.Run(() => PollAsync(index)))];
+    public void Start() => _polling = [.. _managers.Select(manager => Task.Run(() => PollAsync(manager)))];
 
     /// <summary>
     /// Asks the managers that can have a quorum again, unless they were asked since a time. A query in progress is
@@ -69,42 +46,42 @@ internal sealed class ManagerPoller : IAsyncDisposable
     {
         lock (_gate)
         {
-            foreach (var (index, cycle) in _cycles.Index())
+            foreach (var manager in _managers)
             {
-                if (cycle.StartedAt < since && Volatile.Read(ref _reports[index]) is { CanHaveQuorum: true })
-                    _ = cycle.End?.CancelAsync();
+                if (manager.Cycle.StartedAt < since && manager.Report is { CanHaveQuorum: true })
+                    _ = manager.Cycle.End?.CancelAsync();
             }
         }
     }
 
     public async Task<EquatableArray<ManagerReport>> PollOnceAsync(CancellationToken cancellation) =>
-        [.. await Task.WhenAll(_clients.Select(client => client.GetReportAsync(cancellation))), .. PushedReports];
+        [.. await Task.WhenAll(_managers.Select(one => one.Client.GetReportAsync(cancellation))), .. PushedReports];
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         // Errors have been reported by Latest.
         await Task.WhenAll(_polling).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        foreach (var client in _clients)
-            await client.DisposeAsync();
+        foreach (var manager in _managers)
+            await manager.Client.DisposeAsync();
         _stop.Dispose();
     }
 
-    EquatableArray<ManagerReport> PushedReports => _feed?.GetReports(_cluster) ?? [];
+    EquatableArray<ManagerReport> PushedReports => cluster.Managers.ReportFeed?.GetReports(cluster.Name) ?? [];
 
-    async Task PollAsync(int index)
+    async Task PollAsync(PolledManager manager)
     {
-        using var timer = new PeriodicTimer(Interval, _time);
+        using var timer = new PeriodicTimer(Interval, time);
         for (var isUrgent = false; !_stop.IsCancellationRequested; )
         {
             using var cycle = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
             lock (_gate)
-                _cycles[index] = (cycle, _time.GetUtcNow());
+                manager.Cycle = (cycle, time.GetUtcNow());
             try
             {
-                var client = _clients[index];
+                var client = manager.Client;
                 var query = isUrgent ? client.GetUrgentReportAsync(cycle.Token) : client.GetReportAsync(cycle.Token);
-                Volatile.Write(ref _reports[index], await query);
+                manager.Report = await query;
                 await timer.WaitForNextTickAsync(cycle.Token);
             }
             // A cancelled query may surface as a connection error.
@@ -112,7 +89,7 @@ internal sealed class ManagerPoller : IAsyncDisposable
             finally
             {
                 lock (_gate)
-                    _cycles[index] = default;
+                    manager.Cycle = default;
             }
             isUrgent = cycle.IsCancellationRequested;
         }
@@ -141,5 +118,14 @@ internal sealed class ManagerPoller : IAsyncDisposable
             );
         if (managers.PgAutoFailover is { } monitor)
             yield return new PgAutoFailoverClient(monitor, timeout, time);
+    }
+
+    sealed class PolledManager(IManagerClient client)
+    {
+        public volatile ManagerReport? Report;
+
+        public IManagerClient Client => client;
+
+        public (CancellationTokenSource? End, DateTimeOffset StartedAt) Cycle { get; set; }
     }
 }

@@ -13,10 +13,7 @@ internal static class ViewChangeDetector
         || view.System != before.System
         || view.Members.Count != before.Members.Count
         || HasChanged(view.Members, before.Members)
-        || (
-            view.DivergedMembers != before.DivergedMembers
-            && !view.DivergedMembers.Select(IgnoreVolatile).SequenceEqual(before.DivergedMembers.Select(IgnoreVolatile))
-        )
+        || HasChanged(view.DivergedMembers, before.DivergedMembers, IgnoreVolatile)
         || HasChanged(view.Evidence, before.Evidence);
 
     static bool HasChanged(EquatableArray<Member> members, EquatableArray<Member> before)
@@ -77,16 +74,14 @@ internal static class ViewChangeDetector
     static bool HasChanged(SupplementaryEvidence evidence, SupplementaryEvidence before) =>
         evidence != before
         && (
-            !evidence
-                .TimelineHistories.Select(IgnoreVolatile)
-                .SequenceEqual(before.TimelineHistories.Select(IgnoreVolatile))
-            || !evidence
-                .WalComparisons.Select(IgnoreVolatile)
-                .SequenceEqual(before.WalComparisons.Select(IgnoreVolatile))
-            || !evidence
-                .ManagerReports.Select(IgnoreVolatile)
-                .SequenceEqual(before.ManagerReports.Select(IgnoreVolatile))
+            HasChanged(evidence.TimelineHistories, before.TimelineHistories, IgnoreVolatile)
+            || HasChanged(evidence.WalComparisons, before.WalComparisons, IgnoreVolatile)
+            || HasChanged(evidence.ManagerReports, before.ManagerReports, IgnoreVolatile)
         );
+
+    static bool HasChanged<T>(EquatableArray<T> items, EquatableArray<T> before, Func<T, T> ignoreVolatile)
+        where T : IEquatable<T> =>
+        items != before && !items.Select(ignoreVolatile).SequenceEqual(before.Select(ignoreVolatile));
 
     static TimelineHistory IgnoreVolatile(TimelineHistory history) => history with { At = default };
 
