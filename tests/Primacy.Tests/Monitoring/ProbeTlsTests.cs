@@ -108,7 +108,7 @@ public sealed class ProbeTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task ReadHistory_InvalidCertificateFile_ReturnsError()
+    public async Task ReadHistory_InvalidCertificateFile_ReturnsNull()
     {
         await using var server = FakePostgresServer.Start(session =>
             session.RefuseAsync("3D000", Message, _certificate)
