@@ -27,12 +27,7 @@ internal static class ClusterStateMachine
     {
         var step = Observe(cluster, declared, state, observations, now, policy);
         var toConfirm = Confirmation.FindInstances(step.Assessment, state.Incidents, state.LastKnown);
-        return toConfirm.Count > 0
-            ? step with
-            {
-                InstancesToConfirm = toConfirm,
-            }
-            : Decide(step, observations, now, policy);
+        return toConfirm.Count > 0 ? step with { InstancesToConfirm = toConfirm } : Decide(step, observations, policy);
     }
 
     /// <summary>Processes the second read, based on the state after the first one, and always decides.</summary>
@@ -43,7 +38,7 @@ internal static class ClusterStateMachine
         ClusterObservations observations,
         DateTimeOffset now,
         ClusterPolicy policy
-    ) => Decide(Observe(cluster, declared, state, observations, now, policy), observations, now, policy);
+    ) => Decide(Observe(cluster, declared, state, observations, now, policy), observations, policy);
 
     static ClusterStep Observe(
         string cluster,
@@ -77,13 +72,9 @@ internal static class ClusterStateMachine
         return new(next, view, assessment, [], [], EvidenceRequests.Of(view));
     }
 
-    static ClusterStep Decide(
-        ClusterStep step,
-        ClusterObservations observations,
-        DateTimeOffset now,
-        ClusterPolicy policy
-    )
+    static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)
     {
+        var now = step.View.At;
         var isEarly = observations.IsStarting || policy.Incidents.IsInstalling;
         var assessment = isEarly ? WithoutEarlyFindings(step) : step.Assessment;
         var (incidents, events) = IncidentTracker.Step(

@@ -30,12 +30,7 @@ internal static class Analyzer
     static Assessment Unproven(ClusterView view, EquatableArray<Finding> findings)
     {
         var blind = Blind.Unproven(view);
-        return new Assessment(
-            blind,
-            findings
-                .Select(f => f.Code is VerdictCode.Blind ? new Finding(f.Code, new Detection.Present(blind)) : f)
-                .ToEquatableArray()
-        );
+        return new Assessment(blind, findings).With(VerdictCode.Blind, blind);
     }
 }
 

@@ -26,15 +26,13 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
         if (Split is not { } split)
             return this;
         var verdict = MultiplePrimaries.With(split, recommendation);
-        return new(
-            ReferenceEquals(Headline, split) ? verdict : Headline,
-            Findings
-                .Select(f =>
-                    f.Code is VerdictCode.MultiplePrimaries ? f with { Detection = new Detection.Present(verdict) } : f
-                )
-                .ToEquatableArray()
-        );
+        var assessment = With(VerdictCode.MultiplePrimaries, verdict);
+        return ReferenceEquals(Headline, split) ? assessment with { Headline = verdict } : assessment;
     }
+
+    /// <summary>Replaces the result of one detector, but not the headline.</summary>
+    public Assessment With(VerdictCode code, Detection detection) =>
+        new(Headline, [.. Findings.Select(finding => finding.Code == code ? new Finding(code, detection) : finding)]);
 
     /// <summary>
     /// Returns the assessment for a caller that does not wait for further evidence: what is still being determined
@@ -43,10 +41,10 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
     public Assessment Conclude() =>
         Split is { Recommendation.IsPending: true }
             ? With(
-                new PrimaryRecommendation.Undecidable("their WAL could not be compared in time; try a longer timeout")
-                {
-                    Basis = RecommendationBasis.Open,
-                }
+                new PrimaryRecommendation.Undecidable(
+                    "their WAL could not be compared in time; try a longer timeout",
+                    Basis: RecommendationBasis.Open
+                )
             )
             : this;
 }
@@ -60,6 +58,8 @@ internal abstract record Detection
     Detection() { }
 
     public static Detection None { get; } = new Absent();
+
+    public static implicit operator Detection(Verdict verdict) => new Present(verdict);
 
     /// <summary>Returns absent, or undetermined if there are members whose answers would be needed.</summary>
     public static Detection NoneUnlessSilent(IReadOnlyList<Member> silent) =>

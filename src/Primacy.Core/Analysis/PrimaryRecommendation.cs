@@ -6,7 +6,9 @@ namespace Primacy.Analysis;
 /// <summary>A recommendation which primary to keep. It is never a guess.</summary>
 internal abstract record PrimaryRecommendation
 {
-    PrimaryRecommendation() { }
+    PrimaryRecommendation(string reason, RecommendationBasis basis) => (Reason, Basis) = (reason, basis);
+
+    public string Reason { get; init; }
 
     /// <summary>The strength of the evidence, which decides whether it replaces an earlier recommendation.</summary>
     public RecommendationBasis Basis { get; init; }
@@ -18,7 +20,8 @@ internal abstract record PrimaryRecommendation
     public bool LosesNothing => Basis is RecommendationBasis.NothingLost;
 
     /// <summary>One primary is the right one according to a rule.</summary>
-    public sealed record Keep(InstanceId Instance, string Reason) : PrimaryRecommendation
+    public sealed record Keep(InstanceId Instance, string Reason, RecommendationBasis Basis = default)
+        : PrimaryRecommendation(Reason, Basis)
     {
         /// <summary>True if it rests on an earlier observation.</summary>
         public bool IsHeld { get; init; }
@@ -28,7 +31,11 @@ internal abstract record PrimaryRecommendation
     /// <param name="TentativeChoice">
     /// The primary to keep if the transactions that are not counted yet change nothing; null if there is none.
     /// </param>
-    public sealed record Undecidable(string Reason, InstanceId? TentativeChoice = null) : PrimaryRecommendation;
+    public sealed record Undecidable(
+        string Reason,
+        InstanceId? TentativeChoice = null,
+        RecommendationBasis Basis = default
+    ) : PrimaryRecommendation(Reason, Basis);
 }
 
 /// <summary>The evidence for a recommendation, weakest first.</summary>
@@ -69,7 +76,12 @@ internal enum RecommendationBasis
 }
 
 /// <summary>Selects the primary to keep.</summary>
-internal static class PrimarySelection
+internal sealed class PrimarySelection(
+    ClusterView view,
+    IReadOnlyList<Member> candidates,
+    EquatableArray<Divergence> divergences,
+    EquatableArray<Vote> votes
+)
 {
     /// <summary>A comparison ends after 30 seconds at the latest; then the WAL counts as unreadable.</summary>
     static readonly TimeSpan ComparisonMax = TimeSpan.FromSeconds(35);
@@ -85,27 +97,11 @@ internal static class PrimarySelection
     /// a returned primary, majority of the declared members. As long as a quorum has not been queried or the WAL has
     /// not been compared, the weaker rules wait, because the answer could overrule them a moment later.
     /// </summary>
-    public static PrimaryRecommendation Choose(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    ) =>
-        ByQuorum(votes)
-        ?? AwaitQuorum(view, candidates)
-        ?? UnmanagedPrimary.Overrule(ByMembers(view, candidates, divergences, votes), view, candidates);
+    public PrimaryRecommendation Choose() =>
+        ByQuorum() ?? AwaitQuorum() ?? UnmanagedPrimary.Overrule(ByMembers(), view, candidates);
 
-    static PrimaryRecommendation ByMembers(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    ) =>
-        ByReturn(view, candidates, divergences, votes)
-        ?? AwaitComparison(view, candidates, divergences)
-        ?? AwaitRouter(ByNothingLost(view, candidates, divergences, votes), view, candidates, divergences)
-        ?? ByMajority(view, candidates, divergences, votes)
-        ?? ExplainUndecidable(view, candidates, divergences, votes);
+    PrimaryRecommendation ByMembers() =>
+        ByReturn() ?? AwaitComparison() ?? AwaitRouter(ByNothingLost()) ?? ByMajority() ?? ExplainUndecidable();
 
     /// <summary>
     /// Checks that no counted client transaction is lost with the other primary. The newest WAL may not be counted yet.
@@ -117,48 +113,34 @@ internal static class PrimarySelection
         return pair.IsExact && (wrote is null ? bytes == 0 : wrote.ClientCommits == 0);
     }
 
-    static PrimaryRecommendation.Keep? ByQuorum(EquatableArray<Vote> votes) =>
-        ManagerVotes.QuorumChoice(votes) is { } choice
-            ? new(choice.Instance, $"{choice.Manager} names it as the only primary, with a quorum")
-            {
-                Basis = RecommendationBasis.Quorum,
-            }
+    PrimaryRecommendation.Keep? ByQuorum() =>
+        ManagerVotes.QuorumChoice(votes) is var (instance, manager)
+            ? new(instance, $"{manager} names it as the only primary, with a quorum", RecommendationBasis.Quorum)
             : null;
 
     /// <summary>
     /// A successor with client work is kept whatever the other side has, so this need not wait for that count.
     /// </summary>
-    static PrimaryRecommendation.Keep? ByReturn(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    )
+    PrimaryRecommendation.Keep? ByReturn()
     {
         if (ReturnedPrimary.Recommend(view, divergences) is not { } successor)
             return null;
-        var lossless = ByNothingLost(view, candidates, divergences, votes) as PrimaryRecommendation.Keep;
+        var lossless = ByNothingLost() as PrimaryRecommendation.Keep;
         return lossless?.Instance == successor.Instance ? lossless : successor;
     }
 
-    static PrimaryRecommendation.Undecidable? AwaitQuorum(ClusterView view, IReadOnlyList<Member> candidates) =>
+    PrimaryRecommendation.Undecidable? AwaitQuorum() =>
         ManagerVotes.PendingQuorum(view, candidates) is { } manager
-            ? new($"{manager} has not been asked since the last of them became a primary, and its answer may decide")
-            {
-                Basis = RecommendationBasis.Pending,
-            }
+            ? Pending(
+                $"{manager} has not been asked since the last of them became a primary, and its answer may decide"
+            )
             : null;
 
     /// <summary>
     /// While clients have committed nowhere, a router that cannot be moved decides with their next commit. To recommend
     /// another primary than it uses would be taken back within seconds.
     /// </summary>
-    static PrimaryRecommendation? AwaitRouter(
-        PrimaryRecommendation? lossless,
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences
-    ) =>
+    PrimaryRecommendation? AwaitRouter(PrimaryRecommendation? lossless) =>
         lossless is PrimaryRecommendation.Keep { Instance: var keep }
         && divergences.All(pair => IsNothingLostSoFar(pair, pair.Older) && IsNothingLostSoFar(pair, pair.Newer))
         && view.At - ManagerVotes.Since(candidates) < RouterMax
@@ -167,28 +149,16 @@ internal static class PrimarySelection
             && !(report.IsFresh(view.At) && view.IsNamedPrimary(report, keep))
         )
             is { } router
-            ? new PrimaryRecommendation.Undecidable(
-                $"no client has committed on any side, and the next commit through {router.Manager} decides"
-            )
-            {
-                Basis = RecommendationBasis.Pending,
-            }
+            ? Pending($"no client has committed on any side, and the next commit through {router.Manager} decides")
             : lossless;
 
-    static PrimaryRecommendation.Undecidable? AwaitComparison(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences
-    )
+    PrimaryRecommendation.Undecidable? AwaitComparison()
     {
         var since = ManagerVotes.Since(candidates);
         foreach (var pair in divergences)
         {
-            if (!pair.IsCounted && IsPending(view, view[pair.Older]!, view[pair.Newer]!, since))
-                return new("their WAL is being compared, which shows where clients have written")
-                {
-                    Basis = RecommendationBasis.Pending,
-                };
+            if (!pair.IsCounted && IsPending(view[pair.Older]!, view[pair.Newer]!, since))
+                return Pending("their WAL is being compared, which shows where clients have written");
         }
         return null;
     }
@@ -196,7 +166,7 @@ internal static class PrimarySelection
     /// <summary>
     /// Checks whether the WAL of a pair has not been compared yet, or only up to an earlier position.
     /// </summary>
-    static bool IsPending(ClusterView view, Member older, Member newer, DateTimeOffset? since) =>
+    bool IsPending(Member older, Member newer, DateTimeOffset? since) =>
         view.WalComparisonOf(older, newer) switch
         {
             null => since is { } start && (view.At - start).Duration() < ComparisonMax,
@@ -209,78 +179,64 @@ internal static class PrimarySelection
     /// Selects the primary whose rivals hold no client transactions of their own, wherever the majority is. If clients
     /// have committed nowhere, it selects the one that clients use, then the majority's, then the newest.
     /// </summary>
-    static PrimaryRecommendation? ByNothingLost(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    )
+    PrimaryRecommendation? ByNothingLost()
     {
-        Member[] possible = [.. candidates.Where(c => Rivals(c, divergences).All(r => r.IsNothingLostSoFar))];
-        var supported = possible.FirstOrDefault(c => HasMajority(view, c, votes));
+        Member[] possible = [.. candidates.Where(c => Rivals(c).All(r => r.IsNothingLostSoFar))];
+        var supported = possible.FirstOrDefault(HasMajority);
         var (keep, detail) = possible switch
         {
             [] => (null, ""),
             [var only] => (only, ""),
             // A single session does not outweigh the majority: it may be that of the operator who promoted the server.
-            _ when OnlyOneWithClients(candidates) is { } used
+            _ when OnlyOneWithClients() is { } used
                     && possible.Contains(used)
                     && (used.State!.Clients > 1 || supported is null) => (used, ", and only it has clients"),
-            _ => (supported ?? possible.FirstOrDefault(c => IsSuccessorOfAll(c, divergences)), ""),
+            _ => (supported ?? possible.FirstOrDefault(IsSuccessorOfAll), ""),
         };
         if (keep is null)
             return null;
-        Rival[] rivals = [.. Rivals(keep, divergences)];
+        Rival[] rivals = [.. Rivals(keep)];
         // Without a count of its own transactions, connected clients are the only sign of use.
-        if (!rivals.All(r => r.IsCounted) && FindUsedRival(candidates, keep) is { } other)
+        if (!rivals.All(r => r.IsCounted) && FindUsedRival(keep) is { } other)
             return ClientsElsewhere($"nothing would be lost with {other.Id} so far", other);
         if (!rivals.All(r => r.IsNothingLost))
             return new PrimaryRecommendation.Undecidable(
-                DescribeVotes(view, candidates, votes, "the newest WAL of the other side is not counted yet"),
-                keep.Id
-            )
-            {
-                Basis = RecommendationBasis.Open,
-            };
+                DescribeVotes("the newest WAL of the other side is not counted yet"),
+                keep.Id,
+                RecommendationBasis.Open
+            );
         var reason = rivals.All(r => r.Bytes == 0)
             ? "the other side has written nothing past the fork"
             : "no client has committed anything on the other side since the fork";
-        return new PrimaryRecommendation.Keep(keep.Id, $"{reason}{detail}, so nothing would be lost")
-        {
-            Basis = RecommendationBasis.NothingLost,
-        };
+        return new PrimaryRecommendation.Keep(
+            keep.Id,
+            $"{reason}{detail}, so nothing would be lost",
+            RecommendationBasis.NothingLost
+        );
     }
 
     /// <summary>
     /// Requires a majority of the declared members, not just of the reachable ones: the primary itself and its
     /// followers. At most one primary can have it. The operator may overrule it.
     /// </summary>
-    static PrimaryRecommendation? ByMajority(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    )
+    PrimaryRecommendation? ByMajority()
     {
-        if (candidates.FirstOrDefault(c => HasMajority(view, c, votes)) is not { } keep)
+        if (candidates.FirstOrDefault(HasMajority) is not { } keep)
             return null;
-        var support = $"{CountVotes(keep, votes)} of {view.Members.Count} members are on its side";
+        var support = $"{CountVotes(keep)} of {view.Members.Count} members are on its side";
         var isCounted = divergences.All(d => d.IsCounted);
-        if (!isCounted && FindUsedRival(candidates, keep) is { } other)
-            return ClientsElsewhere(
-                $"{CountVotes(keep, votes)} of {view.Members.Count} members support {keep.Id}",
-                other
-            );
+        if (!isCounted && FindUsedRival(keep) is { } other)
+            return ClientsElsewhere($"{CountVotes(keep)} of {view.Members.Count} members support {keep.Id}", other);
         return new PrimaryRecommendation.Keep(
             keep.Id,
             divergences.Any(HasTransactionsOnBothSides)
                 ? $"{support}, but clients have committed on both sides"
-                : support
-        )
-        {
-            Basis = isCounted ? RecommendationBasis.Majority : RecommendationBasis.MajorityAlone,
-        };
+                : support,
+            isCounted ? RecommendationBasis.Majority : RecommendationBasis.MajorityAlone
+        );
     }
+
+    static PrimaryRecommendation.Undecidable Pending(string reason) => new(reason, Basis: RecommendationBasis.Pending);
 
     static PrimaryRecommendation.Undecidable ClientsElsewhere(string otherwise, Member used) =>
         new($"{otherwise}, but clients are connected to {used.Id} only, and their transactions cannot be counted")
@@ -288,12 +244,7 @@ internal static class PrimarySelection
             Basis = RecommendationBasis.ClientsElsewhere,
         };
 
-    static PrimaryRecommendation.Undecidable ExplainUndecidable(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Divergence> divergences,
-        EquatableArray<Vote> votes
-    )
+    PrimaryRecommendation.Undecidable ExplainUndecidable()
     {
         var data =
             divergences.All(d => d is { NothingLostWithOlder: true, NothingLostWithNewer: true })
@@ -301,42 +252,36 @@ internal static class PrimarySelection
             : divergences.Any(HasTransactionsOnBothSides) ? "clients have committed on both sides"
             : divergences.Any(d => d.State is DivergenceState.Diverged) ? "both sides have WAL that the other lacks"
             : "neither side is proven to have no data of its own";
-        return new(DescribeVotes(view, candidates, votes, data)) { Basis = RecommendationBasis.Open };
+        return new(DescribeVotes(data), Basis: RecommendationBasis.Open);
     }
 
-    static string DescribeVotes(
-        ClusterView view,
-        IReadOnlyList<Member> candidates,
-        EquatableArray<Vote> votes,
-        string data
-    )
+    string DescribeVotes(string data)
     {
-        var counts = string.Join(", ", candidates.Select(c => $"{c.Id} has {CountVotes(c, votes)}"));
-        return candidates.Any(c => HasMajority(view, c, votes))
+        var counts = string.Join(", ", candidates.Select(c => $"{c.Id} has {CountVotes(c)}"));
+        return candidates.Any(HasMajority)
             ? data
             : $"no majority of the {view.Members.Count} declared members ({counts}), and {data}";
     }
 
     /// <summary>Returns the only candidate with clients; null if the role may not count them everywhere.</summary>
-    static Member? OnlyOneWithClients(IReadOnlyList<Member> candidates) =>
+    Member? OnlyOneWithClients() =>
         candidates.All(c => c.State!.Clients is not null)
         && candidates.Where(c => c.State!.Clients > 0).ToArray() is [var used]
             ? used
             : null;
 
     /// <summary>Returns the only candidate with clients if it is not the one to keep.</summary>
-    static Member? FindUsedRival(IReadOnlyList<Member> candidates, Member keep) =>
-        OnlyOneWithClients(candidates) is { } used && used.Id != keep.Id ? used : null;
+    Member? FindUsedRival(Member keep) => OnlyOneWithClients() is { } used && used.Id != keep.Id ? used : null;
 
     /// <summary>Checks whether the history of the newest primary contains all others up to their forks.</summary>
-    static bool IsSuccessorOfAll(Member candidate, EquatableArray<Divergence> divergences) =>
+    bool IsSuccessorOfAll(Member candidate) =>
         divergences[0].Newer == candidate.Id
         && divergences.Where(d => d.Newer == candidate.Id).All(d => d is { IsNested: true });
 
     /// <summary>
     /// Returns the other primaries as compared with this one. With many primaries, not every pair was compared.
     /// </summary>
-    static IEnumerable<Rival> Rivals(Member candidate, EquatableArray<Divergence> divergences)
+    IEnumerable<Rival> Rivals(Member candidate)
     {
         var names = divergences.SelectMany(d => (InstanceId[])[d.Older, d.Newer]).Distinct();
         return names
@@ -352,11 +297,9 @@ internal static class PrimarySelection
     static bool HasTransactionsOnBothSides(Divergence d) =>
         d is { OlderWrote.ClientCommits: > 0, NewerWrote.ClientCommits: > 0 };
 
-    static bool HasMajority(ClusterView view, Member candidate, EquatableArray<Vote> votes) =>
-        CountVotes(candidate, votes) * 2 > view.Members.Count;
+    bool HasMajority(Member candidate) => CountVotes(candidate) * 2 > view.Members.Count;
 
-    static int CountVotes(Member candidate, EquatableArray<Vote> votes) =>
-        votes.Count(v => v.Weight is VoteWeight.Member && v.For == candidate.Id);
+    int CountVotes(Member candidate) => votes.Count(v => v.Weight is VoteWeight.Member && v.For == candidate.Id);
 
     /// <summary>What would be lost with another primary.</summary>
     /// <param name="Pair">Its comparison with the candidate; null if there is none.</param>

@@ -43,10 +43,8 @@ internal static class SplitDescription
         recommendation switch
         {
             PrimaryRecommendation.Keep keep => $"Keep {keep.Instance}: {keep.Reason}.",
-            PrimaryRecommendation.Undecidable { IsPending: true } pending =>
-                $"The primary to keep is being determined: {pending.Reason}.",
-            PrimaryRecommendation.Undecidable undecidable => $"No primary can be recommended: {undecidable.Reason}.",
-            _ => throw new System.Diagnostics.UnreachableException(),
+            { IsPending: true } => $"The primary to keep is being determined: {recommendation.Reason}.",
+            _ => $"No primary can be recommended: {recommendation.Reason}.",
         };
 
     public static EvidenceItem Fork(Divergence d) =>

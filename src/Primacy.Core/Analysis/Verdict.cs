@@ -55,16 +55,12 @@ internal sealed record Verdict
 internal sealed record EvidenceItem(InstanceId? Instance, string Text);
 
 /// <summary>A lazily computed value that is compared by content.</summary>
-internal readonly struct EquatableLazy<T>(Lazy<T>? value) : IEquatable<EquatableLazy<T>>
+internal readonly record struct EquatableLazy<T>(Lazy<T>? Lazy)
     where T : struct, IEquatable<T>
 {
-    readonly Lazy<T>? _value = value;
+    public T Value => Lazy?.Value ?? default;
 
-    public T Value => _value?.Value ?? default;
-
-    public bool Equals(EquatableLazy<T> other) => ReferenceEquals(_value, other._value) || Value.Equals(other.Value);
-
-    public override bool Equals(object? obj) => obj is EquatableLazy<T> other && Equals(other);
+    public bool Equals(EquatableLazy<T> other) => ReferenceEquals(Lazy, other.Lazy) || Value.Equals(other.Value);
 
     public override int GetHashCode() => Value.GetHashCode();
 }

@@ -64,24 +64,17 @@ internal static class FailoverObstacles
             );
     }
 
-    static FailoverObstacle NoCandidate(ClusterView view, Member primary) =>
-        view.Members.Count == 1
-            ? new(
-                "no-candidate",
-                primary.Id,
-                $"{primary.Id} has no standby.",
-                "Create one with pg_basebackup -R, and declare it."
-            )
-            : new(
-                "no-candidate",
-                primary.Id,
-                string.Join(
-                    ' ',
-                    view.Members.Where(m => m.Id != primary.Id)
-                        .Select(m => $"{m.Id} {FailoverCandidate.FindExclusion(view, primary, m)}.")
-                ),
-                "Remove that reason for one standby, or add another."
-            );
+    static FailoverObstacle NoCandidate(ClusterView view, Member primary)
+    {
+        var exclusions = view
+            .Members.Where(m => m.Id != primary.Id)
+            .Select(m => $"{m.Id} {FailoverCandidate.FindExclusion(view, primary, m)}.");
+        var (problem, fix) =
+            view.Members.Count == 1
+                ? ($"{primary.Id} has no standby.", "Create one with pg_basebackup -R, and declare it.")
+                : (string.Join(' ', exclusions), "Remove that reason for one standby, or add another.");
+        return new("no-candidate", primary.Id, problem, fix);
+    }
 
     /// <summary>Checks every candidate, because an HA manager may choose any of them.</summary>
     static IEnumerable<FailoverObstacle> OfSlots(Member primary, FailoverCandidate[] candidates)

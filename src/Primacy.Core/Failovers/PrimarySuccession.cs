@@ -68,14 +68,8 @@ internal sealed record PrimarySuccession
             return next.WithCause(view);
         var observed = FailoverRecord.Of(current, view, only);
         var latest = new FailoverAttribution(observed, current.Primary!, only.LastKnown!).After(view);
-        return (
-            next with
-            {
-                Failovers = Failovers + 1,
-                Latest = latest,
-            },
-            new(IncidentEventKind.Resolved, view.At, latest.Record)
-        );
+        var failover = new IncidentEvent(IncidentEventKind.Resolved, view.At, latest.Record);
+        return (next with { Failovers = Failovers + 1, Latest = latest }, failover);
     }
 
     (PrimarySuccession Next, IncidentEvent? Change) WithCause(ClusterView view) =>

@@ -64,13 +64,8 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        return (
-            seen with
-            {
-                Verdict = verdict,
-            },
-            IsRelevantChange(firing.Verdict, verdict) ? IncidentEventKind.Changed : null
-        );
+        IncidentEventKind? change = IsRelevantChange(firing.Verdict, verdict) ? IncidentEventKind.Changed : null;
+        return (seen with { Verdict = verdict }, change);
     }
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>

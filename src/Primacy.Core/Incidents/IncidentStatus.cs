@@ -94,10 +94,8 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     static IncidentStatus AfterSplit(Incident incident)
     {
         var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
-        var (names, count) = (
-            HumanReadable.List(lost.Select(side => side.Instance)),
-            lost.Sum(side => side.ClientCommits ?? 0)
-        );
+        var names = HumanReadable.List(lost.Select(side => side.Instance));
+        var count = lost.Sum(side => side.ClientCommits ?? 0);
         var isFinal = lost.All(side => side is { IsFenced: true, ClientCommits: not null });
         var isLossless = incident.Kept is not null && lost.All(side => side.NothingLost || side.ClientCommits == 0);
         var loss =

@@ -29,14 +29,6 @@ internal static class RestartLoop
         if (restarting is null)
             return assessment;
         var unknown = new Detection.Undetermined($"{restarting.Id} may start as a primary again");
-        return assessment with
-        {
-            Findings =
-            [
-                .. assessment.Findings.Select(one =>
-                    one.Code is VerdictCode.MultiplePrimaries ? one with { Detection = unknown } : one
-                ),
-            ],
-        };
+        return assessment.With(VerdictCode.MultiplePrimaries, unknown);
     }
 }

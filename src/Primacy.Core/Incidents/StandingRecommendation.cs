@@ -48,10 +48,8 @@ internal static class StandingRecommendation
             || (now.Basis is RecommendationBasis.Returned && (now as PrimaryRecommendation.Keep)?.Instance == kept)
         )
             return null;
-        return new(kept, "the other side is fenced, and had no client work until a moment before that")
-        {
-            Basis = RecommendationBasis.Fenced,
-        };
+        const string Reason = "the other side is fenced, and had no client work until a moment before that";
+        return new(kept, Reason, RecommendationBasis.Fenced);
     }
 
     static PrimaryRecommendation Select(

@@ -13,10 +13,6 @@ internal static class IncidentLabels
 
     public const string Verdict = "verdict";
 
-    public const string AlertName = "alertname";
-
-    public const string Severity = "severity";
-
     /// <summary>
     /// Returns the labels of an incident. They take precedence over labels of the cluster with the same name.
     /// </summary>
@@ -24,8 +20,8 @@ internal static class IncidentLabels
         [
             new(Cluster, incident.Cluster),
             new(Verdict, incident.Code.Slug),
-            new(AlertName, incident.Code.AlertName),
-            new(Severity, incident.Code.Severity is Primacy.Analysis.Severity.Critical ? "critical" : "warning"),
+            new("alertname", incident.Code.AlertName),
+            new("severity", incident.Code.SeverityLabel),
             .. ofCluster,
         ];
 

@@ -5,8 +5,6 @@ namespace Primacy.Topology;
 /// declared instance. Membership is declared, and never derived from replication connections.
 /// </summary>
 /// <param name="system">The cluster's system identifier; null until a majority has reported one.</param>
-/// <param name="evidence">Timeline histories, WAL comparisons and manager reports.</param>
-/// <param name="divergedMembers">Members that were on a separate branch.</param>
 internal sealed class ClusterView(
     string cluster,
     DateTimeOffset at,

@@ -61,9 +61,7 @@ internal sealed record WalComparison
 /// <summary>Transactions on one branch, counted from its WAL.</summary>
 /// <param name="From">Start of the count, usually the fork.</param>
 /// <param name="Commits">All committed transactions.</param>
-/// <param name="ClientCommits">
-/// Commits that changed more than bookkeeping. These would be lost with the branch.
-/// </param>
+/// <param name="ClientCommits">Commits that changed more than bookkeeping. These would be lost with the branch.</param>
 /// <param name="FirstCommitAt">Time of the first client commit, by the server's clock.</param>
 /// <param name="LastCommitAt">Time of the last client commit, by the server's clock.</param>
 internal sealed record TransactionCounts(

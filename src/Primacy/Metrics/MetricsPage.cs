@@ -26,13 +26,6 @@ internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, Tim
         ProcessMetrics.Write(writer);
     }
 
-    /// <summary>Writes the probe metrics of one server; nothing if it is not monitored.</summary>
-    public void Write(ExpositionWriter writer, ScrapeTarget only)
-    {
-        if (only.IsConfigured)
-            InstanceMetrics.Write(writer, feed.Newest, time.GetUtcNow(), (only.Cluster, only.Server));
-    }
-
     /// <summary>Writes the whole page.</summary>
     /// <param name="scraped">The result of the scrape; null if no server was scraped.</param>
     /// <param name="only">The only server to include; null for all.</param>
@@ -46,10 +39,10 @@ internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, Tim
     )
     {
         var writer = new ExpositionWriter(output, format);
-        if (only is { })
-            Write(writer, only);
-        else
+        if (only is null)
             Write(writer);
+        else if (only.IsConfigured)
+            InstanceMetrics.Write(writer, feed.Newest, time.GetUtcNow(), (only.Cluster, only.Server));
         if (scraped is { })
             await ScrapedMetrics.WriteAsync(writer, scraped, output, cancellation);
         writer.End();
@@ -106,7 +99,7 @@ internal static class ScrapedMetrics
 
     static void Write(ExpositionWriter writer, MetricFamily family, SampleBatch batch, ref int position)
     {
-        if (position < batch.Shape.Families.Length && IsSame(batch.Shape.Families[position], family))
+        if (position < batch.Families.Length && IsSame(batch.Families[position], family))
             writer.Samples(batch, position++);
     }
 
@@ -116,7 +109,7 @@ internal static class ScrapedMetrics
         MetricFamily? next = null;
         for (var i = 0; i < batches.Length; i++)
         {
-            var families = batches[i].Shape.Families;
+            var families = batches[i].Families;
             if (positions[i] == families.Length)
                 continue;
             var candidate = families[positions[i]];

@@ -28,11 +28,21 @@ internal sealed record Delivery
     /// Description of the mute that holds the delivery back; null if none has since it was last released.
     /// </summary>
     public string? HeldBy { get; init; }
+
+    /// <summary>Creates a delivery that is due at once.</summary>
+    public static Delivery Of(long id, string receiver, IncidentEvent incidentEvent, DateTimeOffset now) =>
+        new()
+        {
+            Id = id,
+            Receiver = receiver,
+            Event = incidentEvent,
+            CreatedAt = now,
+            Attempts = 0,
+            NextAttempt = now,
+        };
 }
 
-/// <summary>
-/// Pending deliveries to a receiver, without those that are held back by a mute.
-/// </summary>
+/// <summary>Pending deliveries to a receiver, without those that are held back by a mute.</summary>
 /// <param name="Oldest">Creation time of the oldest; null if there is none.</param>
 internal readonly record struct DeliveryBacklog(int Count, DateTimeOffset? Oldest);
 

@@ -24,27 +24,21 @@ internal interface INotifier : IDisposable
 }
 
 /// <summary>Deliveries that are sent in one message, the most severe firing incidents first.</summary>
-internal sealed class DeliveryGroup
+internal sealed class DeliveryGroup(EquatableArray<ClusterLabel> labels, IEnumerable<Delivery> deliveries)
 {
-    public DeliveryGroup(EquatableArray<ClusterLabel> labels, IEnumerable<Delivery> deliveries)
-    {
-        Labels = labels;
-        Deliveries =
-        [
-            .. deliveries
-                .OrderBy(one => one.Event.Incident.Phase is IncidentPhase.Resolved)
-                .ThenByDescending(one => one.Event.Incident.Code.Severity)
-                .ThenBy(one => one.Event.Incident.Code)
-                .ThenBy(one => one.Event.Incident.Since)
-                .ThenBy(one => one.Event.Incident.Key, StringComparer.Ordinal),
-        ];
-    }
-
     /// <summary>Labels that the deliveries were grouped by; empty without grouping.</summary>
-    public EquatableArray<ClusterLabel> Labels { get; }
+    public EquatableArray<ClusterLabel> Labels => labels;
 
     /// <summary>One delivery for each incident; never empty.</summary>
-    public IReadOnlyList<Delivery> Deliveries { get; }
+    public IReadOnlyList<Delivery> Deliveries { get; } =
+    [
+        .. deliveries
+            .OrderBy(one => one.Event.Incident.Phase is IncidentPhase.Resolved)
+            .ThenByDescending(one => one.Event.Incident.Code.Severity)
+            .ThenBy(one => one.Event.Incident.Code)
+            .ThenBy(one => one.Event.Incident.Since)
+            .ThenBy(one => one.Event.Incident.Key, StringComparer.Ordinal),
+    ];
 
     public static DeliveryGroup Of(Delivery delivery) => new([], [delivery]);
 }

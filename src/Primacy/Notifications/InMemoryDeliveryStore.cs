@@ -29,7 +29,8 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
             foreach (var incidentEvent in events.Where(incidentEvent => incidentEvent.IsNotified))
             {
                 Release(one => one.Event.Incident.Key == incidentEvent.Incident.Key, now);
-                _waiting.AddRange(receivers(incidentEvent).Select(receiver => New(incidentEvent, receiver, now)));
+                foreach (var receiver in receivers(incidentEvent))
+                    _waiting.Add(Delivery.Of(++_lastId, receiver, incidentEvent, now));
             }
             dropped = Math.Max(0, _waiting.Count - CountMax);
             _waiting.RemoveRange(0, dropped);
@@ -61,10 +62,7 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
             var pending = _waiting
                 .Where(one => one.Receiver == receiver && (one.HeldBy is null || one.NextAttempt <= now))
                 .ToArray();
-            return new DeliveryBacklog(
-                pending.Length,
-                pending.Length == 0 ? null : pending.Min(delivery => delivery.CreatedAt)
-            );
+            return new DeliveryBacklog(pending.Length, pending.Min(one => (DateTimeOffset?)one.CreatedAt));
         }
     }
 
@@ -146,15 +144,4 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
         lock (_gate)
             _waiting.RemoveAll(delivery => delivery.Id == id);
     }
-
-    Delivery New(IncidentEvent incidentEvent, string receiver, DateTimeOffset now) =>
-        new()
-        {
-            Id = ++_lastId,
-            Receiver = receiver,
-            Event = incidentEvent,
-            CreatedAt = now,
-            Attempts = 0,
-            NextAttempt = now,
-        };
 }

@@ -133,27 +133,15 @@ internal sealed partial class Outbox : IDisposable
         var notifier = receiver.Options.Open(
             new NotifierContext(name, webUrl, _time) { Templates = receiver.Templates }
         );
-        IReadOnlyList<IDeliveryStore> stores = [_unjournaled, _journaled];
-        var status = new DeliveryStatusWriter();
         var repeats = new RepeatScheduler(incident => routing.RepeatInterval(name, notifier.ResendInterval, incident));
+        IReadOnlyList<IDeliveryStore> stores = [_unjournaled, _journaled];
+        var context = new PipelineContext(name, stores, repeats, _mutes, _replicas, _metrics, _time);
         var grouping = new GroupStage(notifier is IGroupNotifier ? receiver.Grouping : null, routing.LabelsOf);
-        var queue = new DeliveryQueue(name, stores, status, repeats, grouping.SizeMax, _logger);
-        var deduplication = new DeduplicationStage(name, _replicas, status, repeats);
-        var needsResend = notifier.ResendInterval is not null;
-        var muting = new MuteStage(name, needsResend, stores, status, _mutes, _replicas, _metrics);
-        var sending = new SendStage(
-            name,
-            notifier,
-            status,
-            repeats,
-            grouping,
-            deduplication,
-            _mutes,
-            _metrics,
-            _time,
-            _logger
-        );
-        return new ReceiverWorker(name, queue, grouping, deduplication, muting, sending, _time);
+        var queue = new DeliveryQueue(context, grouping.SizeMax, _logger);
+        var deduplication = new DeduplicationStage(context);
+        var muting = new MuteStage(context, needsResend: notifier.ResendInterval is not null);
+        var sending = new SendStage(context, notifier, grouping, deduplication, _logger);
+        return new ReceiverWorker(context, queue, grouping, deduplication, muting, sending);
     }
 
     /// <summary>Makes held deliveries due after a change of the mutes; those still muted are held again.</summary>
@@ -188,13 +176,10 @@ internal sealed partial class Outbox : IDisposable
                 // An unreadable journal has a metric of its own.
                 continue;
             }
-            var oldest = Min(memory.Oldest, journal.Oldest);
+            var oldest = new[] { memory.Oldest, journal.Oldest }.Min();
             yield return (receiver, new DeliveryBacklog(memory.Count + journal.Count, oldest));
         }
     }
-
-    static DateTimeOffset? Min(DateTimeOffset? one, DateTimeOffset? other) =>
-        other is null || one < other ? one : other;
 
     [LoggerMessage(
         Level = LogLevel.Error,

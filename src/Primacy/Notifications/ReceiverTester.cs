@@ -65,15 +65,7 @@ internal sealed class ReceiverTester(TimeProvider time)
         {
             answers.Clear();
             var now = time.GetUtcNow();
-            var delivery = new Delivery
-            {
-                Id = 0,
-                Receiver = receiver.Name,
-                Event = new IncidentEvent(kind, now, incident),
-                CreatedAt = now,
-                Attempts = 0,
-                NextAttempt = now,
-            };
+            var delivery = Delivery.Of(0, receiver.Name, new IncidentEvent(kind, now, incident), now);
             var outcome = await notifier.DeliverAsync(delivery);
             var answer = outcome switch
             {

@@ -98,7 +98,7 @@ public sealed class PrimaryRecommendationTests
             .. pairs.Select(pair => Primary(pair.Older.Name, 3, 0x5000)),
             Primary("z", 4, 0x6000, 0x5000, followed: "a"),
         ];
-        return PrimarySelection.Choose(View(claimants), claimants, pairs.ToEquatableArray(), []);
+        return new PrimarySelection(View(claimants), claimants, pairs.ToEquatableArray(), []).Choose();
     }
 
     /// <summary>The newer primary z forked from the older one, and the transactions of both were counted.</summary>
@@ -119,7 +119,7 @@ public sealed class PrimaryRecommendationTests
         var view = View(claimants);
         var votes = VoteCounting.Of(view, claimants);
         return (
-            PrimarySelection.Choose(view, claimants, Between(claimants), votes) as PrimaryRecommendation.Keep
+            new PrimarySelection(view, claimants, Between(claimants), votes).Choose() as PrimaryRecommendation.Keep
         )?.Instance;
     }
 

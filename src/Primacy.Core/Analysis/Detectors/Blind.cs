@@ -29,7 +29,7 @@ internal static class Blind
             && !view.Standbys.Any(m => m.State is { Upstream.IsStreaming: true })
             && !NoPrimary.IsLostToStandbys(view)
             && !StandbyClusters.IsDeclared(view, policy);
-        return isMajority || hasNoPrimary ? new Detection.Present(Describe(view, unaccounted)) : Detection.None;
+        return isMajority || hasNoPrimary ? Describe(view, unaccounted) : Detection.None;
     }
 
     /// <summary>Builds the headline for a view in which no detector finds anything.</summary>

@@ -21,21 +21,19 @@ internal static class ConfigurationFault
         var faults = ConfigurationFaults.Find(view, policy);
         if (faults.Count == 0)
             return DetectGap(view, policy);
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.ConfigurationFault,
-                Summary = faults[0].Text,
-                Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
-                Subjects = faults.Select(f => f.Instance).OfType<InstanceId>().Distinct().ToEquatableArray(),
-                LazyEvidence = () =>
-                    [
-                        .. faults.Skip(1),
-                        .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
-                        .. view.Unreachable.Select(MemberEvidence.Unanswered),
-                    ],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.ConfigurationFault,
+            Summary = faults[0].Text,
+            Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
+            Subjects = faults.Select(f => f.Instance).OfType<InstanceId>().Distinct().ToEquatableArray(),
+            LazyEvidence = () =>
+                [
+                    .. faults.Skip(1),
+                    .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. view.Unreachable.Select(MemberEvidence.Unanswered),
+                ],
+        };
     }
 
     /// <summary>

@@ -19,7 +19,7 @@ internal static class ForeignPrimary
     {
         var foreignPrimaries = FindForeignPrimaries(view);
         if (foreignPrimaries.Length > 0)
-            return new Detection.Present(Describe(view, foreignPrimaries));
+            return Describe(view, foreignPrimaries);
         var unreachable = view
             .Unreachable.Where(m => view.System is { } own && m.LastKnown is { } r && r.System != own)
             .ToArray();

@@ -28,22 +28,7 @@ internal static class Healthy
             1 => $"{others[0].Member.Id} follows it",
             _ => $"{HumanReadable.List(others.Select(m => m.Member.Id))} follow it",
         };
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.Healthy,
-                Summary = $"{primary.Id} is the only primary, and {following}.",
-                Primaries = [primary.Id],
-                Subjects = [primary.Id],
-                LazyEvidence = () =>
-                    [
-                        MemberEvidence.Primary(view, primary),
-                        .. others.Select(m => MemberEvidence.Replication(m.Member, m.Status)),
-                        .. MemberEvidence.MissingPrivileges(view),
-                        .. MemberEvidence.UnavailableManagers(view),
-                    ],
-            }
-        );
+        return Describe(view, $"{primary.Id} is the only primary, and {following}.", [primary.Id], others);
     }
 
     /// <summary>A standby cluster is healthy if all members receive WAL, from its source or from each other.</summary>
@@ -54,21 +39,29 @@ internal static class Healthy
         var members = StandbyClusters.StatusOf(view);
         if (!Array.TrueForAll(members, m => m.Status.IsFollowing))
             return Detection.None;
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.Healthy,
-                Summary =
-                    $"This is a standby cluster, and {HumanReadable.List(members.Select(m => m.Member.Id))} "
-                    + $"{(members.Length == 1 ? "follows" : "follow")} its source.",
-                Subjects = members.Select(m => m.Member.Id).ToEquatableArray(),
-                LazyEvidence = () =>
-                    [
-                        .. members.Select(m => MemberEvidence.Replication(m.Member, m.Status)),
-                        .. MemberEvidence.MissingPrivileges(view),
-                        .. MemberEvidence.UnavailableManagers(view),
-                    ],
-            }
-        );
+        var names = members.Select(m => m.Member.Id).ToEquatableArray();
+        var following = $"{HumanReadable.List(names)} {(names.Count == 1 ? "follows" : "follow")}";
+        return Describe(view, $"This is a standby cluster, and {following} its source.", names, members);
     }
+
+    static Verdict Describe(
+        ClusterView view,
+        string summary,
+        EquatableArray<InstanceId> subjects,
+        (Member Member, ReplicationStatus Status)[] standbys
+    ) =>
+        new()
+        {
+            Code = VerdictCode.Healthy,
+            Summary = summary,
+            Primaries = view.Primaries is [var primary] ? [primary.Id] : [],
+            Subjects = subjects,
+            LazyEvidence = () =>
+                [
+                    .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. standbys.Select(m => MemberEvidence.Replication(m.Member, m.Status)),
+                    .. MemberEvidence.MissingPrivileges(view),
+                    .. MemberEvidence.UnavailableManagers(view),
+                ],
+        };
 }

@@ -27,28 +27,26 @@ internal static class IsolatedPrimarySuspected
         if (suspects.Length == 0)
             return Detection.None;
         var names = suspects.Select(m => m.Id).ToArray();
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.IsolatedPrimarySuspected,
-                Summary =
-                    $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, a primary when last reachable, "
-                    + (
-                        suspects.All(m => m.IsShuttingDown)
-                            ? "is still shutting down: its open sessions may still commit."
-                            : "does not answer: it may still accept writes from its side of the network."
-                    ),
-                Primaries = [primary.Id],
-                Subjects = [.. names],
-                LazyEvidence = () =>
-                    [
-                        .. suspects.Select(MemberEvidence.Unanswered),
-                        MemberEvidence.Primary(view, primary),
-                        .. DivergedMemberDescription.MissingWal(view, primary),
-                        .. MemberEvidence.MissingPrivileges(view),
-                    ],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.IsolatedPrimarySuspected,
+            Summary =
+                $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, a primary when last reachable, "
+                + (
+                    suspects.All(m => m.IsShuttingDown)
+                        ? "is still shutting down: its open sessions may still commit."
+                        : "does not answer: it may still accept writes from its side of the network."
+                ),
+            Primaries = [primary.Id],
+            Subjects = [.. names],
+            LazyEvidence = () =>
+                [
+                    .. suspects.Select(MemberEvidence.Unanswered),
+                    MemberEvidence.Primary(view, primary),
+                    .. DivergedMemberDescription.MissingWal(view, primary),
+                    .. MemberEvidence.MissingPrivileges(view),
+                ],
+        };
     }
 
     /// <summary>

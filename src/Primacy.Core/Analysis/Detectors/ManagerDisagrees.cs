@@ -22,7 +22,7 @@ internal static class ManagerDisagrees
             return Detection.None;
         var disagreements = ManagerDisagreements.Find(view);
         if (disagreements.Length > 0)
-            return new Detection.Present(Describe(view, disagreements));
+            return Describe(view, disagreements);
         var stale = view.Evidence.ManagerReports.Where(report => !report.IsFresh(view.At)).ToArray();
         return stale.Length < view.Evidence.ManagerReports.Count && stale.All(report => report.HasNeverAnswered)
             ? Detection.None

@@ -19,7 +19,7 @@ internal static class MultiplePrimaries
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (Of(view) is { } split)
-            return new Detection.Present(split);
+            return split;
 
         // An unreachable former primary, or one with open sessions, may still commit. A split that was detected is
         // therefore not over when one of its primaries becomes unreachable.
@@ -77,7 +77,7 @@ internal static class MultiplePrimaries
         var kind = SplitClassifier.Of(view, candidates, divergences);
         var votes = VoteCounting.Of(view, candidates);
         var sides = candidates.Select(m => SplitImpact.Of(m, divergences)).ToEquatableArray();
-        var recommendation = PrimarySelection.Choose(view, candidates, divergences, votes);
+        var recommendation = new PrimarySelection(view, candidates, divergences, votes).Choose();
         var situation = $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}.";
         return new Verdict
         {

@@ -33,11 +33,11 @@ internal static class NoPrimary
             view.Unreachable.Count > 0
                 ? $"; no answer from {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
                 : "";
-        return Present(view, $"No reachable member accepts writes{unreachable}.{MostAdvanced.Describe(view)}", []);
+        return Describe(view, $"No reachable member accepts writes{unreachable}.{MostAdvanced.Describe(view)}", []);
     }
 
-    static Detection.Present ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
-        Present(
+    static Verdict ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
+        Describe(
             view,
             $"{HumanReadable.List(primaries.Select(m => m.Id))} "
                 + (primaries.Count == 1 ? "is a primary but refuses" : "are primaries but refuse")
@@ -45,22 +45,20 @@ internal static class NoPrimary
             [.. primaries.Select(m => m.Id)]
         );
 
-    static Detection.Present Present(ClusterView view, string summary, EquatableArray<InstanceId> primaries) =>
-        new(
-            new Verdict
-            {
-                Code = VerdictCode.NoPrimary,
-                Summary = summary,
-                Primaries = primaries,
-                Subjects = primaries,
-                LazyEvidence = () =>
-                    [
-                        .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
-                        .. view.Members.Where(m => m.State is null).Select(MemberEvidence.Unanswered),
-                        .. view.Standbys.Select(m => Standby(view, m)),
-                    ],
-            }
-        );
+    static Verdict Describe(ClusterView view, string summary, EquatableArray<InstanceId> primaries) =>
+        new()
+        {
+            Code = VerdictCode.NoPrimary,
+            Summary = summary,
+            Primaries = primaries,
+            Subjects = primaries,
+            LazyEvidence = () =>
+                [
+                    .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. view.Members.Where(m => m.State is null).Select(MemberEvidence.Unanswered),
+                    .. view.Standbys.Select(m => Standby(view, m)),
+                ],
+        };
 
     /// <summary>
     /// Checks whether the last known primary is the only unreachable member and no standby receives WAL from it. Its

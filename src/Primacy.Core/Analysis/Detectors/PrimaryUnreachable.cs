@@ -29,18 +29,15 @@ internal static class PrimaryUnreachable
             return view.Standbys.Count > 0 ? Detection.None : new Detection.Undetermined("no standby is reachable");
         var suspects = view.UnreachablePrimaries;
         var names = suspects.Count > 0 ? HumanReadable.List(suspects.Select(m => m.Id)) : "The primary";
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.PrimaryUnreachable,
-                Summary =
-                    $"{names} cannot be reached by Primacy, but {HumanReadable.List(streaming.Select(m => m.Id))} still "
-                    + $"{(streaming.Length == 1 ? "streams" : "stream")} from it.",
-                Subjects = [.. suspects.Select(m => m.Id)],
-                LazyEvidence = () =>
-                    [.. view.Unreachable.Select(MemberEvidence.Unanswered), .. streaming.Select(Stream)],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.PrimaryUnreachable,
+            Summary =
+                $"{names} cannot be reached by Primacy, but {HumanReadable.List(streaming.Select(m => m.Id))} still "
+                + $"{(streaming.Length == 1 ? "streams" : "stream")} from it.",
+            Subjects = [.. suspects.Select(m => m.Id)],
+            LazyEvidence = () => [.. view.Unreachable.Select(MemberEvidence.Unanswered), .. streaming.Select(Stream)],
+        };
     }
 
     /// <summary>A standby that streams from another standby proves nothing about the primary.</summary>

@@ -42,25 +42,21 @@ internal static class ReplicationBroken
             return new Detection.Undetermined("the monitoring role may not see whether the standbys stream");
         var names = broken.Select(m => m.Member.Id).ToEquatableArray();
         var source = primary?.Id.Name ?? "the source of this standby cluster";
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.ReplicationBroken,
-                Summary = broken is [var one]
-                    ? $"{one.Member.Id} does not follow {source}: it {one.Status.Reason}."
-                    : $"{HumanReadable.List(names)} do not follow {source}.",
-                Primaries = primary is null ? [] : [primary.Id],
-                Subjects = names,
-                LazyEvidence = () =>
-                    [
-                        .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
-                        .. view.Primaries.SelectMany(m => DivergedMemberDescription.MissingWal(view, m)),
-                        .. (primary is null ? members : broken).Select(m =>
-                            MemberEvidence.Replication(m.Member, m.Status)
-                        ),
-                        .. MemberEvidence.MissingPrivileges(view),
-                    ],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.ReplicationBroken,
+            Summary = broken is [var one]
+                ? $"{one.Member.Id} does not follow {source}: it {one.Status.Reason}."
+                : $"{HumanReadable.List(names)} do not follow {source}.",
+            Primaries = primary is null ? [] : [primary.Id],
+            Subjects = names,
+            LazyEvidence = () =>
+                [
+                    .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. view.Primaries.SelectMany(m => DivergedMemberDescription.MissingWal(view, m)),
+                    .. (primary is null ? members : broken).Select(m => MemberEvidence.Replication(m.Member, m.Status)),
+                    .. MemberEvidence.MissingPrivileges(view),
+                ],
+        };
     }
 }

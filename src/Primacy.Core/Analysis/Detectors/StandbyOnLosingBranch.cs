@@ -25,7 +25,7 @@ internal static class StandbyOnLosingBranch
             return Detection.None;
         var found = FindStandbys(view);
         if (found.Count > 0)
-            return new Detection.Present(Describe(view, [.. found]));
+            return Describe(view, [.. found]);
         var unreachable = FindMembers(
             view,
             static (_, m, _) => m is { State: null, LastKnown.Role: ServerRole.Standby }

@@ -22,30 +22,28 @@ internal static class SwitchoverInProgress
         if (former.Length == 0)
             return Detection.None;
         var names = former.Select(m => m.Id).ToArray();
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.SwitchoverInProgress,
-                Summary =
-                    $"{primary.Id} has just become the primary, and {HumanReadable.List(names)} "
-                    + $"{(names.Length == 1 ? "is" : "are")} stepping down.",
-                Primaries = [primary.Id],
-                Subjects = [primary.Id, .. names],
-                LazyEvidence = () =>
-                    [
-                        MemberEvidence.Primary(view, primary),
-                        .. DivergedMemberDescription.MissingWal(view, primary),
-                        .. former.Select(m =>
-                            m.State is null
-                                ? MemberEvidence.Unanswered(m)
-                                : new EvidenceItem(
-                                    m.Id,
-                                    $"{m.Id} has been a standby since {m.LastKnown!.RoleSince:HH:mm:ss.fff} UTC."
-                                )
-                        ),
-                    ],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.SwitchoverInProgress,
+            Summary =
+                $"{primary.Id} has just become the primary, and {HumanReadable.List(names)} "
+                + $"{(names.Length == 1 ? "is" : "are")} stepping down.",
+            Primaries = [primary.Id],
+            Subjects = [primary.Id, .. names],
+            LazyEvidence = () =>
+                [
+                    MemberEvidence.Primary(view, primary),
+                    .. DivergedMemberDescription.MissingWal(view, primary),
+                    .. former.Select(m =>
+                        m.State is null
+                            ? MemberEvidence.Unanswered(m)
+                            : new EvidenceItem(
+                                m.Id,
+                                $"{m.Id} has been a standby since {m.LastKnown!.RoleSince:HH:mm:ss.fff} UTC."
+                            )
+                    ),
+                ],
+        };
     }
 
     static bool IsSteppingDown(ClusterView view, Member member, DateTimeOffset promotion, AnalysisPolicy policy)

@@ -25,25 +25,23 @@ internal static class UnexpectedPrimary
         if (primaries.Count == 0)
             return Detection.NoneUnlessSilent(view.UnreachablePrimaries);
         var names = primaries.Select(m => m.Id).ToEquatableArray();
-        return new Detection.Present(
-            new Verdict
-            {
-                Code = VerdictCode.UnexpectedPrimary,
-                Summary =
-                    $"{HumanReadable.List(names)} {(names.Count == 1 ? "is a primary" : "are primaries")}, "
-                    + $"but this is a standby cluster: {DescribeSource(view)}.",
-                Primaries = names,
-                Subjects = names,
-                LazyEvidence = () =>
-                    [
-                        .. primaries.Select(m => MemberEvidence.Primary(view, m)),
-                        .. StandbyClusters
-                            .StatusOf(view)
-                            .Where(m => m.Member.State is not { Role: ServerRole.Primary })
-                            .Select(m => MemberEvidence.Replication(m.Member, m.Status)),
-                    ],
-            }
-        );
+        return new Verdict
+        {
+            Code = VerdictCode.UnexpectedPrimary,
+            Summary =
+                $"{HumanReadable.List(names)} {(names.Count == 1 ? "is a primary" : "are primaries")}, "
+                + $"but this is a standby cluster: {DescribeSource(view)}.",
+            Primaries = names,
+            Subjects = names,
+            LazyEvidence = () =>
+                [
+                    .. primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    .. StandbyClusters
+                        .StatusOf(view)
+                        .Where(m => m.Member.State is not { Role: ServerRole.Primary })
+                        .Select(m => MemberEvidence.Replication(m.Member, m.Status)),
+                ],
+        };
     }
 
     static string DescribeSource(ClusterView view) =>

@@ -20,7 +20,7 @@ internal static class WritesBlocked
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
         if (FindObstacle(view) is { } obstacle)
-            return new Detection.Present(Describe(view, obstacle));
+            return Describe(view, obstacle);
         return view.Primaries.Count == 0 ? Detection.NoneUnlessSilent(view.UnreachablePrimaries) : Detection.None;
     }
 

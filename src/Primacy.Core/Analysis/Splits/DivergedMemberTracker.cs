@@ -54,48 +54,36 @@ internal static class DivergedMemberTracker
     static DivergedMember? FindDiverged(ClusterView view, Member primary, Member member)
     {
         if (member.State is not { } state)
-            return member.LastKnown is { Role: ServerRole.Primary } last
-                ? OnLeftTimeline(view, primary, member, member.Id, last.Lsn)
+            return member.LastKnown is { Role: ServerRole.Primary }
+                ? OnLeftTimeline(view, primary, member, member.Id)
                 : null;
         var head = state.Role is ServerRole.Primary ? member : view.Replication.RootOf(member);
         if (head?.State?.Role is not ServerRole.Primary)
-            return OnLeftTimeline(view, primary, member, member.LastKnown?.FollowedPrimary, state.Lsn);
-        return head.Id == primary.Id ? null : OnBranchOf(view, primary, member, head, state.Lsn);
+            return OnLeftTimeline(view, primary, member, member.LastKnown?.FollowedPrimary);
+        return head.Id == primary.Id ? null : OnBranchOf(view, primary, member, head);
     }
 
     /// <summary>Handles members on the branch of another reachable primary.</summary>
-    static DivergedMember? OnBranchOf(
-        ClusterView view,
-        Member primary,
-        Member member,
-        Member branchPrimary,
-        Lsn reached
-    )
+    static DivergedMember? OnBranchOf(ClusterView view, Member primary, Member member, Member branchPrimary)
     {
         if (branchPrimary.State!.Timeline is null || primary.State!.Timeline is null)
             return null;
         var pair = Divergences.Of(view, primary, branchPrimary);
-        return pair.Fork is null || reached > pair.Fork
-            ? Of(view, primary, member, branchPrimary.Id, reached, pair.Fork)
+        return pair.Fork is null || LsnOf(member) > pair.Fork
+            ? Of(view, primary, member, branchPrimary.Id, pair.Fork)
             : null;
     }
 
     /// <summary>Handles members on a timeline that the primary left before their position.</summary>
-    static DivergedMember? OnLeftTimeline(
-        ClusterView view,
-        Member primary,
-        Member member,
-        InstanceId? branchPrimary,
-        Lsn reached
-    )
+    static DivergedMember? OnLeftTimeline(ClusterView view, Member primary, Member member, InstanceId? branchPrimary)
     {
         if (TimelineOf(view, member) is not { } old || primary.State!.Timeline is not { } current || old > current)
             return null;
         if (old == current)
-            return IsRival(primary, member) ? Rival(view, primary, member, reached) : null;
+            return IsRival(primary, member) ? Rival(view, primary, member) : null;
         var fork = view.HistoryOf(primary)?.SwitchPointOf(old) ?? primary.State.RecoveryEnd;
-        return fork is { } at && reached > at && branchPrimary != primary.Id
-            ? Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, reached, at)
+        return fork is { } at && LsnOf(member) > at && branchPrimary != primary.Id
+            ? Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, at)
             : null;
     }
 
@@ -119,10 +107,10 @@ internal static class DivergedMemberTracker
     /// ancestor has, so either one of the two is a copy that was never promoted, or both were promoted independently.
     /// PostgreSQL would let the former primary follow all the same.
     /// </summary>
-    static DivergedMember Rival(ClusterView view, Member primary, Member member, Lsn reached)
+    static DivergedMember Rival(ClusterView view, Member primary, Member member)
     {
         var promotedAt = ForkDetection.WasPromoted(primary) ? primary.State!.RecoveryEnd : null;
-        return Of(view, primary, member, member.Id, reached, reached > promotedAt ? promotedAt : null);
+        return Of(view, primary, member, member.Id, LsnOf(member) > promotedAt ? promotedAt : null);
     }
 
     static bool IsRival(Member primary, Member member) =>
@@ -134,19 +122,12 @@ internal static class DivergedMemberTracker
     /// before both are reachable.
     /// </summary>
     static DivergedMember DivergedFrom(ClusterView view, Member primary, Member rival) =>
-        Of(view, rival, primary, primary.Id, primary.State!.Lsn, null) with
+        Of(view, rival, primary, primary.Id, null) with
         {
             OtherTimeline = rival.LastKnown!.Timeline,
         };
 
-    static DivergedMember Of(
-        ClusterView view,
-        Member primary,
-        Member member,
-        InstanceId branchPrimary,
-        Lsn reached,
-        Lsn? fork
-    ) =>
+    static DivergedMember Of(ClusterView view, Member primary, Member member, InstanceId branchPrimary, Lsn? fork) =>
         new()
         {
             Instance = member.Id,
@@ -155,11 +136,13 @@ internal static class DivergedMemberTracker
             Timeline = TimelineOf(view, member) ?? member.KnownTimeline,
             OtherTimeline = primary.State?.Timeline,
             Fork = fork,
-            ReachedLsn = reached,
+            ReachedLsn = LsnOf(member),
             At = member.Newest is { State: { } } ? member.Newest.At : member.LastKnown?.SeenAt ?? view.At,
             StartedAt = member.KnownStart,
             HistoryWrittenAt = view.HistoryOf(member)?.HistoryWrittenAt,
         };
+
+    static Lsn LsnOf(Member member) => member.State?.Lsn ?? member.LastKnown!.Lsn;
 
     static bool IsOfSystem(Member member, Member primary) =>
         (member.State?.System ?? member.LastKnown?.System) == primary.State!.System;

@@ -11,7 +11,7 @@ namespace Primacy.Analysis.Splits;
 internal static class ForkDetection
 {
     /// <summary>Losing one or two probes does not count as being unreachable.</summary>
-    static readonly TimeSpan UnobservedMax = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan UnobservedMax = TimeSpan.FromSeconds(3);
 
     public static DetectedFork? Between(ClusterView view, Member older, Member newer)
     {

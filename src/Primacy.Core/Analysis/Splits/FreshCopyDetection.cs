@@ -29,13 +29,10 @@ internal static class FreshCopyDetection
         if (member.State is { } state)
         {
             var seenAt = ClockAt(view, member, member.Newest!.At);
-            known =
-                known?.StartedAt == state.StartedAt
-                    ? known with
-                    {
-                        SeenAt = seenAt ?? known.SeenAt,
-                    }
-                    : new(state.StartedAt, seenAt, known?.SeenAt);
+            if (known?.StartedAt == state.StartedAt)
+                known = known with { SeenAt = seenAt ?? known.SeenAt };
+            else
+                known = new(state.StartedAt, seenAt, known?.SeenAt);
         }
         else if (member.LastKnown is { StartedAt: { } started } last)
             known ??= new(started, ClockAt(view, member, last.SeenAt), null);

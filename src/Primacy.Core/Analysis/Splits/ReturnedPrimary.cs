@@ -9,7 +9,7 @@ namespace Primacy.Analysis.Splits;
 internal static class ReturnedPrimary
 {
     /// <summary>The probes of one poll are sent together; the next poll starts later than this.</summary>
-    static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
+    public static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
 
     /// <summary>Covers the commits that a standby lacked at a failover, and those before the first probe.</summary>
     static readonly TimeSpan UnseenWorkMax = TimeSpan.FromSeconds(3);
@@ -41,11 +41,9 @@ internal static class ReturnedPrimary
         var former = HumanReadable.List(own.Select(pair => pair.Older));
         return new(
             successor,
-            $"it was promoted while {former} {(own.Length == 1 ? "was" : "were")} down, and has served clients since"
-        )
-        {
-            Basis = RecommendationBasis.Returned,
-        };
+            $"it was promoted while {former} {(own.Length == 1 ? "was" : "were")} down, and has served clients since",
+            RecommendationBasis.Returned
+        );
     }
 
     /// <summary>

@@ -12,14 +12,8 @@ internal static class SuccessiveTimelinesClassifier
     /// <summary>The change of a clock that may have happened since a server recorded a time.</summary>
     static readonly TimeSpan ClockSkewMax = TimeSpan.FromMinutes(2);
 
-    /// <summary>Losing one or two probes does not count as being unreachable.</summary>
-    static readonly TimeSpan UnreachableMin = TimeSpan.FromSeconds(3);
-
     /// <summary>Events within two polls cannot be ordered.</summary>
     static readonly TimeSpan RestartGapMax = TimeSpan.FromSeconds(1);
-
-    /// <summary>The probes of one poll are sent together; the next poll starts later than this.</summary>
-    static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
 
     /// <summary>
     /// Timeline numbers alone do not prove descent: after twin promotions, another timeline has the same number.
@@ -112,7 +106,7 @@ internal static class SuccessiveTimelinesClassifier
 
     static bool WasUnreachableAt(Member older, DateTimeOffset promoted) =>
         older.LastKnown is { PreviouslyReachableUntil: { } until, ReachableSince: { } since }
-        && since - until > UnreachableMin
+        && since - until > ForkDetection.UnobservedMax
         && until < promoted
         && promoted <= since;
 
@@ -128,7 +122,7 @@ internal static class SuccessiveTimelinesClassifier
         && newer.LastKnown is { RoleChanged: true, RoleSince: var promoted }
         && until < promoted
         && promoted - until <= RestartGapMax
-        && promoted < since + PollGap;
+        && promoted < since + ReturnedPrimary.PollGap;
 
     /// <summary>The followed primary is forgotten as soon as another postmaster answers.</summary>
     static bool WasFollowed(Member older, Member newer) =>

@@ -25,10 +25,8 @@ internal static class UnmanagedPrimary
         if (other is PrimaryRecommendation.Keep keep && keep.Instance == managed.Id)
             return other;
         var others = HumanReadable.List(candidates.Where(one => one.Id != managed.Id).Select(one => one.Id));
-        return new PrimaryRecommendation.Keep(managed.Id, $"Patroni runs only there, and will rewind {others}")
-        {
-            Basis = RecommendationBasis.OnlyManaged,
-        };
+        var reason = $"Patroni runs only there, and will rewind {others}";
+        return new PrimaryRecommendation.Keep(managed.Id, reason, RecommendationBasis.OnlyManaged);
     }
 
     /// <summary>

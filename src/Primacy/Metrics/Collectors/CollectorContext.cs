@@ -17,27 +17,14 @@ internal sealed class CollectorContext(
     readonly List<CollectorFault> _faults = [];
     readonly List<(string Database, PipelinedQuery Query)> _queries = [];
     readonly TimeBudget _budget = new(limit);
+    QueryFailure? _failure;
 
     public IScrapedServer Server => server;
 
     public IReadOnlyList<(string Database, PipelinedQuery Query)> Queries => _queries;
 
-    public TimeSpan Duration => _budget.Spent;
-
-    /// <summary>The first failure of the collector or of its queries; null if all succeeded.</summary>
-    public QueryFailure? Failure =>
-        _failure ?? _queries.Select(query => query.Query.Failure).FirstOrDefault(failure => failure is { });
-
-    QueryFailure? _failure;
-
     /// <summary>Adds a query to the configured database. The callback is invoked for each row of its result.</summary>
-    public void Query(string sql, Action<ResultRow> onRow) =>
-        _queries.Add(
-            (
-                server.Databases[0],
-                new PipelinedQuery(collector.Name, sql, onRow, _budget) { UsesRolePath = collector.UsesRolePath }
-            )
-        );
+    public void Query(string sql, Action<ResultRow> onRow) => AddQuery(server.Databases[0], sql, onRow, null);
 
     /// <summary>
     /// Returns the call of an extension's function, with the schema in which the extension is installed.
@@ -51,27 +38,21 @@ internal sealed class CollectorContext(
     public void QueryAtomically(string database, string sql, Action<ResultRow> onRow)
     {
         (int Samples, int Faults)? start = null;
-        var query = new PipelinedQuery(
-            collector.Name,
-            sql,
-            row =>
-            {
-                start ??= (builder.Count, _faults.Count);
-                onRow(row);
-            },
-            _budget
-        )
+        AddQuery(database, sql, OnRow, OnFailure);
+
+        void OnRow(ResultRow row)
         {
-            UsesRolePath = collector.UsesRolePath,
-            OnFailure = () =>
-            {
-                if (start is not var (samples, faults))
-                    return;
-                builder.Truncate(samples);
-                _faults.RemoveRange(faults, _faults.Count - faults);
-            },
-        };
-        _queries.Add((database, query));
+            start ??= (builder.Count, _faults.Count);
+            onRow(row);
+        }
+
+        void OnFailure()
+        {
+            if (start is not var (samples, faults))
+                return;
+            builder.Truncate(samples);
+            _faults.RemoveRange(faults, _faults.Count - faults);
+        }
     }
 
     /// <summary>Records that the collector failed before its queries ran.</summary>
@@ -107,13 +88,14 @@ internal sealed class CollectorContext(
     /// <summary>Builds the result after all queries have run.</summary>
     public CollectorResult Complete(long startTimestamp)
     {
-        var (failure, batch) = (Failure, builder.Build());
+        var failure = _failure ?? _queries.Select(one => one.Query.Failure).FirstOrDefault(found => found is { });
+        var batch = builder.Build();
         if (failure is { IsTooLarge: true })
             AddFault(collector.Name, CollectorFault.TooLong);
         return new CollectorResult
         {
             StartTimestamp = startTimestamp,
-            Duration = Duration,
+            Duration = _budget.Spent,
             Batch = failure is { IsTooLarge: true } ? SampleBatch.Empty : batch,
             Failure = failure?.Message,
             IsHeavy = failure is { IsTimeout: true } or { IsTooLarge: true },
@@ -128,6 +110,16 @@ internal sealed class CollectorContext(
         var fault = new CollectorFault(where, reason);
         if (!_faults.Contains(fault))
             _faults.Add(fault);
+    }
+
+    void AddQuery(string database, string sql, Action<ResultRow> onRow, Action? onFailure)
+    {
+        var query = new PipelinedQuery(collector.Name, sql, onRow, _budget)
+        {
+            UsesRolePath = collector.UsesRolePath,
+            OnFailure = onFailure,
+        };
+        _queries.Add((database, query));
     }
 }
 

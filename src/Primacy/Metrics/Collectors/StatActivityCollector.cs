@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Metrics.Exposition;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
@@ -56,17 +55,14 @@ internal sealed class ProcessIdleCollector : ICollector
 {
     static readonly double[] Bounds = [1, 2, 5, 15, 30, 60, 90, 120, 300];
 
-    static readonly string Sql = string.Create(
-        CultureInfo.InvariantCulture,
-        $"""
+    static readonly string Sql = $"""
         SELECT application_name, state, sum(age::bigint), count(*),
                {string.Join(", ", Bounds.Select(bound => $"count(*) FILTER (WHERE age <= {bound})"))}
           FROM (SELECT application_name, state, extract(epoch FROM now() - state_change) AS age
                   FROM pg_catalog.pg_stat_activity
                  WHERE starts_with(state, 'idle') AND pid <> pg_backend_pid()) AS idle
          GROUP BY application_name, state
-        """
-    );
+        """;
 
     readonly MetricFamily _seconds = MetricFamily.Histogram(
         "pg_process_idle_seconds",
@@ -87,14 +83,8 @@ internal sealed class ProcessIdleCollector : ICollector
                 var below = new KeyValuePair<double, double>[Bounds.Length];
                 for (var i = 0; i < below.Length; i++)
                     below[i] = KeyValuePair.Create(Bounds[i], row.Number(i + 4, otherwise: 0));
-                context.AddHistogram(
-                    _seconds,
-                    below,
-                    row.Number(2, otherwise: 0),
-                    row.Number(3, otherwise: 0),
-                    row.Label(0),
-                    row.Label(1)
-                );
+                var (sum, count) = (row.Number(2, otherwise: 0), row.Number(3, otherwise: 0));
+                context.AddHistogram(_seconds, below, sum, count, row.Label(0), row.Label(1));
             }
         );
 }

@@ -8,31 +8,20 @@ internal sealed class StatBgwriterCollector()
         "stat_bgwriter",
         "pg_catalog.pg_stat_bgwriter",
         [],
-        Counter("checkpoints_timed_total", "Scheduled checkpoints.", "checkpoints_timed").Until(16),
-        Counter("checkpoints_req_total", "Requested checkpoints.", "checkpoints_req").Until(16),
-        Counter(
-                "checkpoint_write_time_total",
-                "Milliseconds spent writing files in checkpoints.",
-                "checkpoint_write_time"
-            )
-            .Until(16),
-        Counter(
-                "checkpoint_sync_time_total",
-                "Milliseconds spent syncing files in checkpoints.",
-                "checkpoint_sync_time"
-            )
-            .Until(16),
-        Counter("buffers_checkpoint_total", "Buffers written by checkpoints.", "buffers_checkpoint").Until(16),
-        Counter("buffers_clean_total", "Buffers written by the background writer.", "buffers_clean"),
-        Counter(
-            "maxwritten_clean_total",
-            "Cleaning scans that the background writer stopped because it had written too many buffers.",
-            "maxwritten_clean"
+        Total("checkpoints_timed", "Scheduled checkpoints.").Until(16),
+        Total("checkpoints_req", "Requested checkpoints.").Until(16),
+        Total("checkpoint_write_time", "Milliseconds spent writing files in checkpoints.").Until(16),
+        Total("checkpoint_sync_time", "Milliseconds spent syncing files in checkpoints.").Until(16),
+        Total("buffers_checkpoint", "Buffers written by checkpoints.").Until(16),
+        Total("buffers_clean", "Buffers written by the background writer."),
+        Total(
+            "maxwritten_clean",
+            "Cleaning scans that the background writer stopped because it had written too many buffers."
         ),
-        Counter("buffers_backend_total", "Buffers written by backends.", "buffers_backend").Until(16),
-        Counter("buffers_backend_fsync_total", "Fsync calls executed by backends.", "buffers_backend_fsync").Until(16),
-        Counter("buffers_alloc_total", "Buffers allocated.", "buffers_alloc"),
-        Counter("stats_reset_total", "Unix time at which the statistics were last reset.", "stats_reset")
+        Total("buffers_backend", "Buffers written by backends.").Until(16),
+        Total("buffers_backend_fsync", "Fsync calls executed by backends.").Until(16),
+        Total("buffers_alloc", "Buffers allocated."),
+        Total("stats_reset", "Unix time at which the statistics were last reset.")
     );
 
 /// <summary>Usage of the shared buffers, from the extension pg_buffercache; since PostgreSQL 16.</summary>
@@ -62,23 +51,15 @@ internal sealed class StatCheckpointerCollector()
         "stat_checkpointer",
         "pg_catalog.pg_stat_checkpointer",
         [],
-        Counter("num_timed_total", "Scheduled checkpoints.", "num_timed"),
-        Counter(
-            "num_requested_total",
-            "Requested checkpoints, including those caused by the amount of WAL.",
-            "num_requested"
-        ),
-        Counter(
-            "restartpoints_timed_total",
-            "Scheduled restartpoints, including those that replace a failed one.",
-            "restartpoints_timed"
-        ),
-        Counter("restartpoints_req_total", "Requested restartpoints.", "restartpoints_req"),
-        Counter("restartpoints_done_total", "Performed restartpoints.", "restartpoints_done"),
-        Counter("write_time_total", "Milliseconds spent writing files in checkpoints and restartpoints.", "write_time"),
-        Counter("sync_time_total", "Milliseconds spent syncing files in checkpoints and restartpoints.", "sync_time"),
-        Counter("buffers_written_total", "Buffers written in checkpoints and restartpoints.", "buffers_written"),
-        Counter("stats_reset_total", "Unix time at which the statistics were last reset.", "stats_reset")
+        Total("num_timed", "Scheduled checkpoints."),
+        Total("num_requested", "Requested checkpoints, including those caused by the amount of WAL."),
+        Total("restartpoints_timed", "Scheduled restartpoints, including those that replace a failed one."),
+        Total("restartpoints_req", "Requested restartpoints."),
+        Total("restartpoints_done", "Performed restartpoints."),
+        Total("write_time", "Milliseconds spent writing files in checkpoints and restartpoints."),
+        Total("sync_time", "Milliseconds spent syncing files in checkpoints and restartpoints."),
+        Total("buffers_written", "Buffers written in checkpoints and restartpoints."),
+        Total("stats_reset", "Unix time at which the statistics were last reset.")
     )
 {
     protected override int Since => 17;

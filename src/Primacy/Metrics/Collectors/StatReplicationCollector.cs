@@ -48,38 +48,14 @@ internal sealed class StatWalReceiverCollector()
         "stat_wal_receiver",
         "pg_catalog.pg_stat_wal_receiver WHERE slot_name IS NOT NULL",
         [new("upstream_host", "substring(conninfo FROM 'host=''?([^ '']*)')"), new("slot_name"), new("status")],
-        Counter(
-            "receive_start_lsn",
-            "WAL position at which the WAL receiver was started in bytes.",
-            "(receive_start_lsn - '0/0') % 4503599627370496"
-        ),
-        Counter(
-            "flushed_lsn",
-            "Last WAL position received and flushed to disk in bytes.",
-            "(flushed_lsn - '0/0') % 4503599627370496"
-        ),
+        Position("receive_start_lsn", "WAL position at which the WAL receiver was started in bytes."),
+        Position("flushed_lsn", "Last WAL position received and flushed to disk in bytes."),
         Gauge("receive_start_tli", "Timeline on which the WAL receiver was started."),
         Gauge("received_tli", "Timeline of the last WAL position received and flushed."),
-        Counter(
-            "last_msg_send_time",
-            "Unix time at which the last message was sent, by the sender's clock.",
-            "extract(epoch FROM last_msg_send_time)"
-        ),
-        Counter(
-            "last_msg_receipt_time",
-            "Unix time at which the last message was received.",
-            "extract(epoch FROM last_msg_receipt_time)"
-        ),
-        Counter(
-            "latest_end_lsn",
-            "Last WAL position reported to the sender in bytes.",
-            "(latest_end_lsn - '0/0') % 4503599627370496"
-        ),
-        Counter(
-            "latest_end_time",
-            "Unix time at which the last WAL position was reported to the sender.",
-            "extract(epoch FROM latest_end_time)"
-        ),
+        Time("last_msg_send_time", "Unix time at which the last message was sent, by the sender's clock."),
+        Time("last_msg_receipt_time", "Unix time at which the last message was received."),
+        Position("latest_end_lsn", "Last WAL position reported to the sender in bytes."),
+        Time("latest_end_time", "Unix time at which the last WAL position was reported to the sender."),
         Gauge(
             "upstream_node",
             "Node ID of the upstream, from the name of a repmgr slot.",
@@ -88,4 +64,9 @@ internal sealed class StatWalReceiverCollector()
     )
 {
     protected override double? WhereNull => null;
+
+    static ViewMetric Position(string column, string help) =>
+        Counter(column, help, $"({column} - '0/0') % 4503599627370496");
+
+    static ViewMetric Time(string column, string help) => Counter(column, help, $"extract(epoch FROM {column})");
 }

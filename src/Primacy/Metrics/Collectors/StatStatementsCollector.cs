@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Metrics.Exposition;
 using Primacy.Postgres;
 
@@ -64,9 +63,7 @@ internal sealed class StatStatementsCollector : ICollector
     static string Sql(StatementFilter filter, CollectorContext context)
     {
         var shared = context.Server.Version.IsAtLeast(SharedSince) ? "shared_" : "";
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"""
+        return $"""
             SELECT pg_get_userbyid(s.userid), d.datname, coalesce(s.queryid::text, 'unknown'),
                    sum(s.calls), sum(s.total_exec_time) / 1000, sum(s.rows),
                    sum(s.{shared}blk_read_time) / 1000, sum(s.{shared}blk_write_time) / 1000,
@@ -76,14 +73,10 @@ internal sealed class StatStatementsCollector : ICollector
                             FROM {context.Call(Extension, $"{Extension}(false)")}) AS short
               JOIN pg_catalog.pg_database AS d ON d.oid = s.dbid
              WHERE s.total_exec_time > short.time
-               AND d.datname <> ALL ({Array(filter.ExcludedDatabases)})
-               AND pg_get_userbyid(s.userid) <> ALL ({Array(filter.ExcludedUsers)})
+               AND d.datname <> ALL ({SqlText.ArrayOf(filter.ExcludedDatabases, "name")})
+               AND pg_get_userbyid(s.userid) <> ALL ({SqlText.ArrayOf(filter.ExcludedUsers, "name")})
              GROUP BY s.userid, d.datname, s.queryid
              ORDER BY sum(s.total_exec_time) DESC LIMIT {filter.Limit}
-            """
-        );
+            """;
     }
-
-    static string Array(IEnumerable<string> names) =>
-        $"ARRAY[{string.Join(", ", names.Select(SqlText.QuoteLiteral))}]::name[]";
 }

@@ -41,8 +41,8 @@ internal sealed class StatioUserIndexesCollector()
         "statio_user_indexes",
         "pg_catalog.pg_statio_user_indexes",
         [new("schemaname"), new("relname"), new("indexrelname")],
-        Counter("idx_blks_read_total", "Blocks of the index read from files.", "idx_blks_read"),
-        Counter("idx_blks_hit_total", "Blocks of the index found in shared buffers.", "idx_blks_hit")
+        Total("idx_blks_read", "Blocks of the index read from files."),
+        Total("idx_blks_hit", "Blocks of the index found in shared buffers.")
     );
 
 /// <summary>Block reads and cache hits of each table of the connected database.</summary>

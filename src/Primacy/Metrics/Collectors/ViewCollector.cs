@@ -11,20 +11,17 @@ internal abstract class ViewCollector : ICollector
 {
     readonly string _from;
     readonly ViewLabel[] _labels;
-    readonly ViewMetric[] _measures;
-    readonly Dictionary<string, MetricFamily> _families = [];
+    readonly (ViewMetric Metric, MetricFamily Family)[] _measures;
     readonly ConcurrentDictionary<int, ViewQuery> _views = [];
 
-    /// <summary>Declares the query and its metrics.</summary>
     /// <param name="from">The part of the query after FROM.</param>
     /// <param name="labels">The columns that identify a row.</param>
-    /// <param name="measures">The metrics of each row; several of one name apply to different versions.</param>
+    /// <param name="measures">The metrics of each row.</param>
     protected ViewCollector(string name, string from, ViewLabel[] labels, params ViewMetric[] measures)
     {
-        (Name, _from, _labels, _measures) = (name, from, labels, measures);
+        (Name, _from, _labels) = (name, from, labels);
         string[] names = [.. labels.Select(label => label.Name)];
-        foreach (var measure in measures)
-            _families.TryAdd(measure.Name, measure.ToFamily(name, names));
+        _measures = [.. measures.Select(measure => (measure, measure.ToFamily(name, names)))];
     }
 
     public string Name { get; }
@@ -35,7 +32,7 @@ internal abstract class ViewCollector : ICollector
     /// <summary>The value exported for NULL; null to leave the sample out.</summary>
     protected virtual double? WhereNull => 0;
 
-    public IReadOnlyList<MetricFamily> Families => [.. _families.Values];
+    public IReadOnlyList<MetricFamily> Families => [.. _measures.Select(one => one.Family)];
 
     /// <summary>Adds to the query what depends on the server, besides its version.</summary>
     protected virtual string Complete(string sql, CollectorContext context) => sql;
@@ -44,11 +41,7 @@ internal abstract class ViewCollector : ICollector
     {
         if (!context.Server.Version.IsAtLeast(Since))
             return;
-        var view = _views.GetOrAdd(
-            context.Server.Version.Major,
-            static (_, asked) => asked.Self.CreateView(asked.Version),
-            (Self: this, context.Server.Version)
-        );
+        var view = _views.GetOrAdd(context.Server.Version.Major, static (major, self) => self.CreateView(major), this);
         var labels = new string?[_labels.Length];
         context.Query(
             Complete(view.Sql, context),
@@ -65,14 +58,11 @@ internal abstract class ViewCollector : ICollector
         );
     }
 
-    ViewQuery CreateView(ServerVersion version)
+    ViewQuery CreateView(int major)
     {
-        var measures = _measures.Where(measure => measure.IsAvailableIn(version)).ToArray();
-        var columns = _labels.Select(label => label.Expression).Concat(measures.Select(measure => measure.Expression));
-        return new ViewQuery(
-            $"SELECT {string.Join(", ", columns)} FROM {_from}",
-            [.. measures.Select(measure => _families[measure.Name])]
-        );
+        var measures = Array.FindAll(_measures, one => one.Metric.IsAvailableIn(major));
+        var columns = _labels.Select(label => label.Expression).Concat(measures.Select(one => one.Metric.Expression));
+        return new($"SELECT {string.Join(", ", columns)} FROM {_from}", [.. measures.Select(one => one.Family)]);
     }
 }
 
@@ -96,6 +86,9 @@ internal sealed record ViewMetric(string Name, MetricType Kind, string Help, str
     public static ViewMetric Counter(string name, string help, string? sql = null) =>
         new(name, MetricType.Counter, help, sql);
 
+    /// <summary>A counter with the name of its column and the suffix "_total".</summary>
+    public static ViewMetric Total(string column, string help) => Counter($"{column}_total", help, column);
+
     /// <summary>A metric of unknown type, where postgres_exporter exports it as untyped.</summary>
     public static ViewMetric Unknown(string name, string help, string? sql = null) =>
         new(name, MetricType.Unknown, help, sql);
@@ -106,7 +99,7 @@ internal sealed record ViewMetric(string Name, MetricType Kind, string Help, str
     /// <summary>Limits the metric to a major version and earlier ones.</summary>
     public ViewMetric Until(int major) => this with { Last = major };
 
-    public bool IsAvailableIn(ServerVersion version) => version.Major >= First && version.Major <= Last;
+    public bool IsAvailableIn(int major) => major >= First && major <= Last;
 
     public MetricFamily ToFamily(string collector, string[] labels) =>
         new(Name.Length == 0 ? $"pg_{collector}" : $"pg_{collector}_{Name}", Kind, Help, labels);

@@ -83,18 +83,10 @@ internal sealed class CustomQueryCollector : ICollector
     /// Returns the family of a column that is not configured; null if its name belongs to another source.
     /// </summary>
     public MetricFamily? GetUnconfiguredFamily(string column) =>
-        _unconfigured.GetOrAdd(
-            column,
-            (name, collector) =>
-                collector.Reserve(
-                    MetricFamily.Unknown(
-                        $"{collector._query.Name}_{name}",
-                        $"Unknown metric from {collector._query.Name}",
-                        collector.Labels
-                    )
-                ),
-            this
-        );
+        _unconfigured.GetOrAdd(column, static (name, self) => self.Reserve(self.UnknownFamilyOf(name)), this);
+
+    MetricFamily UnknownFamilyOf(string column) =>
+        MetricFamily.Unknown($"{_query.Name}_{column}", $"Unknown metric from {_query.Name}", Labels);
 
     static bool IsMetric(CustomColumn column) => column.Usage is not (ColumnUsage.Discard or ColumnUsage.Label);
 
@@ -134,7 +126,7 @@ internal sealed class CustomQueryRowReader
     readonly CollectorContext _context;
     readonly int[] _labelColumns;
     readonly string?[] _labels;
-    readonly List<(int FindColumn, CustomMetric Metric)> _metrics = [];
+    readonly List<(int Index, CustomMetric Metric)> _metrics = [];
 
     public CustomQueryRowReader(CustomQueryCollector query, ResultRow row, CollectorContext context)
     {
@@ -195,11 +187,9 @@ internal sealed class CustomQueryRowReader
     void TakeHistogram(ResultRow row, int index, CustomMetric metric)
     {
         var name = metric.Column.Name;
-        var (buckets, sum, count) = (
-            FindColumn(row, name + "_bucket"),
-            FindColumn(row, name + "_sum"),
-            FindColumn(row, name + "_count")
-        );
+        var buckets = FindColumn(row, name + "_bucket");
+        var sum = FindColumn(row, name + "_sum");
+        var count = FindColumn(row, name + "_count");
         if (buckets < 0 || sum < 0 || count < 0)
             return;
         if (

@@ -8,7 +8,7 @@ namespace Primacy.Metrics.CustomQueries;
 /// A range of server versions in the syntax that postgres_exporter uses: comparisons joined by spaces (and) or "||"
 /// (or). "x" and omitted parts match any number. See https://pkg.go.dev/github.com/blang/semver#ParseRange.
 /// </summary>
-internal sealed partial class VersionRange : IEquatable<VersionRange>
+internal sealed partial class VersionRange
 {
     const int PartBits = 20;
     const int PartMax = (1 << PartBits) - 2;
@@ -37,9 +37,7 @@ internal sealed partial class VersionRange : IEquatable<VersionRange>
         return Array.Exists(_alternatives, all => Array.TrueForAll(all, holds => holds(number)));
     }
 
-    public bool Equals(VersionRange? other) => other is { } && other._text == _text;
-
-    public override bool Equals(object? obj) => Equals(obj as VersionRange);
+    public override bool Equals(object? obj) => obj is VersionRange other && other._text == _text;
 
     public override int GetHashCode() => _text.GetHashCode(StringComparison.Ordinal);
 

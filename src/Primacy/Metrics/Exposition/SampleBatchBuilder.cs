@@ -7,7 +7,6 @@ namespace Primacy.Metrics.Exposition;
 /// Builds one batch of samples after the other. As long as samples are added in the same order as for the previous
 /// batch, only their values are stored. Not thread-safe.
 /// </summary>
-/// <param name="common">The labels that all samples have in common.</param>
 internal sealed class SampleBatchBuilder(CommonLabels common)
 {
     /// <summary>The layout of the previous batch.</summary>
@@ -130,8 +129,29 @@ internal sealed class SeriesLayoutBuilder : IEqualityComparer<int>
     /// <summary>Adds a sample. Returns false if there is one with the same family and labels.</summary>
     public bool Add(MetricFamily family, SeriesPart part, double bound, double value, ReadOnlySpan<string?> labels)
     {
-        if (!TryAddSeries(family, part, bound, labels))
+        if (labels.Length != family.Labels.Count)
+            throw new ArgumentException($"{family.Name} has {family.Labels.Count} labels", nameof(labels));
+        if (_added.Count > 0 && HasLabelsOfLast(family, labels))
+        {
+            // The columns of a row become samples of several families with the same labels.
+            _added.Add(_added[^1] with { Family = family });
+        }
+        else
+        {
+            var (texts, start) = (_labelValues.Count, _labels.WrittenCount);
+            _labelValues.AddRange(labels);
+            _common.Write(_labels, family, labels);
+            // The text of a rejected sample stays in the buffer, which is rare and harmless.
+            var form = new SeriesEntry(start, _labels.WrittenCount - start, part, bound);
+            _added.Add(new AddedSeries(family, texts, form));
+        }
+        var index = _added.Count - 1;
+        _added[index] = _added[index] with { Form = _added[index].Form with { Part = part, Bound = bound } };
+        if (!_series.Add(index))
+        {
+            _added.RemoveAt(index);
             return false;
+        }
         _values.Add(value);
         return true;
     }
@@ -179,32 +199,6 @@ internal sealed class SeriesLayoutBuilder : IEqualityComparer<int>
     {
         var form = _added[index].Form;
         return _labels.WrittenSpan.Slice(form.Start, form.Length);
-    }
-
-    bool TryAddSeries(MetricFamily family, SeriesPart part, double bound, ReadOnlySpan<string?> labels)
-    {
-        if (labels.Length != family.Labels.Count)
-            throw new ArgumentException($"{family.Name} has {family.Labels.Count} labels", nameof(labels));
-        if (_added.Count > 0 && HasLabelsOfLast(family, labels))
-        {
-            // The columns of a row become samples of several families with the same labels.
-            _added.Add(_added[^1] with { Family = family });
-        }
-        else
-        {
-            var (texts, start) = (_labelValues.Count, _labels.WrittenCount);
-            _labelValues.AddRange(labels);
-            _common.Write(_labels, family, labels);
-            // The text of a rejected sample stays in the buffer, which is rare and harmless.
-            var form = new SeriesEntry(start, _labels.WrittenCount - start, part, bound);
-            _added.Add(new AddedSeries(family, texts, form));
-        }
-        var index = _added.Count - 1;
-        _added[index] = _added[index] with { Form = _added[index].Form with { Part = part, Bound = bound } };
-        if (_series.Add(index))
-            return true;
-        _added.RemoveAt(index);
-        return false;
     }
 
     bool HasLabelsOfLast(MetricFamily family, ReadOnlySpan<string?> labels)

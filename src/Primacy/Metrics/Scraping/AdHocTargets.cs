@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Postgres;
 
 namespace Primacy.Metrics.Scraping;
@@ -69,7 +68,7 @@ internal sealed class AdHocTargets(
         Task[] disposing;
         lock (_gate)
         {
-            Remove(_targets.Keys.ToArray());
+            Remove(_ => true);
             disposing = [.. _disposing];
         }
         await Task.WhenAll(disposing);
@@ -81,20 +80,15 @@ internal sealed class AdHocTargets(
         {
             // The exporter's configuration has changed.
             if (_plan != plan)
-                Remove(_targets.Keys.ToArray());
+                Remove(_ => true);
             _plan = plan;
             var idle = plan.Options.Times.Idle;
-            Remove([
-                .. _targets.Where(one => time.GetElapsedTime(one.Value.RequestedAt) > idle).Select(one => one.Key),
-            ]);
+            Remove(one => time.GetElapsedTime(one.RequestedAt) > idle);
             if (!_targets.TryGetValue(target, out var entry) && _targets.Count >= MaxTargets)
                 return new(
                     null,
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"cannot be scraped: the limit of {MaxTargets} targets that are not configured is reached. "
-                            + $"A target is removed {idle.TotalMinutes:0.#} minutes after its last request"
-                    ),
+                    $"cannot be scraped: the limit of {MaxTargets} targets that are not configured is reached. "
+                        + $"A target is removed {idle.TotalMinutes:0.#} minutes after its last request",
                     IsLimitReached: true
                 );
             var scraper = entry?.Scraper ?? new Scraper(target, plan, admissionControl, logger, time);
@@ -103,23 +97,20 @@ internal sealed class AdHocTargets(
         }
     }
 
-    void Remove(ScrapeTarget[] targets)
+    void Remove(Func<Entry, bool> isObsolete)
     {
         _disposing.RemoveAll(one => one.IsCompletedSuccessfully);
-        foreach (var target in targets)
+        foreach (var (target, entry) in _targets.Where(one => isObsolete(one.Value)).ToArray())
         {
-            if (_targets.Remove(target, out var entry))
-                _disposing.Add(entry.Scraper.DisposeAsync().AsTask());
+            _targets.Remove(target);
+            _disposing.Add(entry.Scraper.DisposeAsync().AsTask());
         }
     }
 
     static TargetAdmission Reject(string reason) => new(null, $"cannot be scraped: {reason}");
 
     static string Address(ConnectionSettings settings) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{(settings.Host.Contains(':') ? $"[{settings.Host}]" : settings.Host)}:{settings.Port}"
-        );
+        $"{(settings.Host.Contains(':') ? $"[{settings.Host}]" : settings.Host)}:{settings.Port}";
 
     sealed record Entry(Scraper Scraper, long RequestedAt);
 }

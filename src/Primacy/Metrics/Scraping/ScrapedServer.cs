@@ -93,13 +93,10 @@ internal sealed class ScrapedServer(
             budget
         );
         _extensionSchemas.Clear();
-        await SessionOf(target.Connection.Database)
-            .ExecuteAsync(
-                options.Databases.IsDiscoveryEnabled
-                    ? [identification, extensions, others]
-                    : [identification, extensions],
-                cancellation
-            );
+        PipelinedQuery[] queries = options.Databases.IsDiscoveryEnabled
+            ? [identification, extensions, others]
+            : [identification, extensions];
+        await SessionOf(target.Connection.Database).ExecuteAsync(queries, cancellation);
         if ((identification.Failure ?? extensions.Failure ?? others.Failure) is { } failure)
             return failure.Message;
         Databases = databases;
@@ -135,17 +132,11 @@ internal sealed class ScrapedServer(
         _sessions.Clear();
     }
 
-    PipelinedSession SessionOf(string database) =>
-        _sessions.TryGetValue(database, out var known)
-            ? known
-            : _sessions[database] = new PipelinedSession(
-                target.Connection with
-                {
-                    Database = database,
-                },
-                target.ConnectTimeout,
-                options.Times.Collector,
-                admission,
-                time
-            );
+    PipelinedSession SessionOf(string database)
+    {
+        if (_sessions.TryGetValue(database, out var known))
+            return known;
+        var settings = target.Connection with { Database = database };
+        return _sessions[database] = new(settings, target.ConnectTimeout, options.Times.Collector, admission, time);
+    }
 }

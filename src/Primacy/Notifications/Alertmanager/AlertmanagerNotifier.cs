@@ -34,13 +34,12 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
         );
         if (incident.Phase is IncidentPhase.Resolved && newest > incident.Since)
             return DeliveryOutcome.Accepted;
-        if (!TryAuthorize(out var authorization, out var secrets, out var error))
+        var secret = "";
+        if ((options.BearerToken ?? options.Password) is { } source && !source.TryRead(out secret, out var error))
             return new DeliveryOutcome.Rejected(error);
         var alerts = AlertmanagerAlerts.Of(delivery.Event, context, options.Resend * 4);
         var outcomes = await Task.WhenAll(
-            options.Urls.Select(async peer =>
-                (Peer: peer, Outcome: await SendAsync(peer, alerts, authorization, secrets))
-            )
+            options.Urls.Select(async peer => (Peer: peer, Outcome: await SendAsync(peer, alerts, secret)))
         );
         var missed = Array.FindAll(outcomes, one => one.Outcome is not DeliveryOutcome.Delivered);
         return missed.Length == 0 ? DeliveryOutcome.Accepted
@@ -60,19 +59,19 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
 
     public void Dispose() => _sender.Dispose();
 
-    async Task<DeliveryOutcome> SendAsync(
-        Uri peer,
-        byte[] alerts,
-        AuthenticationHeaderValue? authorization,
-        IReadOnlyList<string> secrets
-    )
+    async Task<DeliveryOutcome> SendAsync(Uri peer, byte[] alerts, string secret)
     {
         var url = new Uri(peer.GetLeftPart(UriPartial.Path).TrimEnd('/') + "/api/v2/alerts");
         using var request = JsonRequests.Post(url, alerts);
-        request.Headers.Authorization = authorization ?? BasicLogin.Of(peer);
+        request.Headers.Authorization = options switch
+        {
+            { BearerToken: not null } => new AuthenticationHeaderValue("Bearer", secret),
+            { Password: not null } => BasicLogin.Of($"{options.Username}:{secret}"),
+            _ => BasicLogin.Of(peer),
+        };
         return await _sender.SendAsync(
             request,
-            [.. secrets, peer.UserInfo],
+            [secret, peer.UserInfo],
             body => body.IsMarkup ? "answered with a web page, which is not Alertmanager's API" : null
         );
     }
@@ -83,20 +82,6 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
     /// </summary>
     static DeliveryOutcome Worst(IReadOnlyList<DeliveryOutcome> outcomes) =>
         outcomes.FirstOrDefault(outcome => outcome is DeliveryOutcome.Failed) ?? outcomes[0];
-
-    bool TryAuthorize(out AuthenticationHeaderValue? header, out IReadOnlyList<string> secrets, out string error)
-    {
-        (header, secrets, error) = (null, [], "");
-        if ((options.BearerToken ?? options.Password) is not { } secret)
-            return true;
-        if (!secret.TryRead(out var value, out error))
-            return false;
-        header = options.BearerToken is { }
-            ? new AuthenticationHeaderValue("Bearer", value)
-            : BasicLogin.Of($"{options.Username}:{value}");
-        secrets = [value];
-        return true;
-    }
 }
 
 /// <summary>

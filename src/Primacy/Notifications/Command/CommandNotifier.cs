@@ -12,9 +12,7 @@ internal sealed class CommandNotifier(CommandOptions options, NotifierContext co
 {
     const int OutputMax = 4096;
 
-    /// <summary>
-    /// Environment variables that the program inherits. The others may hold passwords of Primacy.
-    /// </summary>
+    /// <summary>Environment variables that the program inherits. The others may hold passwords of Primacy.</summary>
     static readonly string[] Inherited =
     [
         "PATH",

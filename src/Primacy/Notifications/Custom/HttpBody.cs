@@ -121,13 +121,9 @@ internal static class HttpPlaceholders
     /// </summary>
     public static MessageTemplate? Parse(string text, out string? error)
     {
-        if (
-            MessageTemplate.TryParse(text, name => name == Secret || Find(name) is { }, out var template, out var found)
-        )
-        {
-            error = null;
+        error = null;
+        if (MessageTemplate.TryParse(text, out var template, out var found, IsKnown))
             return template;
-        }
         string[] known = [.. TemplatePlaceholders.All.Concat(s_own).Select(one => one.Name), Secret];
         error = found.UnknownPlaceholder is null
             ? found.Message
@@ -137,6 +133,8 @@ internal static class HttpPlaceholders
 
     public static string ValueOf(string name, IncidentMessage message, string secret) =>
         name == Secret ? secret : Find(name)!.GetValue(message);
+
+    static bool IsKnown(string name) => name == Secret || Find(name) is { };
 
     static TemplatePlaceholder? Find(string name) =>
         TemplatePlaceholders.Find(name) ?? s_own.FirstOrDefault(one => one.Name == name);

@@ -132,7 +132,7 @@ internal sealed record HttpOptions(ReceiverSecret Url, HttpBody Body) : Receiver
             else if (!probe.Headers.TryAddWithoutValidation(name, value))
                 section.AddError(name, $"'{name}' is not a header that can be set");
             else if (
-                MessageTemplate.TryParse(value, one => one == HttpPlaceholders.Secret, out var template, out var error)
+                MessageTemplate.TryParse(value, out var template, out var error, one => one == HttpPlaceholders.Secret)
             )
                 headers.Add((name, template));
             else

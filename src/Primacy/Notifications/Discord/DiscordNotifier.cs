@@ -38,14 +38,7 @@ internal sealed class DiscordNotifier(DiscordOptions options, NotifierContext co
         {
             ["content"] = Markdown.TitleOf(message, ContentMax),
             ["embeds"] = new JsonArray(
-                new JsonObject
-                {
-                    ["description"] = Markdown.TextOf(message, DescriptionMax),
-                    ["color"] =
-                        message.IsResolved ? 0x2e7d32
-                        : message.IsCritical ? 0xb3261e
-                        : 0xb26a00,
-                }
+                new JsonObject { ["description"] = Markdown.TextOf(message, DescriptionMax), ["color"] = message.Color }
             ),
             // Templates may mention people; names of servers are escaped.
             ["allowed_mentions"] = new JsonObject

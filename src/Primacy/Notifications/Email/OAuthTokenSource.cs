@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Primacy.Notifications.Http;
 
 namespace Primacy.Notifications.Email;
@@ -54,20 +53,8 @@ internal sealed class OAuthTokenSource(OAuthOptions options, TimeSpan timeout, N
 
     public void Dispose() => _sender.Dispose();
 
-    static TimeSpan Lifetime(ResponseBody body)
-    {
-        try
-        {
-            using var json = JsonDocument.Parse(body.Text);
-            return json.RootElement.TryGetProperty("expires_in", out var seconds) && seconds.TryGetInt32(out var number)
-                ? TimeSpan.FromSeconds(number)
-                : LifetimeDefault;
-        }
-        catch (Exception e) when (e is JsonException or InvalidOperationException)
-        {
-            return LifetimeDefault;
-        }
-    }
+    static TimeSpan Lifetime(ResponseBody body) =>
+        body.Number("expires_in") is { } seconds ? TimeSpan.FromSeconds(seconds) : LifetimeDefault;
 }
 
 /// <summary>Login by the client credentials grant of OAuth 2.0, as Microsoft 365 requires it.</summary>
@@ -84,11 +71,9 @@ internal sealed record OAuthOptions(Uri TokenUrl, string ClientId, ReceiverSecre
         var url = section.Url("tokenUrl");
         if (url is null && !section.Has("tokenUrl"))
             section.AddError("tokenUrl", "'tokenUrl' is required: the URL that issues access tokens");
-        var (id, secret, scope) = (
-            section.RequiredText("clientId"),
-            section.RequiredSecret("clientSecret"),
-            section.Text("scope")
-        );
+        var id = section.RequiredText("clientId");
+        var secret = section.RequiredSecret("clientSecret");
+        var scope = section.Text("scope");
         return url is null || id is null || secret is null ? null : new OAuthOptions(url, id, secret) { Scope = scope };
     }
 }

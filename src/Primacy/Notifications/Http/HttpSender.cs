@@ -148,6 +148,9 @@ internal sealed partial record ResponseBody(string Text)
     public string? Field(string name) =>
         Find(name) is JsonValue value && value.TryGetValue(out string? text) ? text : null;
 
+    public int? Number(string name) =>
+        Find(name) is JsonValue value && value.TryGetValue(out int number) ? number : null;
+
     public bool IsTrue(string name) => Find(name) is JsonValue value && value.TryGetValue(out bool flag) && flag;
 
     /// <summary>A page may begin with a declaration of XML and comments, and may omit its outer elements.</summary>

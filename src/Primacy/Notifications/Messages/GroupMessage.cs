@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Incidents;
 
@@ -25,21 +24,17 @@ internal static class GroupMessage
         var worst = IncidentMessage.Of(group.Deliveries[0], context, escape);
         var clusters = group.Deliveries.Select(ClusterOf).Distinct().ToArray();
         var count = group.Deliveries.Count;
-        var at = clusters is [var cluster]
-            ? cluster
-            : string.Create(CultureInfo.InvariantCulture, $"{clusters.Length} clusters");
+        var at = clusters is [var cluster] ? cluster : $"{clusters.Length} clusters";
         var summary = $"{Counted(group.Deliveries, one => one.Event.Incident.Code.Slug)}. Most severe first.";
         return worst with
         {
             Status = StatusOf(group.Deliveries),
-            Subject = string.Create(CultureInfo.InvariantCulture, $"{count} incidents at {at}{Group(group)}"),
+            Subject = $"{count} incidents at {at}{Group(group)}",
             Summary = summary,
             Problem = summary,
             Facts = [.. Facts(group), .. worst.Facts.Where(fact => fact.Kind is FactKind.Runbook)],
             Link = clusters.Length == 1 ? worst.Link : context.ExternalUrl,
-            CustomTitle = worst.CustomTitle is { } title
-                ? string.Create(CultureInfo.InvariantCulture, $"{title} (and {count - 1} more)")
-                : null,
+            CustomTitle = worst.CustomTitle is { } title ? $"{title} (and {count - 1} more)" : null,
             CustomText = worst.CustomText is null ? null : OwnTexts(group, context, escape),
         };
     }
@@ -54,7 +49,7 @@ internal static class GroupMessage
 
     /// <summary>Counts the deliveries by a property, in order of first appearance.</summary>
     static string Counted(IReadOnlyList<Delivery> deliveries, Func<Delivery, string> of) =>
-        string.Join(", ", deliveries.CountBy(of).Select(one => Invariant($"{one.Value} {one.Key}")));
+        string.Join(", ", deliveries.CountBy(of).Select(one => $"{one.Value} {one.Key}"));
 
     static string Group(DeliveryGroup group)
     {
@@ -71,7 +66,7 @@ internal static class GroupMessage
         {
             var message = IncidentMessage.Of(delivery, page: null);
             var text = TextSanitizer.ToSingleLine(
-                Invariant($"{message.Status} {When(message.Incident)}. {message.Problem}"),
+                $"{message.Status} {When(message.Incident)}. {message.Problem}",
                 LineMax
             );
             // JSON may escape a character outside ASCII to six bytes.
@@ -82,10 +77,7 @@ internal static class GroupMessage
             yield return new MessageFact(message.Subject, text);
         }
         if (listed < group.Deliveries.Count)
-            yield return new MessageFact(
-                Invariant($"And {group.Deliveries.Count - listed} more"),
-                Names(group, listed)
-            );
+            yield return new MessageFact($"And {group.Deliveries.Count - listed} more", Names(group, listed));
         var worst = group.Deliveries[0].Event.Incident;
         yield return new MessageFact(
             "Next",
@@ -108,7 +100,7 @@ internal static class GroupMessage
             texts.Add(text);
         }
         if (texts.Count < group.Deliveries.Count)
-            texts.Add(Invariant($"And {group.Deliveries.Count - texts.Count} more: {Names(group, texts.Count)}"));
+            texts.Add($"And {group.Deliveries.Count - texts.Count} more: {Names(group, texts.Count)}");
         return string.Join("\n\n", texts);
     }
 
@@ -121,6 +113,4 @@ internal static class GroupMessage
             string.Join(", ", group.Deliveries.Skip(listed).Select(ClusterOf).Distinct()),
             NamesMax
         );
-
-    static string Invariant(FormattableString text) => FormattableString.Invariant(text);
 }

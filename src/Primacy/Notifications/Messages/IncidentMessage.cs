@@ -63,7 +63,13 @@ internal sealed record IncidentMessage
     public bool IsCritical => Incident.Code.Severity is Primacy.Analysis.Severity.Critical;
 
     /// <summary>Either critical or warning.</summary>
-    public string Severity => IsCritical ? "critical" : "warning";
+    public string Severity => Incident.Code.SeverityLabel;
+
+    /// <summary>The color of the message in a chat, as RGB: green, red or amber.</summary>
+    public int Color =>
+        IsResolved ? 0x2e7d32
+        : IsCritical ? 0xb3261e
+        : 0xb26a00;
 
     /// <summary>The message as plain text, without the title.</summary>
     public string Text
@@ -86,8 +92,6 @@ internal sealed record IncidentMessage
     }
 
     /// <summary>Builds the message for one or several incidents and renders the user's templates.</summary>
-    /// <param name="group">The deliveries.</param>
-    /// <param name="context">The receiver, with its templates.</param>
     /// <param name="escape">Escapes template values for the receiver's markup; null if it has none.</param>
     public static IncidentMessage Of(
         DeliveryGroup group,
@@ -96,7 +100,6 @@ internal sealed record IncidentMessage
     ) => group.Deliveries is [var one] ? Of(one, context, escape) : GroupMessage.Of(group, context, escape);
 
     /// <summary>Builds the message for one incident and renders the user's templates.</summary>
-    /// <param name="context">The receiver, with its templates.</param>
     /// <param name="escape">Escapes template values for the receiver's markup; null if it has none.</param>
     public static IncidentMessage Of(Delivery delivery, NotifierContext context, Func<string, string>? escape = null)
     {
@@ -186,10 +189,7 @@ internal sealed record IncidentMessage
                 FactKind.Cause
             );
         yield return Detail("Cluster", incident.Cluster);
-        yield return Detail(
-            "Severity",
-            incident.Code.Severity is Primacy.Analysis.Severity.Critical ? "critical" : "warning"
-        );
+        yield return Detail("Severity", incident.Code.SeverityLabel);
         yield return Detail("Incident", incident.Key);
     }
 

@@ -20,20 +20,15 @@ internal sealed partial class MessageTemplate
     public string Source { get; }
 
     /// <summary>Parses a template; returns false and the error if it is invalid.</summary>
+    /// <param name="isKnown">Checks the name of a placeholder; null for <see cref="TemplatePlaceholders"/>.</param>
     public static bool TryParse(
         string source,
         [NotNullWhen(true)] out MessageTemplate? template,
-        [NotNullWhen(false)] out MessageTemplateError? error
-    ) => TryParse(source, name => TemplatePlaceholders.Find(name) is { }, out template, out error);
-
-    /// <summary>Parses a template with other placeholders; returns false and the error if it is invalid.</summary>
-    public static bool TryParse(
-        string source,
-        Func<string, bool> isKnown,
-        [NotNullWhen(true)] out MessageTemplate? template,
-        [NotNullWhen(false)] out MessageTemplateError? error
+        [NotNullWhen(false)] out MessageTemplateError? error,
+        Func<string, bool>? isKnown = null
     )
     {
+        isKnown ??= name => TemplatePlaceholders.Find(name) is { };
         error = Place().Matches(source).Select(match => ErrorOf(match, isKnown)).FirstOrDefault(one => one is not null);
         template = error is null ? new MessageTemplate(source) : null;
         return template is not null;
@@ -109,7 +104,6 @@ internal sealed record MessageTemplates(MessageTemplate? Title, MessageTemplate?
     public static MessageTemplates None { get; } = new(null, null);
 
     /// <summary>Renders the title; returns null without a template.</summary>
-    /// <param name="message">Source of the values.</param>
     /// <param name="escape">Escapes a value for the receiver's markup.</param>
     public string? TitleOf(IncidentMessage message, Func<string, string> escape) =>
         Title is null ? null : TextSanitizer.ToSingleLine(Fill(Title, message, escape), TitleMax);
@@ -142,15 +136,12 @@ internal static class TemplatePlaceholders
         new("resolved", message => message.Incident.ResolvedAt is { } end ? HumanReadable.Utc(end) : ""),
         new("lasted", Lasted),
         new("keep", Keep),
-        new("reason", Reason),
+        new("reason", message => Line(message.Incident.Verdict.Recommendation?.Reason)),
         new("how", message => message.Facts.FirstOrDefault(fact => fact.Kind is FactKind.Cause)?.Text ?? ""),
-        new("written", message => string.Join('\n', Written(message).Select(fact => $"{fact.Name}: {fact.Text}"))),
-        new("next", message => TextSanitizer.ToSingleLine(Headline.NextOf(message.Incident), LineMax)),
-        new(
-            "loss",
-            message => TextSanitizer.ToSingleLine(IncidentMessage.LossOf(message.Incident.Verdict) ?? "", LineMax)
-        ),
-        new("facts", message => string.Join('\n', message.Facts.Select(fact => $"{fact.Name}: {fact.Text}"))),
+        new("written", message => Lines(message.Facts.Where(fact => fact.Kind is FactKind.Written))),
+        new("next", message => Line(Headline.NextOf(message.Incident))),
+        new("loss", message => Line(IncidentMessage.LossOf(message.Incident.Verdict))),
+        new("facts", message => Lines(message.Facts)),
         new("link", message => message.Link?.AbsoluteUri ?? ""),
         new("runbook", message => message.Runbook?.AbsoluteUri ?? ""),
         new("incident", message => message.Incident.Key),
@@ -166,22 +157,16 @@ internal static class TemplatePlaceholders
     static string Keep(IncidentMessage message) =>
         message.Incident.Verdict.Recommendation switch
         {
-            PrimaryRecommendation.Keep keep => TextSanitizer.ToSingleLine(keep.Instance.Name, LineMax),
+            PrimaryRecommendation.Keep keep => Line(keep.Instance.Name),
             PrimaryRecommendation.Undecidable { IsPending: true } => "not known yet",
             PrimaryRecommendation.Undecidable => "not decided",
             _ => "",
         };
 
-    static string Reason(IncidentMessage message) =>
-        message.Incident.Verdict.Recommendation switch
-        {
-            PrimaryRecommendation.Keep keep => TextSanitizer.ToSingleLine(keep.Reason, LineMax),
-            PrimaryRecommendation.Undecidable open => TextSanitizer.ToSingleLine(open.Reason, LineMax),
-            _ => "",
-        };
+    static string Line(string? text) => TextSanitizer.ToSingleLine(text ?? "", LineMax);
 
-    static IEnumerable<MessageFact> Written(IncidentMessage message) =>
-        message.Facts.Where(fact => fact.Kind is FactKind.Written);
+    static string Lines(IEnumerable<MessageFact> facts) =>
+        string.Join('\n', facts.Select(fact => $"{fact.Name}: {fact.Text}"));
 }
 
 /// <summary>Error in a template.</summary>

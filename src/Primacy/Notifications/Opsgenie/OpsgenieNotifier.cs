@@ -61,11 +61,7 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
         var text = TextSanitizer.Truncate(message.Text, DescriptionMax);
         if (message.IsResolved)
         {
-            yield return (
-                HttpMethod.Post,
-                $"/{alias}/close?identifierType=alias",
-                new JsonObject { ["source"] = "Primacy", ["note"] = text }
-            );
+            yield return (HttpMethod.Post, PathOf("close"), Note(text));
             yield break;
         }
         var title = TextSanitizer.ToSingleLine(message.CustomTitle ?? message.Subject, MessageMax);
@@ -74,20 +70,16 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
             yield break;
         if (options.IsJira)
         {
-            yield return (
-                HttpMethod.Post,
-                $"/{alias}/notes?identifierType=alias",
-                new JsonObject { ["source"] = "Primacy", ["note"] = $"{message.Title}\n\n{text}" }
-            );
+            yield return (HttpMethod.Post, PathOf("notes"), Note($"{message.Title}\n\n{text}"));
             yield break;
         }
-        yield return (HttpMethod.Put, $"/{alias}/message?identifierType=alias", new JsonObject { ["message"] = title });
-        yield return (
-            HttpMethod.Put,
-            $"/{alias}/description?identifierType=alias",
-            new JsonObject { ["description"] = text }
-        );
+        yield return (HttpMethod.Put, PathOf("message"), new JsonObject { ["message"] = title });
+        yield return (HttpMethod.Put, PathOf("description"), new JsonObject { ["description"] = text });
+
+        string PathOf(string action) => $"/{alias}/{action}?identifierType=alias";
     }
+
+    static JsonObject Note(string text) => new() { ["source"] = "Primacy", ["note"] = text };
 
     static JsonObject Create(IncidentMessage message, string alias, string title, string text)
     {

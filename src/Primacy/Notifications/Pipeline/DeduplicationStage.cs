@@ -7,43 +7,39 @@ namespace Primacy.Notifications.Pipeline;
 /// Prevents duplicates where several replicas monitor the same clusters: drops what another replica has sent, and
 /// claims a notification before it is sent. Passes everything on if there is only one replica.
 /// </summary>
-internal sealed class DeduplicationStage(
-    string receiver,
-    IReplicaCoordinator? replicas,
-    DeliveryStatusWriter status,
-    RepeatScheduler repeats
-)
+internal sealed class DeduplicationStage(PipelineContext context)
 {
     /// <summary>Returns true if another replica has sent the notification, and records that.</summary>
     public bool IsSentElsewhere(QueuedDelivery queued, DateTimeOffset now)
     {
         var (store, delivery, _) = queued;
-        if (delivery.IsRepeat || replicas?.FindNotifier(receiver, delivery.Event) is not { } replica)
+        if (delivery.IsRepeat || context.Replicas?.FindNotifier(context.Receiver, delivery.Event) is not { } replica)
             return false;
-        status.MarkDeliveredBy(queued, replica);
-        repeats.Schedule(store, delivery, now);
+        context.Status.MarkDeliveredBy(queued, replica);
+        context.Repeats.Schedule(store, delivery, now);
         return true;
     }
 
     /// <summary>Claims deliveries for this replica. Returns those that no other replica claimed first.</summary>
     public async Task<IReadOnlyList<ClaimedDelivery>> ClaimAsync(IReadOnlyList<QueuedDelivery> deliveries)
     {
-        if (replicas is null)
+        if (context.Replicas is not { } replicas)
             return [.. deliveries.Select(queued => new ClaimedDelivery(queued, queued.Delivery))];
         var claims = await Task.WhenAll(deliveries.Select(queued => ClaimAsync(queued, replicas)));
         return [.. claims.OfType<ClaimedDelivery>()];
     }
 
     /// <summary>Announces to the other replicas that a notification was sent.</summary>
-    public void MarkSent(Delivery delivery) => replicas?.MarkDelivered(receiver, delivery.Event.Incident);
+    public void MarkSent(Delivery delivery) =>
+        context.Replicas?.MarkDelivered(context.Receiver, delivery.Event.Incident);
 
     async Task<ClaimedDelivery?> ClaimAsync(QueuedDelivery queued, IReplicaCoordinator coordinator)
     {
         var delivery = queued.Delivery;
-        if (!delivery.IsRepeat && !await coordinator.ClaimAsync(receiver, delivery.Event))
+        if (!delivery.IsRepeat && !await coordinator.ClaimAsync(context.Receiver, delivery.Event))
             return null;
         var incident = delivery.Event.Incident;
-        var shared = incident with { Key = coordinator.KeyOf(receiver, incident) };
+        var shared = incident with { Key = coordinator.KeyOf(context.Receiver, incident) };
         return new ClaimedDelivery(queued, delivery with { Event = delivery.Event with { Incident = shared } });
     }
 }

@@ -6,14 +6,7 @@ namespace Primacy.Notifications.Pipeline;
 /// Pending deliveries of one receiver: the oldest of each incident from all stores, and repeated notifications of
 /// incidents that still fire.
 /// </summary>
-internal sealed partial class DeliveryQueue(
-    string receiver,
-    IReadOnlyList<IDeliveryStore> stores,
-    DeliveryStatusWriter status,
-    RepeatScheduler repeats,
-    int limit,
-    ILogger logger
-)
+internal sealed partial class DeliveryQueue(PipelineContext context, int limit, ILogger logger)
 {
     static readonly TimeSpan JournalRetryInterval = TimeSpan.FromSeconds(1);
 
@@ -26,41 +19,39 @@ internal sealed partial class DeliveryQueue(
     /// </summary>
     public (IReadOnlyList<QueuedDelivery> Pending, TimeSpan Next) Read(DateTimeOffset now)
     {
-        var isWritten = WriteStatus();
+        var isWritten = context.Status.TryWritePending();
         var pending = ReadStores(now, out var error);
         error ??= LoadRepeats();
         if (error is not null && !_isUnreadable)
-            LogUnreadable(receiver, error.Message);
+            LogUnreadable(context.Receiver, error.Message);
         _isUnreadable = error is not null;
         // A new event of an incident replaces the repeated notification.
         var due = pending
-            .Concat(repeats.All.ExceptBy(pending.Select(one => one.Incident), one => one.Incident))
+            .Concat(context.Repeats.All.ExceptBy(pending.Select(one => one.Incident), one => one.Incident))
             .OrderBy(one => one.DueAt);
         return ([.. due], isWritten && error is null ? ReceiverWorker.IdleInterval : JournalRetryInterval);
     }
-
-    /// <summary>Writes results that could not be journaled before; returns false if that still fails.</summary>
-    public bool WriteStatus() => status.TryWritePending();
 
     /// <summary>
     /// Updates repeated notifications to the current state of their incidents, without those that no longer fire.
     /// </summary>
     public IReadOnlyList<QueuedDelivery> Refresh(IReadOnlyList<QueuedDelivery> deliveries) =>
-        [.. deliveries.Select(one => one.Delivery.IsRepeat ? repeats.Refresh(one) : one).OfType<QueuedDelivery>()];
+        [
+            .. deliveries
+                .Select(one => one.Delivery.IsRepeat ? context.Repeats.Refresh(one) : one)
+                .OfType<QueuedDelivery>(),
+        ];
 
     List<QueuedDelivery> ReadStores(DateTimeOffset now, out JournalException? error)
     {
         error = null;
         var all = new List<QueuedDelivery>();
-        foreach (var store in stores)
+        foreach (var store in context.Stores)
         {
             try
             {
-                all.AddRange(
-                    store
-                        .NextPerIncident(receiver, limit)
-                        .Select(delivery => new QueuedDelivery(store, delivery, status.DueAt(store, delivery, now)))
-                );
+                foreach (var delivery in store.NextPerIncident(context.Receiver, limit))
+                    all.Add(new QueuedDelivery(store, delivery, context.Status.DueAt(store, delivery, now)));
             }
             catch (JournalException exception)
             {
@@ -80,7 +71,7 @@ internal sealed partial class DeliveryQueue(
             return null;
         try
         {
-            repeats.Load(receiver, stores);
+            context.Repeats.Load(context.Receiver, context.Stores);
             _hasRepeats = true;
             return null;
         }

@@ -22,28 +22,23 @@ internal sealed class DeliveryStatusWriter
         : delivery.NextAttempt;
 
     public void MarkDelivered(QueuedDelivery queued) =>
-        Write(queued.Store, queued.Delivery, DateTimeOffset.MaxValue, (store, id) => store.MarkDelivered(id));
+        Write(queued, DateTimeOffset.MaxValue, (store, id) => store.MarkDelivered(id));
 
     public void MarkDeliveredBy(QueuedDelivery queued, string replica) =>
-        Write(
-            queued.Store,
-            queued.Delivery,
-            DateTimeOffset.MaxValue,
-            (store, id) => store.MarkDeliveredBy(id, replica)
-        );
+        Write(queued, DateTimeOffset.MaxValue, (store, id) => store.MarkDeliveredBy(id, replica));
 
     public void ScheduleRetry(QueuedDelivery queued, DateTimeOffset at, string reason) =>
-        Write(queued.Store, queued.Delivery, at, (store, id) => store.ScheduleRetry(id, at, reason));
+        Write(queued, at, (store, id) => store.ScheduleRetry(id, at, reason));
 
     public void Abandon(QueuedDelivery queued, string reason) =>
-        Write(queued.Store, queued.Delivery, DateTimeOffset.MaxValue, (store, id) => store.Abandon(id, reason));
+        Write(queued, DateTimeOffset.MaxValue, (store, id) => store.Abandon(id, reason));
 
     public void Hold(QueuedDelivery queued, DateTimeOffset until, string reason) =>
-        Write(queued.Store, queued.Delivery, until, (store, id) => store.Hold(id, until, reason));
+        Write(queued, until, (store, id) => store.Hold(id, until, reason));
 
     /// <summary>Drops a delivery that became obsolete while it was muted.</summary>
-    public void Mute(IDeliveryStore store, Delivery delivery, string reason) =>
-        Write(store, delivery, DateTimeOffset.MaxValue, (_, id) => store.Mute(id, reason));
+    public void Mute(QueuedDelivery queued, string reason) =>
+        Write(queued, DateTimeOffset.MaxValue, (store, id) => store.Mute(id, reason));
 
     /// <summary>Writes what could not be written before; returns false if that still fails.</summary>
     public bool TryWritePending()
@@ -63,8 +58,9 @@ internal sealed class DeliveryStatusWriter
         return true;
     }
 
-    void Write(IDeliveryStore store, Delivery delivery, DateTimeOffset dueAt, Action<IDeliveryStore, long> write)
+    void Write(QueuedDelivery queued, DateTimeOffset dueAt, Action<IDeliveryStore, long> write)
     {
+        var (store, delivery, _) = queued;
         try
         {
             write(store, delivery.Id);

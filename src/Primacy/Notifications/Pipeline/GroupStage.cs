@@ -73,7 +73,7 @@ internal sealed class GroupStage(GroupingOptions? options, Func<string, Equatabl
         {
             "cluster" => incident.Cluster,
             "verdict" => incident.Code.Slug,
-            "severity" => incident.Code.Severity is Severity.Critical ? "critical" : "warning",
+            "severity" => incident.Code.SeverityLabel,
             _ => labelsOf(incident.Cluster).FirstOrDefault(label => label.Name == name)?.Value ?? "",
         };
 }

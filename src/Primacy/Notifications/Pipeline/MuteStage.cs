@@ -1,7 +1,6 @@
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Muting;
-using Primacy.Notifications.Muting;
 
 namespace Primacy.Notifications.Pipeline;
 
@@ -13,17 +12,7 @@ namespace Primacy.Notifications.Pipeline;
 /// True if the receiver resolves incidents that are not sent again. Repeats are then sent despite mutes: they cause no
 /// new notification there, while their absence would cause a false one.
 /// </param>
-/// <param name="mutes">Mutes of users; null if there are none.</param>
-/// <param name="replicas">Coordinates several replicas; null if there is only one.</param>
-internal sealed class MuteStage(
-    string receiver,
-    bool needsResend,
-    IReadOnlyList<IDeliveryStore> stores,
-    DeliveryStatusWriter status,
-    ActiveMutes? mutes,
-    IReplicaCoordinator? replicas,
-    DeliveryMetrics metrics
-)
+internal sealed class MuteStage(PipelineContext context, bool needsResend)
 {
     /// <summary>
     /// Returns null if a delivery may be sent now, otherwise the time until the next check. Zero means that its status
@@ -35,12 +24,14 @@ internal sealed class MuteStage(
         if (queued.Delivery.IsRepeat && !needsResend)
             return FindMute(incident, now)?.Until - now;
         if (queued.Delivery.IsRepeat)
-            return replicas?.MayRepeat(receiver, incident) is false ? ReceiverWorker.IdleInterval : null;
+            return context.Replicas?.MayRepeat(context.Receiver, incident) is false
+                ? ReceiverWorker.IdleInterval
+                : null;
         if (IsMuted(queued, now))
         {
             // Other replicas must not send what a user has muted here.
-            if (mutes?.FindMute(incident, now) is { } mute)
-                replicas?.MarkMuted(receiver, incident, mute.Until);
+            if (context.Mutes?.FindMute(incident, now) is { } mute)
+                context.Replicas?.MarkMuted(context.Receiver, incident, mute.Until);
             return TimeSpan.Zero;
         }
         return IsLeftToOtherReplica(queued, now) ? TimeSpan.Zero : null;
@@ -65,7 +56,7 @@ internal sealed class MuteStage(
     bool ApplyDecision(QueuedDelivery queued, DateTimeOffset now)
     {
         var (store, delivery, _) = queued;
-        var pending = store.Pending(receiver, queued.Incident);
+        var pending = store.Pending(context.Receiver, queued.Incident);
         // The store has changed since the queue was read.
         if (pending.Count == 0 || pending[0].Id != delivery.Id)
             return false;
@@ -74,8 +65,8 @@ internal sealed class MuteStage(
         // A failed attempt may have arrived nevertheless, if only its response was lost.
         var wasNotified =
             pending.Any(one => one.Attempts > 0 && one.Event.Kind is not IncidentEventKind.Resolved)
-            || stores.Any(one => one.WasNotified(receiver, queued.Incident))
-            || replicas?.WasNotified(receiver, newest) is true;
+            || context.Stores.Any(one => one.WasNotified(context.Receiver, queued.Incident))
+            || context.Replicas?.WasNotified(context.Receiver, newest) is true;
         var mute = FindMute(newest, now);
         switch (DeliveryDecisions.Decide(events, wasNotified, mute))
         {
@@ -84,8 +75,8 @@ internal sealed class MuteStage(
                 return true;
             case DeliveryDecision.Discard discard:
                 foreach (var obsolete in pending.Take(discard.Count))
-                    status.Mute(store, obsolete, discard.Reason);
-                metrics.Count(receiver, "muted", discard.Count);
+                    context.Status.Mute(queued with { Delivery = obsolete }, discard.Reason);
+                context.Count("muted", discard.Count);
                 return true;
             default:
                 return false;
@@ -98,19 +89,11 @@ internal sealed class MuteStage(
     /// </summary>
     bool IsLeftToOtherReplica(QueuedDelivery queued, DateTimeOffset now)
     {
-        var incidentEvent = queued.Delivery.Event;
-        if (
-            incidentEvent.Kind is not IncidentEventKind.Resolved
-            || replicas?.FindDeferral(receiver, incidentEvent.Incident, now) is not { } deferral
-        )
+        var (kind, _, incident) = queued.Delivery.Event;
+        if (kind is not IncidentEventKind.Resolved || FindDeferral(incident, now) is not { } deferral)
             return false;
-        Hold(
-            queued,
-            deferral.Until,
-            DeliveryDecisions.Describe(deferral),
-            now,
-            () => replicas.FindDeferral(receiver, incidentEvent.Incident, now) == deferral
-        );
+        var reason = DeliveryDecisions.Describe(deferral);
+        Hold(queued, deferral.Until, reason, now, () => FindDeferral(incident, now) == deferral);
         return true;
     }
 
@@ -120,11 +103,14 @@ internal sealed class MuteStage(
     /// </summary>
     void Hold(QueuedDelivery queued, DateTimeOffset until, string reason, DateTimeOffset now, Func<bool> isCurrent)
     {
-        status.Hold(queued, until, reason);
+        context.Status.Hold(queued, until, reason);
         if (!isCurrent())
-            status.Hold(queued, now, reason);
+            context.Status.Hold(queued, now, reason);
     }
 
     Mute? FindMute(Incident incident, DateTimeOffset now) =>
-        mutes?.FindMute(incident, now) ?? replicas?.FindDeferral(receiver, incident, now);
+        context.Mutes?.FindMute(incident, now) ?? FindDeferral(incident, now);
+
+    Mute? FindDeferral(Incident incident, DateTimeOffset now) =>
+        context.Replicas?.FindDeferral(context.Receiver, incident, now);
 }

@@ -17,13 +17,12 @@ namespace Primacy.Notifications.Pipeline;
 /// that hangs does not delay others.
 /// </summary>
 internal sealed class ReceiverWorker(
-    string receiver,
+    PipelineContext context,
     DeliveryQueue queue,
     GroupStage grouping,
     DeduplicationStage deduplication,
     MuteStage muting,
-    SendStage sending,
-    TimeProvider time
+    SendStage sending
 ) : IDisposable
 {
     const int ConcurrencyMax = 8;
@@ -35,7 +34,7 @@ internal sealed class ReceiverWorker(
     /// <summary>Longest time between two checks of the queue.</summary>
     public static TimeSpan IdleInterval { get; } = TimeSpan.FromMinutes(1);
 
-    public string Receiver => receiver;
+    public string Receiver => context.Receiver;
 
     /// <summary>Makes the worker check the queue now.</summary>
     public void Wake() => _wake.Set();
@@ -43,13 +42,14 @@ internal sealed class ReceiverWorker(
     /// <summary>Runs until it is stopped, and then waits for the attempts in progress.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        await using var timer = time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        var never = Timeout.InfiniteTimeSpan;
+        await using var timer = context.Time.CreateTimer(_ => Wake(), null, never, never);
         await using var stopping = stop.Register(Wake);
         try
         {
             while (!stop.IsCancellationRequested && _exception is null)
             {
-                timer.Change(StartDueGroups(), Timeout.InfiniteTimeSpan);
+                timer.Change(StartDueGroups(), never);
                 await _wake.WaitAsync(CancellationToken.None);
             }
         }
@@ -59,7 +59,7 @@ internal sealed class ReceiverWorker(
             while (!_sending.IsEmpty)
                 await _wake.WaitAsync(CancellationToken.None);
         }
-        queue.WriteStatus();
+        context.Status.TryWritePending();
         Interlocked.Exchange(ref _exception, null)?.Throw();
     }
 
@@ -70,7 +70,7 @@ internal sealed class ReceiverWorker(
     {
         // The time is taken before the queue is read: a group that is due by then is complete in the queue.
         // So are the groups in progress: one that ends meanwhile is still in the queue, and wakes the worker again.
-        var now = time.GetUtcNow();
+        var now = context.Time.GetUtcNow();
         var inProgress = _sending.Keys.ToHashSet();
         var (pending, next) = queue.Read(now);
         foreach (var group in grouping.Group(pending))

@@ -9,28 +9,21 @@ namespace Primacy.Notifications.Pipeline;
 /// Selects the receivers of each incident event: the first stage of the notification pipeline. Immutable; a reload of
 /// the configuration creates a new instance.
 /// </summary>
-internal sealed class Routing
+/// <param name="unnamed">Names of the receivers that get every notification because no route can refer to them.</param>
+/// <param name="routes">Routing rules; without any, every receiver gets every notification.</param>
+/// <param name="clusters">Monitored clusters with their labels.</param>
+internal sealed class Routing(
+    IReadOnlyList<Receiver> receivers,
+    IEnumerable<string> unnamed,
+    IReadOnlyList<AlertRoute> routes,
+    IReadOnlyDictionary<string, EquatableArray<ClusterLabel>> clusters
+)
 {
-    readonly IReadOnlyList<Receiver> _receivers;
-    readonly IReadOnlyList<AlertRoute> _routes;
-    readonly IReadOnlySet<string> _unnamed;
-    readonly IReadOnlyDictionary<string, EquatableArray<ClusterLabel>> _clusters;
-
-    /// <param name="unnamed">
-    /// Names of the receivers that get every notification because no route can refer to them.
-    /// </param>
-    /// <param name="routes">Routing rules; without any, every receiver gets every notification.</param>
-    /// <param name="clusters">Monitored clusters with their labels.</param>
-    public Routing(
-        IReadOnlyList<Receiver> receivers,
-        IEnumerable<string> unnamed,
-        IReadOnlyList<AlertRoute> routes,
-        IReadOnlyDictionary<string, EquatableArray<ClusterLabel>> clusters
-    ) => (_receivers, _unnamed, _routes, _clusters) = (receivers, unnamed.ToHashSet(), routes, clusters);
+    readonly HashSet<string> _unnamed = [.. unnamed];
 
     public static Routing None { get; } = new([], [], [], new Dictionary<string, EquatableArray<ClusterLabel>>());
 
-    public IReadOnlyList<string> Receivers => [.. _receivers.Select(receiver => receiver.Name)];
+    public IReadOnlyList<string> Receivers => [.. receivers.Select(receiver => receiver.Name)];
 
     /// <summary>Returns the names of the receivers to notify of an event.</summary>
     /// <param name="notified">
@@ -45,7 +38,7 @@ internal sealed class Routing
         var isEnd = happened.Incident.Phase is IncidentPhase.Resolved;
         return
         [
-            .. _receivers
+            .. receivers
                 .Where(receiver => receiver.SendsResolved || !isEnd)
                 .Where(one => one.Verdicts.Count == 0 || one.Verdicts.Contains(happened.Incident.Code))
                 .Select(receiver => receiver.Name)
@@ -62,20 +55,20 @@ internal sealed class Routing
         if (incident.Phase is IncidentPhase.Resolved)
             return refresh;
         // The incident of a cluster that is no longer monitored would never resolve, and its repeats would never end.
-        if (!_clusters.ContainsKey(incident.Cluster))
+        if (!clusters.ContainsKey(incident.Cluster))
             return null;
         TimeSpan?[] wishes = [refresh, .. RoutesTo(receiver, incident).Select(route => route.RepeatInterval)];
         return wishes.Min();
     }
 
     /// <summary>Returns the labels of a cluster; none if it is not monitored.</summary>
-    public EquatableArray<ClusterLabel> LabelsOf(string cluster) => _clusters.GetValueOrDefault(cluster);
+    public EquatableArray<ClusterLabel> LabelsOf(string cluster) => clusters.GetValueOrDefault(cluster);
 
     bool IsFor(string receiver, Incident incident) =>
-        _routes.Count == 0 || _unnamed.Contains(receiver) || RoutesTo(receiver, incident).Any();
+        routes.Count == 0 || _unnamed.Contains(receiver) || RoutesTo(receiver, incident).Any();
 
     IEnumerable<AlertRoute> RoutesTo(string receiver, Incident incident) =>
-        _routes.Where(route =>
+        routes.Where(route =>
             route.Receivers.Contains(receiver)
             && route.Matches(incident.Code, incident.Cluster, LabelsOf(incident.Cluster))
         );

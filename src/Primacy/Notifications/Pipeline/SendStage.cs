@@ -1,6 +1,5 @@
 using System.Numerics;
 using Primacy.Incidents;
-using Primacy.Notifications.Muting;
 
 namespace Primacy.Notifications.Pipeline;
 
@@ -9,15 +8,10 @@ namespace Primacy.Notifications.Pipeline;
 /// until it is too old.
 /// </summary>
 internal sealed partial class SendStage(
-    string receiver,
+    PipelineContext context,
     INotifier notifier,
-    DeliveryStatusWriter status,
-    RepeatScheduler repeats,
     GroupStage grouping,
     DeduplicationStage deduplication,
-    ActiveMutes? mutes,
-    DeliveryMetrics metrics,
-    TimeProvider time,
     ILogger logger
 ) : IDisposable
 {
@@ -32,11 +26,11 @@ internal sealed partial class SendStage(
                 Complete(deliveries, delivered.IsIncomplete);
                 // A repeated warning would fill the log.
                 if (delivered.Warning is { } warning && !deliveries[0].Delivery.IsRepeat)
-                    LogWarning(receiver, NameOf(deliveries), warning);
+                    LogWarning(context.Receiver, NameOf(deliveries), warning);
                 break;
             case DeliveryOutcome.Undelivered failure:
-                Retry(deliveries, outcome, failure.Reason);
-                metrics.Count(receiver, failure is DeliveryOutcome.Rejected ? "refused" : "failed", deliveries.Length);
+                Retry(deliveries, failure);
+                context.Count(failure is DeliveryOutcome.Rejected ? "refused" : "failed", deliveries.Length);
                 break;
         }
     }
@@ -55,7 +49,7 @@ internal sealed partial class SendStage(
         {
             // The message of the exception may quote a secret.
             if (BitOperations.IsPow2(messages[0].Attempts + 1))
-                LogUnexpected(receiver, fault.GetType(), fault.StackTrace);
+                LogUnexpected(context.Receiver, fault.GetType(), fault.StackTrace);
             var reason = $"caused an internal error: {fault.GetType().Name}";
             // A rejected group is sent one by one, since a single incident may be the cause.
             return messages.Length > 1 ? new DeliveryOutcome.Rejected(reason) : new DeliveryOutcome.Failed(reason);
@@ -64,30 +58,30 @@ internal sealed partial class SendStage(
 
     void Complete(IReadOnlyList<QueuedDelivery> deliveries, bool isIncomplete)
     {
-        var now = time.GetUtcNow();
+        var now = context.Time.GetUtcNow();
         foreach (var queued in deliveries)
         {
             var (store, delivery, _) = queued;
-            status.MarkDelivered(queued);
-            repeats.Schedule(store, delivery, now, isIncomplete);
+            context.Status.MarkDelivered(queued);
+            context.Repeats.Schedule(store, delivery, now, isIncomplete);
             grouping.Forget(queued);
-            metrics.Count(receiver, delivery.IsRepeat ? "repeated" : "delivered");
+            context.Count(delivery.IsRepeat ? "repeated" : "delivered");
             if (delivery.IsRepeat)
                 continue;
             deduplication.MarkSent(delivery);
-            LogDelivered(receiver, delivery.Event.Kind, queued.Incident);
+            LogDelivered(context.Receiver, delivery.Event.Kind, queued.Incident);
         }
     }
 
-    void Retry(QueuedDelivery[] deliveries, DeliveryOutcome outcome, string reason)
+    void Retry(QueuedDelivery[] deliveries, DeliveryOutcome.Undelivered outcome)
     {
-        var now = time.GetUtcNow();
+        var now = context.Time.GetUtcNow();
         var attempts = deliveries.Min(one => one.Delivery.Attempts);
         // A rejected group is sent again at once, one by one: a single incident may have caused the rejection.
         var isSplit = outcome is DeliveryOutcome.Rejected && deliveries.Length > 1;
         var delay = isSplit ? TimeSpan.Zero : RetryPolicy.DelayAfter(outcome, attempts, Random.Shared.NextDouble());
         foreach (var queued in deliveries)
-            Retry(queued, now, delay, reason);
+            Retry(queued, now, delay, outcome.Reason);
         // Only after the status is written: otherwise the worker would find the deliveries due once more.
         if (isSplit)
             grouping.Split(deliveries);
@@ -95,33 +89,33 @@ internal sealed partial class SendStage(
         if (!BitOperations.IsPow2(attempts + 1))
             return;
         if (outcome is DeliveryOutcome.Rejected)
-            LogRejected(receiver, NameOf(deliveries), reason);
+            LogRejected(context.Receiver, NameOf(deliveries), outcome.Reason);
         else
-            LogFailed(receiver, NameOf(deliveries), attempts + 1, reason);
+            LogFailed(context.Receiver, NameOf(deliveries), attempts + 1, outcome.Reason);
     }
 
     void Retry(QueuedDelivery queued, DateTimeOffset now, TimeSpan delay, string reason)
     {
         if (queued.Delivery.IsRepeat)
         {
-            repeats.ScheduleRetry(queued, now + delay);
+            context.Repeats.ScheduleRetry(queued, now + delay);
         }
         else if (!RetryPolicy.IsExhausted(queued.Delivery.Attempts, now - DueSince(queued.Delivery, now)))
         {
-            status.ScheduleRetry(queued, now + delay, reason);
+            context.Status.ScheduleRetry(queued, now + delay, reason);
         }
         else
         {
-            status.Abandon(queued, reason);
+            context.Status.Abandon(queued, reason);
             grouping.Forget(queued);
-            metrics.Count(receiver, "abandoned");
-            LogAbandoned(receiver, queued.Delivery.Event.Kind, queued.Incident, reason);
+            context.Count("abandoned");
+            LogAbandoned(context.Receiver, queued.Delivery.Event.Kind, queued.Incident, reason);
         }
     }
 
     /// <summary>Returns the time since which a delivery could be sent; the duration of a mute does not count.</summary>
     DateTimeOffset DueSince(Delivery delivery, DateTimeOffset now) =>
-        mutes?.LastMuteEnd(delivery.Event.Incident, now) is { } end && end > delivery.CreatedAt
+        context.Mutes?.LastMuteEnd(delivery.Event.Incident, now) is { } end && end > delivery.CreatedAt
             ? end
             : delivery.CreatedAt;
 

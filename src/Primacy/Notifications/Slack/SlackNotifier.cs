@@ -42,10 +42,7 @@ internal sealed class SlackNotifier(SlackOptions options, NotifierContext contex
     {
         var attachment = new JsonObject
         {
-            ["color"] =
-                message.IsResolved ? "#2e7d32"
-                : message.IsCritical ? "#b3261e"
-                : "#b26a00",
+            ["color"] = $"#{message.Color:x6}",
             ["fallback"] = Escape(message.Problem, TextMax),
             // A template may contain formatting, links and mentions of the user; the values in it are escaped.
             ["text"] = message.CustomText is { } text

@@ -50,11 +50,9 @@ internal sealed record TelegramOptions(ReceiverSecret Token, string ChatId) : Re
 
     public static ReceiverOptions? Read(IReceiverSettings settings)
     {
-        var (token, chat, url) = (
-            settings.RequiredSecret("token"),
-            settings.RequiredText("chatId"),
-            settings.Url("url")
-        );
+        var token = settings.RequiredSecret("token");
+        var chat = settings.RequiredText("chatId");
+        var url = settings.Url("url");
         if (chat is not null && !chat.StartsWith('@') && !long.TryParse(chat, out _))
             settings.AddError("chatId", $"'chatId' must be a number, or a channel such as @dba, got '{chat}'");
         var thread = settings.Text("threadId");

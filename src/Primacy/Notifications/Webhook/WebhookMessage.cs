@@ -63,15 +63,13 @@ internal sealed record WebhookMessage(
 
     /// <summary>Returns the reason in the words of Alertmanager, which has none for changed findings.</summary>
     static string ReasonOf(IReadOnlyList<Delivery> deliveries) =>
-        deliveries.Count(one => one.Event.Incident.Phase is IncidentPhase.Resolved) is > 0 and var resolved
-            ? resolved == deliveries.Count
-                ? "all alerts resolved"
-                : "some alerts resolved"
-            : deliveries.All(one => one.IsRepeat)
-                ? "repeat interval elapsed"
-                : deliveries.Any(one => one.Event.Kind is IncidentEventKind.Fired)
-                    ? "first notification"
-                    : "unknown";
+        deliveries.Count(one => one.Event.Incident.Phase is IncidentPhase.Resolved) switch
+        {
+            > 0 and var resolved => resolved == deliveries.Count ? "all alerts resolved" : "some alerts resolved",
+            _ when deliveries.All(one => one.IsRepeat) => "repeat interval elapsed",
+            _ when deliveries.Any(one => one.Event.Kind is IncidentEventKind.Fired) => "first notification",
+            _ => "unknown",
+        };
 
     static WebhookAlert AlertOf(Incident incident, Uri? page)
     {
@@ -124,20 +122,11 @@ internal static class AlertFingerprint
 
     public static string Of(WebhookLabels labels)
     {
+        string[] texts = ["alertname", labels.Alertname, "cluster", labels.Cluster, "severity", labels.Severity];
         var hash = Offset;
-        foreach (
-            var text in (ReadOnlySpan<string>)
-                ["alertname", labels.Alertname, "cluster", labels.Cluster, "severity", labels.Severity]
-        )
-            hash = Add(hash, text);
-        return hash.ToString("x16", CultureInfo.InvariantCulture);
-    }
-
-    static ulong Add(ulong hash, string text)
-    {
-        foreach (var one in Encoding.UTF8.GetBytes(text))
+        foreach (var one in texts.SelectMany(text => Encoding.UTF8.GetBytes(text).Append(End)))
             hash = unchecked((hash ^ one) * Prime);
-        return unchecked((hash ^ End) * Prime);
+        return hash.ToString("x16", CultureInfo.InvariantCulture);
     }
 }
 
@@ -171,29 +160,20 @@ internal sealed record WebhookAnnotations(
     string Summary,
     string Description,
     string Incident,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Keep,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonPropertyName("keep_reason")]
-        string? KeepReason,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonPropertyName("sub_kind")]
-        string? SubKind,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Harm,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Votes,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Repair,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonPropertyName("runbook_url")]
-        string? RunbookUrl,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? State
+    string? Keep,
+    [property: JsonPropertyName("keep_reason")] string? KeepReason,
+    [property: JsonPropertyName("sub_kind")] string? SubKind,
+    string? Harm,
+    string? Votes,
+    string? Repair,
+    [property: JsonPropertyName("runbook_url")] string? RunbookUrl,
+    string? State
 )
 {
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
     public static WebhookAnnotations Of(Primacy.Incidents.Incident incident, Uri? page)
     {
         var verdict = incident.Verdict;
-        var (keep, reason) = verdict.Recommendation switch
-        {
-            PrimaryRecommendation.Keep kept => (kept.Instance.Name, kept.Reason),
-            PrimaryRecommendation.Undecidable undecidable => (null, undecidable.Reason),
-            _ => ((string?)null, (string?)null),
-        };
         string[] lines = [verdict.Summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
         var outcome = incident.Phase is IncidentPhase.Resolved ? Headline.OfSplit(incident)?.Headline : null;
         if (outcome is not null)
@@ -202,8 +182,8 @@ internal sealed record WebhookAnnotations(
             outcome ?? verdict.Summary,
             string.Join('\n', lines),
             incident.Key,
-            keep,
-            reason,
+            (verdict.Recommendation as PrimaryRecommendation.Keep)?.Instance.Name,
+            verdict.Recommendation?.Reason,
             KindOf(verdict),
             HarmOf(verdict.Split),
             VotesOf(verdict.Split),
@@ -230,7 +210,10 @@ internal sealed record WebhookAnnotations(
         split is { Votes.Count: > 0 } ? string.Join('\n', split.Votes.Select(vote => vote.Sentence)) : null;
 }
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(WebhookMessage))]
 [JsonSerializable(typeof(JsonObject))]
 [JsonSerializable(typeof(WebhookLabels))]
@@ -244,9 +227,5 @@ internal sealed partial class WebhookJson : JsonSerializerContext;
 internal sealed record WebhookLabels(string Alertname, string Cluster, string Severity)
 {
     public static WebhookLabels Of(Incident incident) =>
-        new(
-            incident.Code.AlertName,
-            incident.Cluster,
-            incident.Code.Severity is Primacy.Analysis.Severity.Critical ? "critical" : "warning"
-        );
+        new(incident.Code.AlertName, incident.Cluster, incident.Code.SeverityLabel);
 }
