@@ -35,16 +35,16 @@ internal sealed class ClusterList(Problems problems)
         _all.Add(cluster);
         foreach (var address in AddressesOf(cluster))
         {
-            if (!_owners.TryAdd(address, cluster.Name) && _owners[address] is var owner && owner != cluster.Name)
-                problems.Add(
-                    at,
-                    $"{address.Host}:{address.Port} is already in cluster '{owner}': a server can be in one cluster only"
-                        + (
-                            at.Source is "DATA_SOURCE_NAME"
-                                ? ". To scrape several of its databases, set PG_EXPORTER_AUTO_DISCOVER_DATABASES=true"
-                                : ""
-                        )
-                );
+            if (_owners.TryAdd(address, cluster.Name) || _owners[address] == cluster.Name)
+                continue;
+            var hint = at.Source is "DATA_SOURCE_NAME"
+                ? ". To scrape several of its databases, set PG_EXPORTER_AUTO_DISCOVER_DATABASES=true"
+                : "";
+            problems.Add(
+                at,
+                $"{address.Host}:{address.Port} is already in cluster '{_owners[address]}': "
+                    + $"a server can be in one cluster only{hint}"
+            );
         }
     }
 
@@ -55,7 +55,7 @@ internal sealed class ClusterList(Problems problems)
 /// <summary>The syntax of cluster names, which also appear in labels, file names and URLs.</summary>
 internal static class ClusterNames
 {
-    const int LengthMax = 63;
+    public const int LengthMax = 63;
 
     /// <summary>Returns the error of a name; null when it is valid.</summary>
     public static string? FindError(string name) =>
@@ -96,7 +96,7 @@ internal static class ClusterMembers
     }
 
     /// <summary>Formats the address, "db1:5432" or "[::1]:5432".</summary>
-    public static string Address(ServerAddress server) =>
+    static string Address(ServerAddress server) =>
         string.Create(CultureInfo.InvariantCulture, $"{Bracketed(server.Host)}:{server.Port}");
 
     static string NameOf(ServerAddress server) => server.Name ?? Address(server);
@@ -105,13 +105,5 @@ internal static class ClusterMembers
         host.Contains(':', StringComparison.Ordinal) && !host.StartsWith('/') ? $"[{host}]" : host;
 
     static InstanceOptions Member(ServerAddress server, ConnectionSettings settings) =>
-        new(
-            new Instance(new InstanceId(NameOf(server)), server.Host, server.Port),
-            settings with
-            {
-                Host = server.Address ?? server.Host,
-                HostName = server.HostName,
-                Port = server.Port,
-            }
-        );
+        new(new Instance(new InstanceId(NameOf(server)), server.Host, server.Port), server.ApplyTo(settings));
 }

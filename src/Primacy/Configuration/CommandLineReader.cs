@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Configuration.Libpq;
 using Primacy.Configuration.Yaml;
 using Primacy.Evidence;
@@ -35,8 +34,8 @@ internal sealed class CommandLineReader(CommandLineSettings settings, ProcessEnv
                 new SourceLocation("--patroni"),
                 $"requires exactly one CONNINFO, got {defined.Count}: for several clusters, set 'managers' in a file"
             );
-        var interval = ClusterTimings.ReadInterval("--interval", Option("--interval", settings.Interval), problems);
-        var timeout = ClusterTimings.ReadTimeout("--timeout", Option("--timeout", settings.Timeout), problems);
+        var interval = ClusterTimings.ReadInterval(Setting.From("--interval", settings.Interval), problems);
+        var timeout = ClusterTimings.ReadTimeout(Setting.From("--timeout", settings.Timeout), problems);
         var clusters = new ClusterList(problems);
         clusters.AddChecked(fromFile);
         for (var i = 0; i < defined.Count; i++)
@@ -58,11 +57,7 @@ internal sealed class CommandLineReader(CommandLineSettings settings, ProcessEnv
         var layer = ConnectionLayer.FromString(new Setting(text, at with { Column = 1, IsExact = true }), problems);
         if (index > 0 && settings.Names is [] && layer.Keywords.ToArray() is [not ("host" or "hostaddr" or "service")])
             problems.Add(at, "each argument is a cluster: put a connection string in quotes, as in 'host=a user=b'");
-        return new ConnectionStringCluster(
-            [layer.AddService(environment, problems)],
-            at,
-            IsFromPostgresExporter: false
-        );
+        return new([layer.AddService(environment, problems)], at, IsFromPostgresExporter: false);
     }
 
     ClusterOptions ReadCluster(ConnectionStringCluster defined, string? name, ClusterList others)
@@ -75,7 +70,7 @@ internal sealed class CommandLineReader(CommandLineSettings settings, ProcessEnv
         );
         var derived = members.Count > 0 ? ClusterNames.FromHost(members[0].Instance.Host) : "local";
         if (defined.IsFromPostgresExporter && members.Count > 0 && others.All.Any(other => other.Name == derived))
-            derived = string.Create(CultureInfo.InvariantCulture, $"{derived}-{members[0].Instance.Port}");
+            derived = $"{derived}-{members[0].Instance.Port}";
         if (ClusterNames.FindError(name ?? derived) is { } error)
             problems.Add(new SourceLocation("--name"), error);
         return new ClusterOptions
@@ -90,27 +85,18 @@ internal sealed class CommandLineReader(CommandLineSettings settings, ProcessEnv
     {
         var urls = new List<Uri>();
         foreach (var url in settings.Patroni)
-            PatroniUrlReader.Add(urls, new Setting(url, new SourceLocation("--patroni")), problems);
+            PatroniUrlReader.Add(urls, Setting.From("--patroni", url), problems);
         return urls.Count == 0 ? ManagerOptions.None : new() { Patroni = new PatroniOptions { Urls = [.. urls] } };
     }
 
     /// <summary>
     /// Numbers the connection strings if there are several. They are never shown, as they may contain a password.
     /// </summary>
-    SourceLocation Source(int index) =>
-        new(
-            settings.Connections.Count == 1
-                ? "CONNINFO"
-                : string.Create(CultureInfo.InvariantCulture, $"CONNINFO {index + 1}")
-        );
-
-    static Setting? Option(string name, string? value) =>
-        value is null ? null : new Setting(value, new SourceLocation(name));
+    SourceLocation Source(int index) => new(settings.Connections.Count == 1 ? "CONNINFO" : $"CONNINFO {index + 1}");
 }
 
 /// <summary>A cluster that is defined only by a connection string.</summary>
 /// <param name="Layers">The connection parameters, in order of precedence.</param>
-/// <param name="At">The position of the connection string.</param>
 /// <param name="IsFromPostgresExporter">
 /// True if it comes from the variables of postgres_exporter. Several of them may be on one host, so derived names get
 /// the port where necessary.

@@ -1,8 +1,6 @@
 using Primacy.Configuration.PostgresExporter;
 using Primacy.Configuration.Yaml;
-using Primacy.Notifications;
-using Primacy.Web.Access;
-using Primacy.Web.Security;
+using Primacy.Repair;
 
 namespace Primacy.Configuration;
 
@@ -25,61 +23,51 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
             return new LoadedConfiguration.Invalid(problems.Errors, problems.Warnings);
         }
         var file = File is null ? null : ReadFile(File, problems);
+        var options = file?.Options ?? new() { Clusters = [], StateDirectory = DefaultStateDirectory.Of(environment) };
         var inherited = File is null
             ? PostgresExporterEnvironment.Read(environment, hasConnections: commandLine.Connections.Count > 0, problems)
             : PostgresExporterEnvironment.None;
-        var clusters = new CommandLineReader(commandLine, environment, problems).ReadClusters(
-            file?.Clusters ?? [],
-            inherited.Clusters
-        );
-        var webhooks = file?.Webhooks.ToList() ?? [];
+        var reader = new CommandLineReader(commandLine, environment, problems);
+        var clusters = reader.ReadClusters(options.Clusters, inherited.Clusters);
+        var webhooks = options.Webhooks.ToList();
         foreach (var url in commandLine.Webhooks)
-            WebhookReader.Add(webhooks, new Setting(url, new SourceLocation("--webhook")), problems);
-        var listen = ReadListen(inherited, problems) ?? file?.Listen;
-        var web = commandLine.WebConfigFile is { } webFile
-            ? WebFileLoader.Read(
-                new Setting(webFile, new SourceLocation("--web-config-file")),
-                environment.CurrentDirectory,
-                problems
-            )
-            : file?.Web;
+            WebhookReader.Add(webhooks, Setting.From("--webhook", url), problems);
+        var listen = ReadListen(inherited, problems);
+        var web = Setting.From("--web-config-file", commandLine.WebConfigFile) is { } webFile
+            ? WebFileLoader.Read(webFile, environment.CurrentDirectory, problems)
+            : options.Web;
         var access = AccessTokenReader.Complete(file?.Access, environment, problems);
-        if (file is { IsRepairOff: false } && file.ProposesRepairs && !access.HasApprover)
-            problems.Warn(
-                new SourceLocation(File!),
-                "no user may approve repairs: add 'tokens' or 'approvers' to 'web'"
-            );
-        FilePermissions.WarnAboutPasswordFiles(clusters, file?.Discovered, problems);
+        if (ProposesRepairs(options) && !access.HasApprover)
+            problems.Warn(new(File!), "no user may approve repairs: add 'tokens' or 'approvers' to 'web'");
+        FilePermissions.WarnAboutPasswordFiles(clusters, options.Discovered, problems);
         if (problems.Any)
             return new LoadedConfiguration.Invalid(problems.Errors, problems.Warnings) { Notes = problems.Notes };
-        var options = new WatchOptions
+        options = options with
         {
             Clusters = clusters,
             Webhooks = webhooks,
-            Access = access with { ExternalHost = file?.Notifications.ExternalUrl?.Host },
-            Maintenance = file is null ? [] : file.Maintenance,
-            Exporter = file?.Exporter ?? inherited.Exporter,
-            Kubernetes = file?.Kubernetes,
-            Leadership = file?.Leadership,
-            Discovered = file?.Discovered,
-            IsRepairOff = file is { IsRepairOff: true },
-            Notifications = file?.Notifications ?? NotificationOptions.None,
-            Listen = listen is null ? WatchOptions.ListenDefault : listen.EndPoint,
+            Access = access with { ExternalHost = options.Notifications.ExternalUrl?.Host },
+            Exporter = options.Exporter ?? inherited.Exporter,
+            Listen = listen is null ? options.Listen : listen.EndPoint,
             Web = web,
-            Splits = file?.Splits ?? new(),
             StateDirectory = commandLine.State is { } state
                 ? Path.GetFullPath(state, environment.CurrentDirectory)
-                : file?.State ?? DefaultStateDirectory.Of(environment),
+                : options.StateDirectory,
         };
         return new LoadedConfiguration.Valid(options, problems.Warnings) { Notes = problems.Notes };
     }
 
+    /// <summary>Returns true if repairs of any cluster can be approved.</summary>
+    static bool ProposesRepairs(WatchOptions options) =>
+        !options.IsRepairOff
+        && options.Clusters.Append(options.Discovered?.Template).Any(one => one?.Repair >= RepairMode.Propose);
+
     ListenAddress? ReadListen(PostgresExporterEnvironment inherited, Problems problems)
     {
         if (commandLine.Listen is { } text)
-            return ListenAddress.Read("--listen", new Setting(text, new SourceLocation("--listen")), problems);
-        return inherited.Listen is { } other
-            ? ListenAddress.Read(other.At.Source, other with { At = new SourceLocation(other.At.Source) }, problems)
+            return ListenAddress.Read("--listen", Setting.From("--listen", text), problems);
+        return inherited.Listen is { At.Source: var variable, Value: var value }
+            ? ListenAddress.Read(variable, Setting.From(variable, value), problems)
             : null;
     }
 
@@ -87,9 +75,11 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
     {
         try
         {
-            using var text = new StreamReader(Path.GetFullPath(path, environment.CurrentDirectory));
+            var full = Path.GetFullPath(path, environment.CurrentDirectory);
+            using var text = new StreamReader(full);
             var file = new ConfigurationFileReader(path, environment, problems).Read(text);
-            FilePermissions.WarnIfPasswordIsExposed(path, file, environment, problems);
+            if (file is not null)
+                FilePermissions.WarnIfSecretIsExposed(path, full, file.Options, problems);
             return file;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
@@ -13,8 +12,6 @@ namespace Primacy.Configuration;
 /// <summary>Converts clusters discovered in Kubernetes into the options of their watchers.</summary>
 internal static class DiscoveredClusterOptions
 {
-    const int NameLengthMax = 63;
-
     /// <summary>The kubelet waits up to five minutes before it restarts a container.</summary>
     static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(6);
 
@@ -62,14 +59,10 @@ internal static class DiscoveredClusterOptions
             cluster = cluster with { Credentials = null };
         var connection = Connection(cluster, defaults);
         var managers = Managers(cluster, defaults, connection, reports);
-        var repair =
-            managers.Pgpools.Count > 0 && !defaults.RepairOptions.HasRouterTime
-                ? defaults.RepairOptions with
-                {
-                    RouterTime = PgpoolTime,
-                }
-                : defaults.RepairOptions;
-        return new ClusterOptions
+        var (template, repair) = (defaults.Template, defaults.Template.RepairOptions);
+        if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)
+            repair = repair with { RouterTime = PgpoolTime };
+        return template with
         {
             Name = name,
             Labels =
@@ -88,22 +81,19 @@ internal static class DiscoveredClusterOptions
                     }
                 )),
             ],
-            Interval = defaults.Interval,
-            Timeout = defaults.Timeout,
             // Kubernetes declares the members, so other standbys belong to other clusters.
-            Policy = defaults.Policy with
+            Policy = template.Policy with
             {
-                Analysis = defaults.Policy.Analysis with { OtherStandbys = ["*"] },
-                Incidents = defaults.Policy.Incidents with
+                Analysis = template.Policy.Analysis with { OtherStandbys = ["*"] },
+                Incidents = template.Policy.Incidents with
                 {
                     RestartTime = RestartTime,
                     IsInstalling = cluster.IsInstalling,
                 },
             },
-            Repair = defaults.Repair,
             // Otherwise every user who can create a pod could have the commands run against it.
             RepairOptions = IsTrusted(cluster, defaults) ? repair : repair.WithoutCommands(),
-            RepairLogin = defaults.RepairLogin is { } login
+            RepairLogin = template.RepairLogin is { } login
                 ? login with
                 {
                     PasswordRefusal = IsTrusted(cluster, defaults) ? null : RefusalFor(cluster),
@@ -205,13 +195,10 @@ internal static class DiscoveredClusterOptions
     /// </summary>
     static string Shorten(string name)
     {
-        if (name.Length <= NameLengthMax && ClusterNames.FindError(name) is null)
+        if (ClusterNames.FindError(name) is null)
             return name;
         var hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 4));
         var head = ClusterNames.FromHost(name);
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"{head[..Math.Min(head.Length, NameLengthMax - 9)]}-{hash}"
-        );
+        return $"{head[..Math.Min(head.Length, ClusterNames.LengthMax - 9)]}-{hash}";
     }
 }

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Primacy.Configuration;
 
 /// <summary>Collects all problems of a configuration, so that they are reported at once.</summary>
@@ -26,6 +28,21 @@ internal sealed class Problems
 
     public void Note(SourceLocation at, string message) => Add(_notes, at, message);
 
+    /// <summary>Reads a file. If that fails, adds the error with its reason and returns null.</summary>
+    public T? TryRead<T>(SourceLocation at, string error, Func<T?> read)
+        where T : class
+    {
+        try
+        {
+            return read();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Add(at, $"{error}: {FilePermissions.DescribeError(e)}");
+            return null;
+        }
+    }
+
     /// <summary>Returns true once for each subject, so that a file of a thousand clusters is checked once.</summary>
     public bool IsUnchecked(string subject) => _checked.Add(subject);
 
@@ -41,10 +58,7 @@ internal sealed class Problems
         [.. all.GroupBy(e => e.Source).SelectMany(g => g.OrderBy(e => e.Line).ThenBy(e => e.Column))];
 }
 
-/// <summary>A problem in the configuration and its position.</summary>
-/// <param name="Source">The path of a file, "CONNINFO", an option or an environment variable.</param>
-/// <param name="Line">The line, from 1; null outside of files.</param>
-/// <param name="Column">The character, from 1; null when the whole source is meant.</param>
+/// <summary>A problem in the configuration and its position, as in <see cref="SourceLocation"/>.</summary>
 /// <param name="Message">The problem and its solution. Never contains a secret.</param>
 internal sealed record ConfigurationError(string Source, int? Line, int? Column, string Message)
 {
@@ -75,4 +89,9 @@ internal sealed record SourceLocation(string Source, int? Line = null, int? Colu
 }
 
 /// <summary>A value and its position.</summary>
-internal sealed record Setting(string Value, SourceLocation At);
+internal sealed record Setting(string Value, SourceLocation At)
+{
+    /// <summary>Returns the value of an option; null if it is not given.</summary>
+    [return: NotNullIfNotNull(nameof(value))]
+    public static Setting? From(string option, string? value) => value is null ? null : new(value, new(option));
+}

@@ -1,7 +1,5 @@
 using System.Runtime.InteropServices;
-using Primacy.Configuration.Yaml;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 
 namespace Primacy.Configuration;
 
@@ -120,38 +118,30 @@ internal static class DefaultStateDirectory
 internal static class FilePermissions
 {
     /// <summary>Warns if every local user can read the secret of a receiver in the configuration file.</summary>
-    public static void WarnIfPasswordIsExposed(
-        string path,
-        ConfigurationFile? file,
-        ProcessEnvironment environment,
-        Problems problems
-    )
+    public static void WarnIfSecretIsExposed(string name, string path, WatchOptions file, Problems problems)
     {
-        if (file is null)
-            return;
-        var full = Path.GetFullPath(path, environment.CurrentDirectory);
         if (file.Webhooks.Any(webhook => webhook.HasPassword))
-            WarnIfWorldReadable(path, full, "a password", ", or use passwordFile", problems);
+            WarnIfWorldReadable(name, path, "a password", problems, "passwordFile");
         if (file.Notifications.HasInlineSecret)
-            WarnIfWorldReadable(
-                path,
-                full,
-                "the secret of a receiver",
-                ", or use urlFile or another ...File key",
-                problems
-            );
+            WarnIfWorldReadable(name, path, "the secret of a receiver", problems, "urlFile or another ...File key");
     }
 
     /// <summary>Warns if every local user can read a file that contains a secret.</summary>
     /// <param name="name">The file, as messages name it.</param>
     /// <param name="path">The absolute path.</param>
     /// <param name="secret">The kind of the secret.</param>
-    /// <param name="instead">An alternative to changing the permissions.</param>
-    /// <param name="problems">Receives the warning.</param>
-    public static void WarnIfWorldReadable(string name, string path, string secret, string instead, Problems problems)
+    /// <param name="key">The key to use as an alternative to changing the permissions.</param>
+    public static void WarnIfWorldReadable(
+        string name,
+        string path,
+        string secret,
+        Problems problems,
+        string? key = null
+    )
     {
         if (OperatingSystem.IsWindows() || !File.Exists(path))
             return;
+        var instead = key is null ? "" : $", or use {key}";
         if (File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead))
             problems.Warn(
                 new SourceLocation(name),
@@ -174,21 +164,15 @@ internal static class FilePermissions
         Problems problems
     )
     {
-        var files = Connections(clusters, discovered)
+        var files = clusters
+            .SelectMany(c => c.Instances.Select(i => i.Connection).Concat(c.Managers.Connections))
+            .Concat(discovered is null ? [] : [discovered.Connection])
             .Select(connection => connection.PasswordFile ?? connection.PassFile)
             .Concat(clusters.Select(cluster => cluster.RepairLogin?.PasswordFile))
             .Concat(clusters.Select(cluster => cluster.Managers.Pcp?.PasswordFile))
-            .Append(discovered?.RepairLogin?.PasswordFile)
+            .Append(discovered?.Template.RepairLogin?.PasswordFile)
             .OfType<string>();
         foreach (var file in files.Distinct())
-            WarnIfWorldReadable(file, file, "a password", "", problems);
+            WarnIfWorldReadable(file, file, "a password", problems);
     }
-
-    static IEnumerable<ConnectionSettings> Connections(
-        IReadOnlyList<ClusterOptions> clusters,
-        DiscoveredClusterDefaults? discovered
-    ) =>
-        clusters
-            .SelectMany(c => c.Instances.Select(i => i.Connection).Concat(c.Managers.Connections))
-            .Concat(discovered is null ? [] : [discovered.Connection]);
 }

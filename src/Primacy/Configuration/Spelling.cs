@@ -3,22 +3,16 @@ namespace Primacy.Configuration;
 /// <summary>Suggests known words for misspelt ones.</summary>
 internal static class Spelling
 {
+    /// <summary>Words of libpq and other tools, whose spelling is closer to keys with another meaning.</summary>
+    static readonly Dictionary<string, string> Synonyms = new() { ["dbname"] = "database", ["username"] = "user" };
+
     /// <summary>Returns " Did you mean 'interval'?" if a known word is similar, else an empty string.</summary>
     public static string Suggest(string word, IEnumerable<string> known) =>
         Closest(word, known) is { } similar ? $" Did you mean '{similar}'?" : "";
 
     public static string? Closest(string word, IEnumerable<string> known)
     {
-        // Words of libpq and other tools, whose spelling is closer to keys with another meaning.
-        if (
-            (
-                word is "dbname" ? "database"
-                : word is "username" ? "user"
-                : null
-            )
-                is { } key
-            && known.Contains(key)
-        )
+        if (Synonyms.TryGetValue(word, out var key) && known.Contains(key))
             return key;
         var allowed = Math.Max(1, word.Length / 3);
         return known

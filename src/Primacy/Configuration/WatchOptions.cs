@@ -7,7 +7,6 @@ using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Postgres;
-using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Web.Access;
 using Primacy.Web.Security;
@@ -73,19 +72,8 @@ internal sealed record DiscoveredClusterDefaults
     /// </summary>
     public EquatableArray<string> TrustedNamespaces { get; init; }
 
-    public required TimeSpan Interval { get; init; }
-
-    public required TimeSpan Timeout { get; init; }
-
-    public ClusterPolicy Policy { get; init; } = ClusterPolicy.Default;
-
-    /// <summary>Whether repairs may be proposed or executed.</summary>
-    public RepairMode Repair { get; init; }
-
-    public RepairOptions RepairOptions { get; init; } = RepairOptions.Default;
-
-    /// <inheritdoc cref="ClusterOptions.RepairLogin"/>
-    public RepairLogin? RepairLogin { get; init; }
+    /// <summary>The timings and the settings for repairs.</summary>
+    public required ClusterOptions Template { get; init; }
 
     /// <summary>Whether to query Patroni's REST API on pods that run it.</summary>
     public bool QueriesPatroni { get; init; } = true;

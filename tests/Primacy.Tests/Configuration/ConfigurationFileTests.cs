@@ -139,7 +139,7 @@ public sealed class ConfigurationFileTests : IDisposable
         );
         Assert.False(options.IsRepairOff);
         Assert.Equal([RepairMode.Observe, RepairMode.Propose], options.Clusters.Select(cluster => cluster.Repair));
-        Assert.Equal(RepairMode.Observe, options.Discovered!.Repair);
+        Assert.Equal(RepairMode.Observe, options.Discovered!.Template.Repair);
     }
 
     [Fact]
@@ -155,10 +155,10 @@ public sealed class ConfigurationFileTests : IDisposable
         );
         Assert.True(options.IsRepairOff);
         Assert.Equal([RepairMode.Propose, RepairMode.Observe], options.Clusters.Select(cluster => cluster.Repair));
-        Assert.Equal(RepairMode.Observe, options.Discovered!.Repair);
+        Assert.Equal(RepairMode.Observe, options.Discovered!.Template.Repair);
         Assert.Equal(
             RepairMode.Propose,
-            Valid("{ defaults: { repair: propose }, kubernetes: { namespaces: [db] } }").Discovered!.Repair
+            Valid("{ defaults: { repair: propose }, kubernetes: { namespaces: [db] } }").Discovered!.Template.Repair
         );
     }
 
@@ -176,7 +176,10 @@ public sealed class ConfigurationFileTests : IDisposable
         Assert.Equal([RepairMode.Propose, RepairMode.Observe], options.Clusters.Select(cluster => cluster.Repair));
         var (login, other) = (new RepairLogin("fencer", "/secret"), new RepairLogin("other", null));
         Assert.Equal([login, other], options.Clusters.Select(cluster => cluster.RepairLogin));
-        Assert.Equal((RepairMode.Propose, login), (options.Discovered!.Repair, options.Discovered.RepairLogin));
+        Assert.Equal(
+            (RepairMode.Propose, login),
+            (options.Discovered!.Template.Repair, options.Discovered.Template.RepairLogin)
+        );
     }
 
     [Theory]

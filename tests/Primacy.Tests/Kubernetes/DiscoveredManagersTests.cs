@@ -14,8 +14,13 @@ public sealed class DiscoveredManagersTests
     static readonly DiscoveredClusterDefaults Defaults = new()
     {
         Connection = ProbeExtensions.Settings(5432) with { User = "primacy" },
-        Interval = TimeSpan.FromSeconds(1),
-        Timeout = TimeSpan.FromSeconds(1),
+        Template = new()
+        {
+            Name = "",
+            Instances = [],
+            Interval = TimeSpan.FromSeconds(1),
+            Timeout = TimeSpan.FromSeconds(1),
+        },
     };
 
     static readonly ClusterTarget Story = new(

@@ -129,11 +129,11 @@ public sealed class OtherServicesTests : IDisposable
         foreach (var file in new[] { "ntfy.token", "pushover.token", "incident-io.token", "rootly.token" })
             File.WriteAllText(_directory[file], $"a-secret-of-{file}\n");
         var problems = new Problems();
-        var options = new ConfigurationFileReader(_directory["primacy.yaml"], TestEnvironment.Nothing, problems).Read(
+        var loaded = new ConfigurationFileReader(_directory["primacy.yaml"], TestEnvironment.Nothing, problems).Read(
             new StringReader(example.Replace("https://", mock.AbsoluteUri, StringComparison.Ordinal))
         );
         Assert.Empty(problems.Errors);
-        return options!.Notifications.Receivers.Single(receiver => receiver.Name == name);
+        return loaded!.Options.Notifications.Receivers.Single(receiver => receiver.Name == name);
     }
 
     static JsonElement Json(RecordedRequest post)

@@ -159,8 +159,13 @@ public sealed class PasswordDisclosureTests
         {
             Connection = ProbeExtensions.Settings(0) with { SslMode = ssl },
             TrustedNamespaces = [.. trusted],
-            Interval = TimeSpan.FromSeconds(1),
-            Timeout = TimeSpan.FromSeconds(1),
+            Template = new()
+            {
+                Name = "",
+                Instances = [],
+                Interval = TimeSpan.FromSeconds(1),
+                Timeout = TimeSpan.FromSeconds(1),
+            },
         };
         var options = DiscoveredClusterOptions.ToOptions(
             "tenant.anything",

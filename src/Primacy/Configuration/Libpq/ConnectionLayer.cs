@@ -14,6 +14,10 @@ internal sealed class ConnectionLayer
 
     public IEnumerable<string> Keywords => _settings.Keys;
 
+    /// <summary>Returns a layer with one parameter, such as a default.</summary>
+    public static ConnectionLayer Of(string keyword, string value, SourceLocation at) =>
+        new() { _settings = { [keyword] = new Setting(value, at) } };
+
     /// <summary>Sets a parameter. A later value replaces an earlier one, as in libpq.</summary>
     public void Set(string keyword, Setting setting) => _settings[keyword] = setting;
 
@@ -34,16 +38,14 @@ internal sealed class ConnectionLayer
     {
         if (this["service"] is not { Value.Length: > 0 } service)
             return this;
-        foreach (
-            var (keyword, setting) in ServiceFile.Read(service, this["servicefile"], environment, problems)._settings
-        )
+        var defined = ServiceFile.Read(service, this["servicefile"], environment, problems);
+        foreach (var (keyword, setting) in defined._settings)
             _settings.TryAdd(keyword, setting);
         return this;
     }
 
     /// <summary>Sets a parameter of libpq or a setting of the server, or reports why it is not accepted.</summary>
     /// <param name="name">The keyword.</param>
-    /// <param name="problems">Receives the problems.</param>
     /// <param name="isFromExporter">True to accept all settings of the server, as postgres_exporter does.</param>
     public void Add(Setting name, Setting value, Problems problems, bool isFromExporter = false)
     {
@@ -54,13 +56,7 @@ internal sealed class ConnectionLayer
         else if (ServerSettings.OfGoDriver.Contains(name.Value))
             problems.Note(name.At, $"'{name.Value}' has no effect");
         else if (ServerSettings.IsCommon(name.Value) || (isFromExporter && ServerSettings.IsPossible(name.Value)))
-            Set(
-                "options",
-                value with
-                {
-                    Value = ServerSettings.Append(this["options"]?.Value, name.Value, value.Value),
-                }
-            );
+            Set("options", new(ServerSettings.Append(this["options"]?.Value, name.Value, value.Value), value.At));
         else
             problems.Add(name.At, Unknown(name.Value));
     }
@@ -147,13 +143,9 @@ internal sealed class ConnectionLayers(
         var variables = new ConnectionLayer();
         Read("service", "PGSERVICE");
         variables.AddService(environment, problems);
-        foreach (var keyword in LibpqKeywords.All)
+        foreach (var (keyword, support, variable) in LibpqKeywords.All)
         {
-            if (
-                keyword.Variable is { } name
-                && Read(keyword.Name, name)
-                && keyword.Support is KeywordSupport.Ignored ignored
-            )
+            if (variable is { } name && Read(keyword, name) && support is KeywordSupport.Ignored ignored)
                 problems.Note(new SourceLocation(name), $"has no effect: {ignored.Why}");
         }
         if (variables["sslmode"] is null)

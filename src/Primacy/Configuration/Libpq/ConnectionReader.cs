@@ -46,7 +46,7 @@ internal static class ConnectionReader
             RequireAuth = Methods(layers.Find("require_auth"), problems),
             RequirePeer = layers.Find("requirepeer")?.Value,
         };
-        settings = TlsSettingsReader.Read(settings, layers, problems);
+        settings = new TlsSettingsReader(layers, problems).Read(settings);
         new CredentialCheck(settings, layers, problems).Run();
         return settings;
     }
@@ -120,7 +120,7 @@ internal static class ConnectionReader
 /// Reads sslmode and the certificates with libpq's rules. The result contains a root certificate only if the server is
 /// verified against it. See https://www.postgresql.org/docs/current/libpq-ssl.html.
 /// </summary>
-internal static class TlsSettingsReader
+internal sealed class TlsSettingsReader(ConnectionLayers layers, Problems problems)
 {
     const string SystemStore = "system";
 
@@ -134,20 +134,20 @@ internal static class TlsSettingsReader
         ["verify-full"] = SslMode.VerifyFull,
     };
 
-    public static ConnectionSettings Read(ConnectionSettings settings, ConnectionLayers layers, Problems problems)
+    public ConnectionSettings Read(ConnectionSettings settings)
     {
         var root = layers.Find("sslrootcert");
         var (mode, rootPath) =
             root?.Value == SystemStore
-                ? WithSystemStore(layers.Find("sslmode"), problems)
-                : WithFile(Mode(layers.Find("sslmode"), problems), root, layers.Environment, problems);
+                ? WithSystemStore(layers.Find("sslmode"))
+                : WithFile(Mode(layers.Find("sslmode")), root);
         var (certificate, key) =
             mode is SslMode.Disable || layers.Find("sslcertmode")?.Value == "disable"
                 ? (null, null)
-                : ClientCertificate(layers, problems);
-        return WithRevocationLists(settings, rootPath, layers, problems) with
+                : ClientCertificate();
+        return WithRevocationLists(settings, rootPath) with
         {
-            SslProtocols = Protocols(layers, problems),
+            SslProtocols = Protocols(),
             RequiresClientCertificate = layers.Find("sslcertmode")?.Value == "require",
             SslMode = mode,
             SslRootCert = rootPath,
@@ -158,12 +158,7 @@ internal static class TlsSettingsReader
     }
 
     /// <summary>As in libpq, they only apply together with a file of root certificates.</summary>
-    static ConnectionSettings WithRevocationLists(
-        ConnectionSettings settings,
-        string? root,
-        ConnectionLayers layers,
-        Problems problems
-    )
+    ConnectionSettings WithRevocationLists(ConnectionSettings settings, string? root)
     {
         var (file, directory) = (layers.Find("sslcrl"), layers.Find("sslcrldir"));
         if (root is null or SystemStore)
@@ -183,7 +178,7 @@ internal static class TlsSettingsReader
         return settings with { SslCrl = file?.Value ?? usual, SslCrlDir = directory?.Value };
     }
 
-    static SslProtocols Protocols(ConnectionLayers layers, Problems problems)
+    SslProtocols Protocols()
     {
         var (min, max) = (layers.Find("ssl_min_protocol_version"), layers.Find("ssl_max_protocol_version"));
         if (min is { Value: "TLSv1.3" } && max is { Value: "TLSv1.2" })
@@ -193,7 +188,7 @@ internal static class TlsSettingsReader
             : SslProtocols.None;
     }
 
-    static SslMode Mode(Setting? setting, Problems problems)
+    SslMode Mode(Setting? setting)
     {
         if (setting is null)
             return SslMode.Prefer;
@@ -210,7 +205,7 @@ internal static class TlsSettingsReader
     /// <summary>
     /// The system trusts many authorities, so only verifying the host name is secure. libpq enforces this, too.
     /// </summary>
-    static (SslMode, string?) WithSystemStore(Setting? mode, Problems problems)
+    (SslMode, string?) WithSystemStore(Setting? mode)
     {
         if (mode is { Value: not "verify-full" })
             problems.Add(
@@ -220,31 +215,24 @@ internal static class TlsSettingsReader
         return (SslMode.VerifyFull, SystemStore);
     }
 
-    static (SslMode, string?) WithFile(SslMode mode, Setting? root, ProcessEnvironment environment, Problems problems)
+    (SslMode, string?) WithFile(SslMode mode, Setting? root)
     {
+        var environment = layers.Environment;
         var path = root?.Value ?? Path.Combine(environment.PostgresDirectory, "root.crt");
-        var exists = environment.FileExists(path);
-        switch (mode)
-        {
-            case SslMode.Require when exists:
-                return (SslMode.VerifyCA, path);
-            case SslMode.VerifyCA or SslMode.VerifyFull when exists:
-                return (mode, path);
-            case SslMode.Require when root is null:
-                return (mode, null);
-            case SslMode.Require or SslMode.VerifyCA or SslMode.VerifyFull:
-                problems.Add(root?.At ?? new SourceLocation("sslrootcert"), MissingRoot(path));
-                return (mode, null);
-            default:
-                return (mode, null);
-        }
+        if (mode is not (SslMode.Require or SslMode.VerifyCA or SslMode.VerifyFull))
+            return (mode, null);
+        if (environment.FileExists(path))
+            return (mode is SslMode.Require ? SslMode.VerifyCA : mode, path);
+        if (mode is not SslMode.Require || root is not null)
+            problems.Add(root?.At ?? new SourceLocation("sslrootcert"), MissingRoot(path));
+        return (mode, null);
     }
 
     static string MissingRoot(string path) =>
         $"the root certificate file '{path}' does not exist: create it, or use the system's trusted roots with "
         + "sslrootcert=system and sslmode=verify-full";
 
-    static (string? Certificate, string? Key) ClientCertificate(ConnectionLayers layers, Problems problems)
+    (string? Certificate, string? Key) ClientCertificate()
     {
         var environment = layers.Environment;
         var given = layers.Find("sslcert");

@@ -58,40 +58,32 @@ internal sealed class KeywordValueParser(string text)
         _at++;
         SkipSpace();
         var valueStart = _at;
-        if ((!IsAtEnd && text[_at] == '\'' ? ReadQuoted() : ReadPlain()) is not { } value)
+        if (ReadValue() is not { } value)
             return new(valueStart, $"unterminated quoted value of {Shown(keyword)}");
         _parameters.Add(new ConnectionParameter(keyword, value, start, valueStart));
         return null;
     }
 
-    string ReadPlain()
+    /// <summary>Returns the value; null when its quote is not closed.</summary>
+    string? ReadValue()
     {
         var value = new StringBuilder();
-        for (; !IsAtEnd && !IsSpace(text[_at]); _at++)
+        var isQuoted = TrySkipQuote();
+        for (; !IsAtEnd && (isQuoted ? text[_at] != '\'' : !IsSpace(text[_at])); _at++)
         {
             if (text[_at] == '\\' && ++_at >= text.Length)
                 break;
             value.Append(text[_at]);
         }
-        return value.ToString();
+        return !isQuoted || TrySkipQuote() ? value.ToString() : null;
     }
 
-    /// <summary>Returns the value; null when the quote is not closed.</summary>
-    string? ReadQuoted()
+    bool TrySkipQuote()
     {
-        var value = new StringBuilder();
-        for (_at++; !IsAtEnd; _at++)
-        {
-            if (text[_at] == '\'')
-            {
-                _at++;
-                return value.ToString();
-            }
-            if (text[_at] == '\\' && ++_at >= text.Length)
-                break;
-            value.Append(text[_at]);
-        }
-        return null;
+        var isQuote = !IsAtEnd && text[_at] == '\'';
+        if (isQuote)
+            _at++;
+        return isQuote;
     }
 
     /// <summary>
@@ -203,9 +195,9 @@ internal sealed class ConnectionUriParser(string text, int start)
             return;
         var at = _at + end;
         var colon = text.IndexOf(':', _at, end);
-        Add("user", _at, colon < 0 ? at : colon, _at);
+        Add("user", _at, colon < 0 ? at : colon);
         if (colon >= 0)
-            Add("password", colon + 1, at, colon + 1);
+            Add("password", colon + 1, at);
         _at = at + 1;
     }
 
@@ -226,10 +218,10 @@ internal sealed class ConnectionUriParser(string text, int start)
             return;
         // A single empty host means that none is given, while "h1,,h2" has an empty one in the middle.
         if (hosts.Count > 1 || hosts[0].Length > 0)
-            AddDecoded("host", string.Join(',', hosts), first, first);
+            AddDecoded("host", string.Join(',', hosts), first);
         // As in libpq, hosts without a port in a list have the built-in default, regardless of PGPORT.
         if (ports.Count > 1 || ports[0].Length > 0)
-            AddDecoded("port", string.Join(',', ports), first, first);
+            AddDecoded("port", string.Join(',', ports), first);
     }
 
     string ReadHost()
@@ -257,7 +249,7 @@ internal sealed class ConnectionUriParser(string text, int start)
     {
         var begin = ++_at;
         Take("?");
-        Add("dbname", begin, _at, begin);
+        Add("dbname", begin, _at);
     }
 
     void ReadQuery()
@@ -295,16 +287,16 @@ internal sealed class ConnectionUriParser(string text, int start)
         return text[begin.._at];
     }
 
-    void Add(string keyword, int begin, int end, int at)
+    void Add(string keyword, int begin, int end)
     {
         if (end > begin && Decode(begin, end) is { } value)
-            _parameters.Add(new(keyword, value, at, at));
+            _parameters.Add(new(keyword, value, begin, begin));
     }
 
-    void AddDecoded(string keyword, string encoded, int at, int valueAt)
+    void AddDecoded(string keyword, string encoded, int at)
     {
         if (PercentEncoding.Decode(encoded, out _) is { } value)
-            _parameters.Add(new(keyword, value, at, valueAt));
+            _parameters.Add(new(keyword, value, at, at));
         else
             _ = Decode(at, _at);
     }

@@ -20,15 +20,9 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
             CheckCertificate("sslrootcert", root, () => CertificateFiles.Read(root));
         if (settings.SslCrl is { } lists && problems.IsUnchecked($"sslcrl {lists}"))
             CheckCertificate("sslcrl", lists, () => RevocationList.Read(settings));
-        if (
-            settings.SslCert is { } own
-            && problems.IsUnchecked($"sslcert {own} {settings.SslKey} {settings.SslPassword}")
-        )
-            CheckCertificate(
-                "sslcert",
-                own,
-                () => CertificateFiles.ReadWithKey(own, settings.SslKey, settings.SslPassword)
-            );
+        var (own, key, secret) = (settings.SslCert, settings.SslKey, settings.SslPassword);
+        if (own is not null && problems.IsUnchecked($"sslcert {own} {key} {secret}"))
+            CheckCertificate("sslcert", own, () => CertificateFiles.ReadWithKey(own, key, secret));
     }
 
     void CheckInlinePassword(Setting password)
@@ -36,14 +30,10 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
         CheckPassword(password);
         if (password is { At.Line: not null, Value: ['$', '{', .., '}'] })
             problems.Warn(password.At, "variables are not expanded, so this is the password itself: use passwordFile");
-        if (password.At is { Line: not null, Source: var file })
-            FilePermissions.WarnIfWorldReadable(
-                file,
-                Path.GetFullPath(file, layers.Environment.CurrentDirectory),
-                "a password",
-                ", or use passwordFile",
-                problems
-            );
+        if (password.At is not { Line: not null, Source: var file })
+            return;
+        var path = Path.GetFullPath(file, layers.Environment.CurrentDirectory);
+        FilePermissions.WarnIfWorldReadable(file, path, "a password", problems, "passwordFile");
     }
 
     void CheckPassword(Setting password)
@@ -88,7 +78,7 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
                 else if (line is not ['#', ..])
                     CheckPassword(new Setting(line, at));
             }
-            FilePermissions.WarnIfWorldReadable(path, path, "a password", "", problems);
+            FilePermissions.WarnIfWorldReadable(path, path, "a password", problems);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -102,7 +102,6 @@ internal static class LibpqKeywords
 
 /// <summary>A connection parameter of libpq.</summary>
 /// <param name="Name">The name in libpq's spelling.</param>
-/// <param name="Support">The degree to which Primacy supports it.</param>
 /// <param name="Variable">The environment variable that sets it; null for none.</param>
 internal sealed record LibpqKeyword(string Name, KeywordSupport Support, string? Variable = null)
 {
@@ -135,16 +134,13 @@ internal abstract record KeywordSupport
     public sealed record Supported : KeywordSupport;
 
     /// <summary>It is accepted without an effect, which does not make the connection less secure.</summary>
-    /// <param name="Why">The reason.</param>
     public sealed record Ignored(string Why) : KeywordSupport;
 
     /// <summary>Other values than one are ignored with a warning, which is not less secure.</summary>
     /// <param name="Value">The value that always applies.</param>
-    /// <param name="Why">The reason.</param>
     public sealed record Fixed(string Value, string Why) : KeywordSupport;
 
     /// <summary>Only the values that match Primacy's behaviour are accepted.</summary>
-    /// <param name="Values">The accepted values.</param>
     /// <param name="Why">The reason why others are rejected.</param>
     public sealed record Limited(string[] Values, string Why) : KeywordSupport;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Primacy.Postgres;
 
 namespace Primacy.Configuration.Libpq;
 
@@ -7,11 +8,16 @@ namespace Primacy.Configuration.Libpq;
 /// <param name="Name">The configured name; null to use the address.</param>
 /// <param name="Host">The host, or the directory of a Unix socket.</param>
 /// <param name="Address">The IP address to connect to, without resolving the host.</param>
-/// <param name="At">The position in the configuration.</param>
 internal sealed record ServerAddress(string? Name, string Host, string? Address, int Port, SourceLocation At)
 {
-    /// <summary>The host if it is only a name for the address; otherwise null.</summary>
-    public string? HostName => Address is null || Address == Host ? null : Host;
+    /// <summary>Returns the settings for a connection to this server.</summary>
+    public ConnectionSettings ApplyTo(ConnectionSettings settings) =>
+        settings with
+        {
+            Host = Address ?? Host,
+            HostName = Address is null || Address == Host ? null : Host,
+            Port = Port,
+        };
 }
 
 /// <summary>
@@ -20,7 +26,7 @@ internal sealed record ServerAddress(string? Name, string Host, string? Address,
 /// </summary>
 internal static class ServerAddressReader
 {
-    public const int PortDefault = 5432;
+    const int PortDefault = 5432;
 
     /// <summary>The default directory of Unix sockets on Debian.</summary>
     const string SocketDirectory = "/var/run/postgresql";

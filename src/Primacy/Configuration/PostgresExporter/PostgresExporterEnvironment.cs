@@ -22,7 +22,6 @@ internal sealed record PostgresExporterEnvironment
     /// Reads the variables. Reports those in use and those without effect. Not used with a configuration file.
     /// </summary>
     /// <param name="hasConnections">Whether connection strings are given, which take precedence.</param>
-    /// <param name="problems">Receives the problems.</param>
     public static PostgresExporterEnvironment Read(
         ProcessEnvironment environment,
         bool hasConnections,
@@ -137,13 +136,8 @@ internal sealed class DataSourceReader(ProcessEnvironment environment, ExporterV
         if (variables.Use("DATA_SOURCE_PASS_FILE") is { } file)
         {
             // The file is read for each connection, so that a changed password takes effect.
-            own.Set(
-                ConnectionLayer.PasswordFile,
-                file with
-                {
-                    Value = Path.GetFullPath(file.Value, environment.CurrentDirectory),
-                }
-            );
+            var path = Path.GetFullPath(file.Value, environment.CurrentDirectory);
+            own.Set(ConnectionLayer.PasswordFile, file with { Value = path });
             PassOver(["DATA_SOURCE_PASS"], "overridden by DATA_SOURCE_PASS_FILE");
         }
         else if (variables.Use("DATA_SOURCE_PASS") is { } password)
@@ -164,19 +158,9 @@ internal sealed class DataSourceReader(ProcessEnvironment environment, ExporterV
         if (variables.Use(fileVariable) is not { } file)
             return variables.Use(variable);
         PassOver([variable], $"overridden by {fileVariable}");
-        try
-        {
-            var text = TextFile.Read(Path.GetFullPath(file.Value, environment.CurrentDirectory)).Trim();
-            return new Setting(text, new SourceLocation(fileVariable));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            problems.Add(
-                new SourceLocation(fileVariable),
-                $"cannot read {file.Value}: {FilePermissions.DescribeError(e)}"
-            );
-            return new Setting("", new SourceLocation(fileVariable));
-        }
+        var (at, path) = (new SourceLocation(fileVariable), Path.GetFullPath(file.Value, environment.CurrentDirectory));
+        var text = problems.TryRead(at, $"cannot read {file.Value}", () => TextFile.Read(path));
+        return new Setting(text?.Trim() ?? "", at);
     }
 
     void PassOver(string[] names, string reason)

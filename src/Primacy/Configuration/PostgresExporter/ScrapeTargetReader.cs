@@ -51,14 +51,11 @@ internal sealed class ScrapeTargetReader(ProcessEnvironment environment)
                 ? target
                 : Scheme + target;
         var parameters = ConnectionLayer.FromString(new Setting(text, at), problems);
-        if (
-            LibpqKeywords.All.FirstOrDefault(one => parameters[one.Name] is { } && !Allowed.Contains(one.Name)) is
-            { } keyword
-        )
+        var forbidden = LibpqKeywords.All.Where(one => !Allowed.Contains(one.Name));
+        if (forbidden.FirstOrDefault(one => parameters[one.Name] is { }) is { } keyword)
             problems.Add(at, $"'{keyword.Name}' is not allowed in a target: set it in the 'options' of an auth module");
         // The default of postgres_exporter's driver.
-        var defaults = new ConnectionLayer();
-        defaults.Set("sslmode", new Setting("require", at));
+        var defaults = ConnectionLayer.Of("sslmode", "require", at);
         var layers = new ConnectionLayers([.. Layers(module), parameters, defaults], _environment, problems);
         var servers = problems.Any ? [] : ServerAddressReader.Read(layers, problems);
         if (layers.FindExplicit("host") is null || servers.Any(one => one.Host is ['/' or '@', ..]))

@@ -35,28 +35,18 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
     List<AuthModule> ReadFile(YamlNode.Text name)
     {
         var path = Path.GetFullPath(name.Value, directory);
-        try
-        {
-            using var text = new StreamReader(path);
-            if (
-                YamlReader.Read(name.Value, text, problems) is not { } root
-                || MappingReader.Open(root, "a file of auth_modules", directory, problems) is not { } reader
-            )
-                return [];
-            var modules = reader.Take("auth_modules");
-            reader.ReportUnknownKeys();
-            return MappingReader.IsEmpty(modules)
-                ? []
-                : ReadModules(modules, "'auth_modules'", Path.GetDirectoryName(path)!);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            problems.Add(
-                name.At,
-                $"cannot read the auth_modules file {name.Value}: {FilePermissions.DescribeError(e)}"
-            );
+        var error = $"cannot read the auth_modules file {name.Value}";
+        if (
+            problems.TryRead(name.At, error, () => File.ReadAllText(path)) is not { } text
+            || YamlReader.Read(name.Value, new StringReader(text), problems) is not { } root
+            || MappingReader.Open(root, "a file of auth_modules", directory, problems) is not { } reader
+        )
             return [];
-        }
+        var modules = reader.Take("auth_modules");
+        reader.ReportUnknownKeys();
+        return MappingReader.IsEmpty(modules)
+            ? []
+            : ReadModules(modules, "'auth_modules'", Path.GetDirectoryName(path)!);
     }
 
     List<AuthModule> ReadModules(YamlNode item, string name, string baseDirectory)
@@ -74,15 +64,9 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
             else if (ReadModule(key, value, baseDirectory) is { } module)
                 modules.Add(module);
         }
-        var file = Path.GetFileName(item.At.Source);
+        var path = Path.Combine(baseDirectory, Path.GetFileName(item.At.Source));
         if (modules.Count > 0)
-            FilePermissions.WarnIfWorldReadable(
-                item.At.Source,
-                Path.Combine(baseDirectory, file),
-                "a password",
-                "",
-                problems
-            );
+            FilePermissions.WarnIfWorldReadable(item.At.Source, path, "a password", problems);
         return modules;
     }
 

@@ -5,16 +5,16 @@ using Primacy.Repair;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>The settings that a cluster inherits from <c>defaults:</c> and can override.</summary>
-internal sealed record ClusterDefaults(ConnectionLayer Connection, ClusterTimings Timings, RepairSettings Repair)
+/// <param name="Template">The timings and the settings for repairs, as a cluster without a name or members.</param>
+internal sealed record ClusterDefaults(ConnectionLayer Connection, ClusterOptions Template)
 {
-    public static ClusterDefaults None => new(new ConnectionLayer(), new ClusterTimings(), RepairSettings.None);
+    public static ClusterDefaults None => new(new ConnectionLayer(), new() { Name = "", Instances = [] });
 
     /// <summary>Reads the keys of a mapping. The connection is only its own layer, above the inherited one.</summary>
     public static ClusterDefaults Read(MappingReader reader, ClusterDefaults inherited) =>
         new(
             ConnectionKeysReader.Read(reader),
-            ClusterTimings.Read(reader).WithDefaults(inherited.Timings),
-            RepairSettings.Read(reader, inherited.Repair)
+            RepairSettings.Read(reader, ClusterTimings.Read(reader, inherited.Template))
         );
 }
 
@@ -24,9 +24,9 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
     /// <summary>Adds the cluster to the list, unless it has no valid name.</summary>
     public void Read(MappingReader reader, ClusterList clusters)
     {
-        var name = ReadName(reader);
+        var name = reader.TakeName();
         var connection = ReadConnection(reader);
-        var (parts, timings, repair) = ClusterDefaults.Read(reader, defaults);
+        var (parts, template) = ClusterDefaults.Read(reader, defaults);
         if (reader.Take("host") is YamlNode.Sequence hosts)
             problems.Add(hosts.At, "'host' must not be a list: write 'host: db1,db2' or 'instances: [db1, db2]'");
         else if (reader.TakeText("host") is { } host)
@@ -36,38 +36,23 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         ConnectionLayer[] sources = [parts, connection.AddService(environment, problems), defaults.Connection];
         var layers = new ConnectionLayers(sources, environment, problems);
         var servers = ReadServers(reader, layers);
-        var policy = timings.ToPolicy();
-        var analysis = policy.Analysis with
+        var analysis = template.Policy.Analysis with
         {
             OtherStandbys = [.. reader.TakeTexts("otherStandbys").Select(other => other.Value)],
             IsStandbyCluster = reader.TakeFlag("standbyCluster") ?? false,
         };
-        var cluster = new ClusterOptions
+        var cluster = template with
         {
             Name = name?.Value ?? "",
             Managers = new ManagersReader(sources, environment, problems).Read(reader),
             Instances = ClusterMembers.Make(servers, ConnectionReader.Read(layers, problems), problems),
             Labels = [.. reader.TakePairs("labels").Select(label => new ClusterLabel(label.Name, label.Value))],
-            Interval = timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
-            Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
-            Policy = policy with { Analysis = analysis },
-            Repair = repair.Mode,
-            RepairLogin = repair.Login,
-            RepairOptions = repair.Options,
+            Policy = template.Policy with { Analysis = analysis },
         };
         if (cluster is { Repair: RepairMode.Rejoin, RepairOptions.RejoinCommand.Count: 0, Managers.Patroni: null })
             problems.Warn(reader.At, "the mode 'rejoin' cannot rejoin a server: set 'rejoinCommand' under 'repair'");
         if (name is not null)
             clusters.Add(cluster, name.At);
-    }
-
-    Setting? ReadName(MappingReader reader)
-    {
-        var name = reader.TakeRequired("name");
-        if (name is null || ClusterNames.FindError(name.Value) is not { } error)
-            return name;
-        problems.Add(name.At, error);
-        return null;
     }
 
     ConnectionLayer ReadConnection(MappingReader reader) =>

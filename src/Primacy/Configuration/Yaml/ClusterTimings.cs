@@ -1,68 +1,44 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Monitoring;
 
 namespace Primacy.Configuration.Yaml;
 
-/// <summary>The timings of a cluster or of the defaults; null for those that are not set.</summary>
-internal sealed record ClusterTimings
+/// <summary>Reads the timings of a cluster or of the defaults.</summary>
+internal static class ClusterTimings
 {
     static readonly TimeSpan ProbeMin = TimeSpan.FromMilliseconds(50);
-
-    public static TimeSpan IntervalMax { get; } = TimeSpan.FromHours(1);
-
-    public static TimeSpan TimeoutMax { get; } = TimeSpan.FromMinutes(1);
-
+    static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
+    static readonly TimeSpan TimeoutMax = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan ToleranceMax = TimeSpan.FromHours(1);
     static readonly TimeSpan WaitMax = TimeSpan.FromDays(1);
 
-    public TimeSpan? Interval { get; init; }
-
-    public TimeSpan? Timeout { get; init; }
-
-    public TimeSpan? SwitchoverTolerance { get; init; }
-
-    public EquatableArray<VerdictDuration> Keeps { get; init; }
-
-    public EquatableArray<VerdictDuration> Waits { get; init; }
-
-    public static ClusterTimings Read(MappingReader reader) =>
-        new()
-        {
-            Interval = reader.TakeDuration("interval", ProbeMin, IntervalMax),
-            Timeout = reader.TakeDuration("timeout", ProbeMin, TimeoutMax),
-            SwitchoverTolerance = reader.TakeDuration("switchoverTolerance", TimeSpan.Zero, TimeSpan.FromHours(1)),
-            Keeps = ReadWaits(reader, "keepFiringFor"),
-            Waits = ReadWaits(reader, "for"),
-        };
-
-    public static TimeSpan? ReadInterval(string name, Setting? setting, Problems problems) =>
-        DurationSyntax.Read(name, setting, ProbeMin, IntervalMax, problems);
-
-    public static TimeSpan? ReadTimeout(string name, Setting? setting, Problems problems) =>
-        DurationSyntax.Read(name, setting, ProbeMin, TimeoutMax, problems);
-
-    /// <summary>Returns these timings, completed with the defaults.</summary>
-    public ClusterTimings WithDefaults(ClusterTimings other) =>
-        new()
-        {
-            Interval = Interval ?? other.Interval,
-            Timeout = Timeout ?? other.Timeout,
-            SwitchoverTolerance = SwitchoverTolerance ?? other.SwitchoverTolerance,
-            Keeps = WithDefaults(Keeps, other.Keeps),
-            Waits = WithDefaults(Waits, other.Waits),
-        };
-
-    public ClusterPolicy ToPolicy()
+    /// <summary>Returns the inherited options with the timings that a mapping sets.</summary>
+    public static ClusterOptions Read(MappingReader reader, ClusterOptions inherited)
     {
-        var policy = ClusterPolicy.Default;
-        return new ClusterPolicy
+        var (analysis, incidents) = (inherited.Policy.Analysis, inherited.Policy.Incidents);
+        var interval = reader.TakeDuration("interval", ProbeMin, IntervalMax);
+        var timeout = reader.TakeDuration("timeout", ProbeMin, TimeoutMax);
+        var tolerance = reader.TakeDuration("switchoverTolerance", TimeSpan.Zero, ToleranceMax);
+        var keeps = WithDefaults(ReadWaits(reader, "keepFiringFor"), incidents.KeepFiringForOverrides);
+        var waits = WithDefaults(ReadWaits(reader, "for"), incidents.ForOverrides);
+        return inherited with
         {
-            Analysis = policy.Analysis with
+            Interval = interval ?? inherited.Interval,
+            Timeout = timeout ?? inherited.Timeout,
+            Policy = inherited.Policy with
             {
-                SwitchoverTolerance = SwitchoverTolerance ?? policy.Analysis.SwitchoverTolerance,
+                Analysis = analysis with { SwitchoverTolerance = tolerance ?? analysis.SwitchoverTolerance },
+                Incidents = incidents with { KeepFiringForOverrides = keeps, ForOverrides = waits },
             },
-            Incidents = policy.Incidents with { KeepFiringForOverrides = Keeps, ForOverrides = Waits },
         };
     }
+
+    public static TimeSpan? ReadInterval(Setting? option, Problems problems) =>
+        DurationSyntax.Read("--interval", option, ProbeMin, IntervalMax, problems);
+
+    public static TimeSpan? ReadTimeout(Setting? option, Problems problems) =>
+        DurationSyntax.Read("--timeout", option, ProbeMin, TimeoutMax, problems);
 
     static EquatableArray<VerdictDuration> WithDefaults(
         EquatableArray<VerdictDuration> own,

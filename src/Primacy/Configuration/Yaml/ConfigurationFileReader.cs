@@ -1,13 +1,7 @@
-using Primacy.Kubernetes;
-using Primacy.Kubernetes.Leadership;
-using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
-using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
-using Primacy.Repair;
 using Primacy.Repair.Branches;
-using Primacy.Web.Security;
 
 namespace Primacy.Configuration.Yaml;
 
@@ -33,12 +27,13 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
             : ClusterDefaults.None;
         var clusters = ReadClusters(reader, new ClusterReader(defaults, environment, problems));
         var discovery = new KubernetesReader(defaults, environment, problems).Read(reader);
-        var file = new ConfigurationFile
+        var listen = reader.TakeText("listen") is { } address ? ListenAddress.Read("listen", address, problems) : null;
+        var options = new WatchOptions
         {
-            Listen = reader.TakeText("listen") is { } listen ? ListenAddress.Read("listen", listen, problems) : null,
+            Listen = listen is null ? WatchOptions.ListenDefault : listen.EndPoint,
             Web = reader.TakeText("webConfigFile") is { } web ? WebFileLoader.Read(web, _directory, problems) : null,
-            State = reader.TakePath("state"),
-            Splits = reader.TakeMapping("splits") is { } splits ? ReadSplits(splits) : null,
+            StateDirectory = reader.TakePath("state") ?? DefaultStateDirectory.Of(environment),
+            Splits = reader.TakeMapping("splits") is { } splits ? ReadSplits(splits) : new(),
             Webhooks = ReadWebhooks(reader),
             Notifications = NotificationsReader.Read(reader),
             Exporter = new ExporterReader(_directory, problems).Read(reader.Take("exporter")),
@@ -47,15 +42,15 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
             Clusters = clusters,
             Kubernetes = discovery?.Kubernetes,
             Discovered = discovery?.Defaults,
-            Access = WebReader.Read(reader),
             Maintenance = MaintenanceReader.Read(
                 reader,
                 [.. clusters.Select(one => one.Name)],
                 isDiscoveryOn: discovery is not null
             ),
         };
+        var access = WebReader.Read(reader);
         reader.ReportUnknownKeys();
-        return file;
+        return new(options, access);
     }
 
     SplitOptions ReadSplits(MappingReader reader)
@@ -95,41 +90,5 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
     }
 }
 
-/// <summary>The content of a configuration file; null for keys that are not set.</summary>
-internal sealed record ConfigurationFile
-{
-    public ListenAddress? Listen { get; init; }
-
-    public WebConfigSource? Web { get; init; }
-
-    public WebAccessSection? Access { get; init; }
-
-    public EquatableArray<RecurringMaintenance> Maintenance { get; init; }
-
-    public string? State { get; init; }
-
-    public SplitOptions? Splits { get; init; }
-
-    public required IReadOnlyList<WebhookOptions> Webhooks { get; init; }
-
-    public required NotificationOptions Notifications { get; init; }
-
-    public ExporterOptions? Exporter { get; init; }
-
-    public KubernetesOptions? Kubernetes { get; init; }
-
-    /// <summary>True if repairs are disabled for all clusters.</summary>
-    public bool IsRepairOff { get; init; }
-
-    /// <summary>True if repairs of any cluster can be approved.</summary>
-    public bool ProposesRepairs =>
-        Discovered is { Repair: >= RepairMode.Propose }
-        || Clusters.Any(cluster => cluster.Repair >= RepairMode.Propose);
-
-    public LeadershipOptions? Leadership { get; init; }
-
-    /// <summary>The settings of discovered clusters.</summary>
-    public DiscoveredClusterDefaults? Discovered { get; init; }
-
-    public required IReadOnlyList<ClusterOptions> Clusters { get; init; }
-}
+/// <summary>The content of a configuration file. Its access options are separate until their tokens are read.</summary>
+internal sealed record ConfigurationFile(WatchOptions Options, WebAccessSection? Access);

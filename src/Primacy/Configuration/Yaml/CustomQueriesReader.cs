@@ -9,6 +9,9 @@ namespace Primacy.Configuration.Yaml;
 /// </summary>
 internal sealed class CustomQueriesReader(Problems problems)
 {
+    static readonly Dictionary<string, ColumnUsage> Usages = Enum.GetValues<ColumnUsage>()
+        .ToDictionary(usage => usage.ToString().ToUpperInvariant());
+
     /// <summary>Returns the queries of a file or a block, in order.</summary>
     public List<CustomQuery> Read(YamlNode root)
     {
@@ -60,26 +63,17 @@ internal sealed class CustomQueriesReader(Problems problems)
     EquatableArray<CustomColumn> ReadColumns(YamlNode? item)
     {
         var columns = new Dictionary<string, CustomColumn>();
-        switch (item)
+        if (item is not YamlNode.Sequence && !MappingReader.IsEmpty(item))
+            problems.Add(item.At, $"'metrics' must be a list (lines that start with '- '), got {item.Kind}");
+        foreach (var entry in (item as YamlNode.Sequence)?.Items ?? [])
         {
-            case null or YamlNode.Text { Value: "" }:
-                break;
-            case YamlNode.Sequence list:
-                foreach (var entry in list.Items)
-                {
-                    if (Child(entry, "usage") is YamlNode.Text { Value.Length: > 0 } usage)
-                    {
-                        problems.Add(usage.At, "'usage' belongs under the name of its column: indent it further");
-                        continue;
-                    }
-                    var entries = MappingReader.OpenLenient(entry, "an entry of 'metrics'", problems).Entries;
-                    foreach (var (name, column) in entries)
-                        columns[name.Value] = ReadColumn(name, column);
-                }
-                break;
-            default:
-                problems.Add(item.At, $"'metrics' must be a list (lines that start with '- '), got {item.Kind}");
-                break;
+            if (Child(entry, "usage") is YamlNode.Text { Value.Length: > 0 } usage)
+            {
+                problems.Add(usage.At, "'usage' belongs under the name of its column: indent it further");
+                continue;
+            }
+            foreach (var (name, column) in MappingReader.OpenLenient(entry, "an entry of 'metrics'", problems).Entries)
+                columns[name.Value] = ReadColumn(name, column);
         }
         return [.. columns.Values];
     }
@@ -101,18 +95,7 @@ internal sealed class CustomQueriesReader(Problems problems)
 
     ColumnUsage ReadUsage(YamlNode.Text column, Setting? usage)
     {
-        var read = usage?.Value switch
-        {
-            "DISCARD" => ColumnUsage.Discard,
-            "LABEL" => ColumnUsage.Label,
-            "COUNTER" => ColumnUsage.Counter,
-            "GAUGE" => ColumnUsage.Gauge,
-            "HISTOGRAM" => ColumnUsage.Histogram,
-            "MAPPEDMETRIC" => ColumnUsage.MappedMetric,
-            "DURATION" => ColumnUsage.Duration,
-            _ => (ColumnUsage?)null,
-        };
-        if (read is { } known)
+        if (usage is not null && Usages.TryGetValue(usage.Value, out var known))
             return known;
         const string Known = "LABEL, GAUGE, COUNTER, HISTOGRAM, MAPPEDMETRIC, DURATION or DISCARD";
         problems.Warn(

@@ -2,7 +2,6 @@ using Primacy.Configuration.Libpq;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Kubernetes.Presets;
-using Primacy.Monitoring;
 using Primacy.Postgres;
 
 namespace Primacy.Configuration.Yaml;
@@ -17,7 +16,7 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
     {
         if (file.TakeFeature("kubernetes") is not { } reader)
             return null;
-        var (parts, timings, repair) = ClusterDefaults.Read(reader, defaults);
+        var (parts, template) = ClusterDefaults.Read(reader, defaults);
         var options = new KubernetesOptions
         {
             Kubeconfig = reader.TakePath("kubeconfig"),
@@ -35,16 +34,11 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
         var discovered = new DiscoveredClusterDefaults
         {
             Connection = ConnectionReader.Read(layers, problems),
-            Interval = timings.Interval ?? TimeSpan.FromMilliseconds(ClusterOptions.IntervalMillisecondsDefault),
-            Timeout = timings.Timeout ?? TimeSpan.FromMilliseconds(ClusterOptions.TimeoutMillisecondsDefault),
-            Policy = timings.ToPolicy(),
+            Template = template,
             QueriesPatroni = reader.TakeFlag("patroniApi") ?? true,
             QueriesRepmgr = reader.TakeFlag("repmgr"),
             QueriesPgpool = reader.TakeFlag("pgpool"),
             TrustedNamespaces = options.Namespaces,
-            Repair = repair.Mode,
-            RepairLogin = repair.Login,
-            RepairOptions = repair.Options,
         };
         WarnAboutPassword(reader.At, options, discovered.Connection);
         return (options, discovered);
@@ -126,14 +120,11 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
             return null;
         }
         var reader = kubernetes.TakeMapping("secret")!;
-        var (name, user, password) = (
-            reader.TakeText("name"),
-            reader.TakeText("userKey"),
-            reader.TakeText("passwordKey")
-        );
+        var (name, user) = (reader.TakeText("name")?.Value, reader.TakeText("userKey")?.Value);
+        var password = reader.TakeText("passwordKey")?.Value ?? "password";
         if (!reader.Has("name"))
             problems.Add(reader.At, "'name' of the Secret is required, such as {cluster}-primacy");
-        return new SecretOptions(new SecretReference(name?.Value ?? "", user?.Value, [password?.Value ?? "password"]));
+        return new SecretOptions(new SecretReference(name ?? "", user, [password]));
     }
 
     static bool IsPreset(string name) => BuiltInPresets.All.Any(preset => preset.Name == name);

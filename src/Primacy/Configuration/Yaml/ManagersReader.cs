@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Configuration.Libpq;
 using Primacy.Evidence;
+using Primacy.Notifications.Http;
 using Primacy.Postgres;
 
 namespace Primacy.Configuration.Yaml;
@@ -101,8 +102,7 @@ internal sealed class ManagersReader(
     {
         if (managers.TakeList("pgpool") is not { } list)
             return [];
-        var port = new ConnectionLayer();
-        port.Set("port", new Setting(PgpoolPortDefault, list.At));
+        var port = ConnectionLayer.Of("port", PgpoolPortDefault, list.At);
         ConnectionLayer[] inherited = [.. layers.Select(layer => layer.Without(AddressKeywords)), port];
         var texts = managers.ToTexts(list, "a pgpool");
         return
@@ -123,13 +123,9 @@ internal sealed class ManagersReader(
             problems.Add(reader.At, "'monitor' is required: a connection string such as 'host=monitor'");
             return null;
         }
-        var database = new ConnectionLayer();
-        database.Set("dbname", new Setting(PgAutoFailoverOptions.DatabaseDefault, monitor.At));
-        ConnectionLayer[] inherited =
-        [
-            .. layers.Select(layer => layer.Without([.. AddressKeywords, "dbname"])),
-            database,
-        ];
+        var database = ConnectionLayer.Of("dbname", PgAutoFailoverOptions.DatabaseDefault, monitor.At);
+        var members = layers.Select(layer => layer.Without([.. AddressKeywords, "dbname"]));
+        ConnectionLayer[] inherited = [.. members, database];
         ConnectionSettings[] servers = [.. ReadConnections(reader, monitor, inherited, "the monitor", "host=monitor")];
         if (servers.Length > 1)
             problems.Add(monitor.At, "pg_auto_failover has one monitor: give one host");
@@ -154,16 +150,7 @@ internal sealed class ManagersReader(
             return [];
         }
         var settings = ConnectionReader.Read(all, problems);
-        return ServerAddressReader
-            .Read(all, problems)
-            .Select(server =>
-                settings with
-                {
-                    Host = server.Address ?? server.Host,
-                    HostName = server.HostName,
-                    Port = server.Port,
-                }
-            );
+        return ServerAddressReader.Read(all, problems).Select(server => server.ApplyTo(settings));
     }
 }
 
@@ -172,29 +159,16 @@ internal static class PatroniUrlReader
 {
     public static void Add(List<Uri> urls, Setting setting, Problems problems)
     {
-        if (FindError(setting.Value, out var url) is { } error)
-            problems.Add(setting.At, error);
-        else if (urls.Contains(url!))
+        if (HttpUrl.Parse(setting.Value) is not { } url)
+            problems.Add(setting.At, "the URL of Patroni's REST API must have the form http://db1:8008");
+        // URLs appear in messages and in the web UI, so they must not contain a secret.
+        else if (url.UserInfo.Length > 0)
+            problems.Add(setting.At, "the URL must not contain credentials: use 'username' and 'passwordFile'");
+        else if (url.PathAndQuery is not "/" || url.Fragment.Length > 0)
+            problems.Add(setting.At, "the URL must not have a path: use the form http://db1:8008");
+        else if (urls.Contains(url))
             problems.Add(setting.At, "duplicate URL of Patroni");
         else
-            urls.Add(url!);
-    }
-
-    /// <summary>
-    /// Returns the error of a URL. URLs appear in messages and in the web UI, so they must not contain a secret.
-    /// </summary>
-    static string? FindError(string text, out Uri? url)
-    {
-        if (
-            !Uri.TryCreate(text, UriKind.Absolute, out url)
-            || (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
-            || url.Host.Length == 0
-        )
-            return "the URL of Patroni's REST API must have the form http://db1:8008";
-        if (url.UserInfo.Length > 0)
-            return "the URL must not contain credentials: use 'username' and 'passwordFile'";
-        return url.PathAndQuery is "/" && url.Fragment.Length == 0
-            ? null
-            : "the URL must not have a path: use the form http://db1:8008";
+            urls.Add(url);
     }
 }

@@ -85,6 +85,16 @@ internal sealed class MappingReader
 
     public Setting? TakeRequired(string key, string? hint = null) => Require(key, hint).TakeText(key);
 
+    /// <summary>Returns the required key <c>name</c>, which has the syntax of the names of clusters.</summary>
+    public Setting? TakeName()
+    {
+        var name = TakeRequired("name");
+        if (name is null || ClusterNames.FindError(name.Value) is not { } error)
+            return name;
+        Problems.Add(name.At, error);
+        return null;
+    }
+
     /// <summary>Returns a single value; an empty one counts as missing.</summary>
     public Setting? TakeOptional(string key) => IsEmpty(Take(key)) ? null : TakeText(key);
 

@@ -19,7 +19,7 @@ internal sealed class ReceiverReader(Problems problems)
     /// </summary>
     public (Setting Name, Receiver? Receiver)? Read(MappingReader entry)
     {
-        var name = ReadName(entry);
+        var name = entry.TakeName();
         var sendsResolved = entry.TakeFlag("sendResolved") ?? true;
         var (templates, grouping, options) = (ReadTemplates(entry), ReadGrouping(entry), ReadOptions(entry));
         if (name is null)
@@ -100,18 +100,6 @@ internal sealed class ReceiverReader(Problems problems)
                 entry.Take(given[1].Key)!.At,
                 $"a receiver must have only one of {keys}: define another receiver"
             );
-        return null;
-    }
-
-    Setting? ReadName(MappingReader entry)
-    {
-        var name = entry.TakeRequired("name");
-        if (name is null || ClusterNames.FindError(name.Value) is null)
-            return name;
-        problems.Add(
-            name.At,
-            $"invalid name '{name.Value}': use up to 63 of a-z, 0-9, '.', '_' and '-', starting with a letter or digit"
-        );
         return null;
     }
 }

@@ -5,28 +5,25 @@ using Primacy.Wal;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>
-/// The value of <c>repair</c> in a cluster or the defaults: the mode, or a mapping with mode, role and options.
+/// Reads <c>repair</c> in a cluster or the defaults: the mode, or a mapping with mode, role and options.
 /// </summary>
-/// <param name="Login">The role that stops servers by SQL; null when it is not set.</param>
-/// <param name="Options">The commands and limits.</param>
-internal sealed record RepairSettings(RepairMode Mode, RepairLogin? Login, RepairOptions Options)
+internal static class RepairSettings
 {
-    public static RepairSettings None { get; } = new(RepairMode.Observe, null, RepairOptions.Default);
-
     /// <summary>Reads the settings of a cluster, of discovered clusters or of the defaults.</summary>
-    public static RepairSettings Read(MappingReader reader, RepairSettings defaults)
+    public static ClusterOptions Read(MappingReader reader, ClusterOptions defaults)
     {
         if (reader.Take("repair") is not YamlNode.Mapping)
-            return defaults with { Mode = ReadMode(reader, "repair") ?? defaults.Mode };
+            return defaults with { Repair = ReadMode(reader, "repair") ?? defaults.Repair };
         var keys = reader.TakeMapping("repair")!;
         var (user, file) = (keys.TakeText("user"), keys.TakeText("passwordFile"));
         if (file is { } && !keys.Has("user"))
             keys.Problems.Add(file.At, "'passwordFile' requires 'user', the role that stops servers");
-        return new RepairSettings(
-            ReadMode(keys, "mode") ?? defaults.Mode,
-            user is null ? defaults.Login : new RepairLogin(user.Value, keys.ToPath(file)),
-            ReadOptions(keys, defaults.Options)
-        );
+        return defaults with
+        {
+            Repair = ReadMode(keys, "mode") ?? defaults.Repair,
+            RepairLogin = user is null ? defaults.RepairLogin : new RepairLogin(user.Value, keys.ToPath(file)),
+            RepairOptions = ReadOptions(keys, defaults.RepairOptions),
+        };
     }
 
     /// <summary>Reads the global switch, which overrides the modes of all clusters.</summary>

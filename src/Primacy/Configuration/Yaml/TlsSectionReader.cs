@@ -95,21 +95,18 @@ internal sealed class TlsSectionReader(MappingReader reader, Problems problems)
 
     ClientCertificateMode ReadClients(bool hasAuthorities)
     {
-        var setting = reader.TakeOptional("client_auth_type");
-        var clients = setting?.Value switch
+        var (setting, modes) = (reader.TakeOptional("client_auth_type"), Enum.GetNames<ClientCertificateMode>());
+        ClientCertificateMode? clients = setting?.Value switch
         {
             null => ClientCertificateMode.NoClientCert,
             // The former name of RequireAnyClientCert.
             "RequireClientCert" => ClientCertificateMode.RequireAnyClientCert,
-            var name => Enum.GetValues<ClientCertificateMode>()
-                .Cast<ClientCertificateMode?>()
-                .FirstOrDefault(one => one.ToString() == name),
+            var name => modes.Contains(name) ? Enum.Parse<ClientCertificateMode>(name) : null,
         };
         if (clients is null)
             problems.Add(
                 setting!.At,
-                $"'client_auth_type' must be one of {string.Join(", ", Enum.GetNames<ClientCertificateMode>())}, "
-                    + $"got '{setting.Value}'"
+                $"'client_auth_type' must be one of {string.Join(", ", modes)}, got '{setting.Value}'"
             );
         else if (hasAuthorities && clients is ClientCertificateMode.NoClientCert)
             problems.Add(

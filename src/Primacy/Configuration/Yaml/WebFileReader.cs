@@ -33,10 +33,7 @@ internal sealed partial class WebFileReader(string path, string directory, Probl
         if (YamlReader.Read(path, text, problems) is not { } root)
         {
             if (problems.Errors.Count == before)
-                problems.Add(
-                    new SourceLocation(path, 1, 1),
-                    "the file is empty: to serve without TLS and passwords, write {}"
-                );
+                problems.Add(new(path, 1, 1), "the file is empty: to serve without TLS and passwords, write {}");
             return new WebOptions();
         }
         if (MappingReader.Open(root, "a web configuration file", directory, problems) is not { } reader)
@@ -126,22 +123,16 @@ internal static class WebFileLoader
     public static WebConfigSource? Read(Setting name, string directory, Problems problems)
     {
         var path = Path.GetFullPath(name.Value, directory);
-        try
+        return problems.TryRead(name.At, $"cannot read the web configuration file {name.Value}", Load);
+
+        WebConfigSource? Load()
         {
             var content = File.ReadAllBytes(path);
             if (Parse(name.Value, path, content, problems) is not { } options)
                 return null;
             if (options.Tls is { Key.File: null })
-                FilePermissions.WarnIfWorldReadable(name.Value, path, "a private key", ", or use key_file", problems);
+                FilePermissions.WarnIfWorldReadable(name.Value, path, "a private key", problems, "key_file");
             return new WebConfigSource(path, content, options, changed => Reparse(path, changed));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            problems.Add(
-                name.At,
-                $"cannot read the web configuration file {name.Value}: {FilePermissions.DescribeError(e)}"
-            );
-            return null;
         }
     }
 

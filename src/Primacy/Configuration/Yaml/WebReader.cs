@@ -33,11 +33,8 @@ internal static class WebReader
         var tokens = new List<AccessTokenSource>();
         foreach (var reader in web.TakeMappings("tokens", "a token"))
         {
-            var (name, file, variable) = (
-                reader.TakeText("name"),
-                reader.TakePath("file"),
-                reader.TakeText("variable")
-            );
+            var name = reader.TakeText("name");
+            var (file, variable) = (reader.TakePath("file"), reader.TakeText("variable"));
             // "act" is the older name of "approve".
             var may = reader.TakeChoice(
                 "may",
@@ -86,17 +83,12 @@ internal static class WebReader
 internal static class AccessTokenReader
 {
     /// <summary>Returns the access options of the file with the tokens that it refers to.</summary>
-    public static AccessOptions Complete(WebAccessSection? web, ProcessEnvironment environment, Problems problems) =>
-        web is null ? AccessOptions.None : web.Options with { Tokens = Read(web.Tokens, environment, problems) };
-
-    static EquatableArray<AccessToken> Read(
-        IReadOnlyList<AccessTokenSource> sources,
-        ProcessEnvironment environment,
-        Problems problems
-    )
+    public static AccessOptions Complete(WebAccessSection? web, ProcessEnvironment environment, Problems problems)
     {
+        if (web is null)
+            return AccessOptions.None;
         var tokens = new List<AccessToken>();
-        foreach (var source in sources)
+        foreach (var source in web.Tokens)
         {
             if (Text(source, environment, problems) is not { } text)
                 continue;
@@ -111,7 +103,7 @@ internal static class AccessTokenReader
             else
                 tokens.Add(new AccessToken(source.Name, AccessToken.DigestOf(text), source.Permission));
         }
-        return [.. tokens];
+        return web.Options with { Tokens = [.. tokens] };
     }
 
     static string? Text(AccessTokenSource source, ProcessEnvironment environment, Problems problems)
@@ -126,37 +118,24 @@ internal static class AccessTokenReader
             );
             return null;
         }
-        try
-        {
-            WarnIfReadable(source, problems);
-            return TextFile.Read(source.File!).Trim();
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            problems.Add(
-                source.At,
-                $"cannot read the token of '{source.Name}' from {source.File}: {FilePermissions.DescribeError(fault)}"
-            );
-            return null;
-        }
+        var error = $"cannot read the token of '{source.Name}' from {source.File}";
+        return problems.TryRead(source.At, error, () => ReadFile(source, problems));
     }
 
-    static void WarnIfReadable(AccessTokenSource source, Problems problems)
+    static string ReadFile(AccessTokenSource source, Problems problems)
     {
         if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(source.File!).HasFlag(UnixFileMode.OtherRead))
             problems.Warn(
                 source.At,
                 $"the token of '{source.Name}' is readable by all users: run 'chmod 640 {source.File}'"
             );
+        return TextFile.Read(source.File!).Trim();
     }
 }
 
 /// <summary>The file or environment variable that contains an access token.</summary>
 /// <param name="Name">The owner of the token.</param>
 /// <param name="File">The file with the token; null when a variable contains it.</param>
-/// <param name="Variable">The environment variable.</param>
-/// <param name="Permission">The permission of the owner.</param>
-/// <param name="At">The position in the configuration.</param>
 internal sealed record AccessTokenSource(
     string Name,
     string? File,

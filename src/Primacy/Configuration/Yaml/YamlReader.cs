@@ -10,7 +10,7 @@ namespace Primacy.Configuration.Yaml;
 /// Parses a YAML file. YamlDotNet's own node model stops at the first duplicate key; this one keeps duplicates, so that
 /// all errors of a file are reported at once.
 /// </summary>
-internal sealed class YamlReader
+internal sealed class YamlReader(string source, string file, Problems problems, bool ignoresLaterDocuments)
 {
     const int DepthMax = 50;
 
@@ -20,8 +20,7 @@ internal sealed class YamlReader
     /// </summary>
     const int RepeatedMax = 100_000;
 
-    readonly string _source;
-    readonly Parser _parser;
+    readonly Parser _parser = new(new StringReader(file));
     readonly Dictionary<AnchorName, (YamlNode Node, int Size)> _anchors = [];
     int _depth;
 
@@ -29,12 +28,6 @@ internal sealed class YamlReader
     int _size;
 
     int _repeated;
-
-    YamlReader(string source, TextReader text)
-    {
-        _source = source;
-        _parser = new Parser(text);
-    }
 
     /// <summary>Returns the document; null when there is none or, with an error, when it is invalid.</summary>
     public static YamlNode? Read(string source, TextReader text, Problems problems, bool ignoresLaterDocuments = false)
@@ -46,12 +39,12 @@ internal sealed class YamlReader
             problems.Add(new SourceLocation(source, 1, 1), TextFile.HasZeroBytes);
             return null;
         }
-        var reader = new YamlReader(source, new StringReader(file));
+        var reader = new YamlReader(source, file, problems, ignoresLaterDocuments);
         try
         {
-            return reader.ReadDocument(problems, ignoresLaterDocuments);
+            return reader.ReadDocument();
         }
-        catch (YamlException e) when (ReadIndented(source, file, e, problems, ignoresLaterDocuments) is { } indented)
+        catch (YamlException e) when (reader.ReadIndented(file, e) is { } indented)
         {
             return indented;
         }
@@ -61,16 +54,13 @@ internal sealed class YamlReader
         }
         catch (YamlException e)
         {
-            problems.Add(reader.At(e.Start, isExact: false), $"invalid YAML: {LowerFirst(e.Message)}");
+            problems.Add(reader.At(e.Start), $"invalid YAML: {LowerFirst(e.Message)}");
         }
         // The scanner throws this for unclosed flow sequences.
         catch (InvalidOperationException)
         {
             var at = reader._parser.Current?.End ?? Mark.Empty;
-            problems.Add(
-                reader.At(at, isExact: false),
-                "invalid YAML: there may be an unclosed bracket or brace before this point"
-            );
+            problems.Add(reader.At(at), "invalid YAML: there may be an unclosed bracket or brace before this point");
         }
         return null;
     }
@@ -102,20 +92,14 @@ internal sealed class YamlReader
     /// Returns the document after indenting quoted lines; null when that does not help, and the first error is
     /// reported.
     /// </summary>
-    static YamlNode? ReadIndented(
-        string source,
-        string file,
-        YamlException fault,
-        Problems problems,
-        bool ignoresLaterDocuments
-    )
+    YamlNode? ReadIndented(string text, YamlException fault)
     {
-        while (QuotedTextIndentation.Indented(file, fault) is { } indented)
+        while (QuotedTextIndentation.Indented(text, fault) is { } indented)
         {
-            file = indented;
+            text = indented;
             try
             {
-                return new YamlReader(source, new StringReader(file)).ReadDocument(problems, ignoresLaterDocuments);
+                return new YamlReader(source, text, problems, ignoresLaterDocuments).ReadDocument();
             }
             catch (YamlException next)
             {
@@ -129,7 +113,7 @@ internal sealed class YamlReader
         return null;
     }
 
-    YamlNode? ReadDocument(Problems problems, bool ignoresLaterDocuments)
+    YamlNode? ReadDocument()
     {
         _parser.Consume<StreamStart>();
         YamlNode? root = null;
@@ -141,15 +125,9 @@ internal sealed class YamlReader
             if (document is YamlNode.Text { Value: "" })
                 continue;
             if (root is not null && ignoresLaterDocuments)
-                problems.Warn(
-                    At(start.Start, isExact: false),
-                    "ignored a further document: only the first one is used"
-                );
+                problems.Warn(At(start.Start), "ignored a further document: only the first one is used");
             else if (root is not null)
-                problems.Add(
-                    At(start.Start, isExact: false),
-                    "unexpected second document: the file must contain only one"
-                );
+                problems.Add(At(start.Start), "unexpected second document: the file must contain only one");
             root ??= document;
         }
         return root;
@@ -160,21 +138,17 @@ internal sealed class YamlReader
         if (_parser.TryConsume<AnchorAlias>(out var alias))
         {
             if (!_anchors.TryGetValue(alias.Value, out var anchored))
-                throw new YamlException(alias.Start, alias.End, $"undefined anchor '{alias.Value}'");
+                throw Fault(alias, $"undefined anchor '{alias.Value}'");
             _size += anchored.Size;
             _repeated += anchored.Size;
             return _repeated <= RepeatedMax
                 ? anchored.Node
-                : throw new YamlException(alias.Start, alias.End, $"aliases repeat more than {RepeatedMax} values");
+                : throw Fault(alias, $"aliases repeat more than {RepeatedMax} values");
         }
         var sizeBefore = _size++;
         // Real files have about five levels. The limit prevents a stack overflow.
         if (++_depth > DepthMax)
-            throw new YamlException(
-                _parser.Current!.Start,
-                _parser.Current.End,
-                $"more than {DepthMax} levels of nesting"
-            );
+            throw Fault(_parser.Current!, $"more than {DepthMax} levels of nesting");
         var (item, anchor) = ReadNode();
         _depth--;
         if (!anchor.IsEmpty)
@@ -189,14 +163,14 @@ internal sealed class YamlReader
             var items = new List<YamlNode>();
             while (!_parser.TryConsume<SequenceEnd>(out _))
                 items.Add(ReadItem());
-            return (new YamlNode.Sequence(items, At(sequence.Start, isExact: false)), sequence.Anchor);
+            return (new YamlNode.Sequence(items, At(sequence.Start)), sequence.Anchor);
         }
         if (_parser.TryConsume<MappingStart>(out var mapping))
         {
             var entries = new List<KeyValuePair<YamlNode.Text, YamlNode>>();
             while (!_parser.TryConsume<MappingEnd>(out _))
                 entries.Add(new(ReadKey(), ReadItem()));
-            return (new YamlNode.Mapping(entries, At(mapping.Start, isExact: false)), mapping.Anchor);
+            return (new YamlNode.Mapping(entries, At(mapping.Start)), mapping.Anchor);
         }
         var scalar = _parser.Consume<Scalar>();
         return (ToText(scalar), scalar.Anchor);
@@ -205,14 +179,14 @@ internal sealed class YamlReader
     YamlNode.Text ReadKey() =>
         _parser.TryConsume<Scalar>(out var key)
             ? ToText(key)
-            : throw new YamlException(_parser.Current!.Start, _parser.Current.End, "a key must be a single value");
+            : throw Fault(_parser.Current!, "a key must be a single value");
 
     /// <summary>Positions within a value are exact only on a single line without escapes.</summary>
     YamlNode.Text ToText(Scalar scalar)
     {
         // In comments, other encodings do no harm.
         if (TextFile.IndexOfUndecoded(scalar.Value) >= 0)
-            throw new YamlException(scalar.Start, scalar.End, $"this value {TextFile.NotUtf8}");
+            throw Fault(scalar, $"this value {TextFile.NotUtf8}");
         var quotes = scalar.Style is ScalarStyle.SingleQuoted or ScalarStyle.DoubleQuoted ? 2 : 0;
         var isExact =
             scalar.Start.Line == scalar.End.Line
@@ -225,7 +199,9 @@ internal sealed class YamlReader
         };
     }
 
-    SourceLocation At(Mark mark, bool isExact) => new(_source, (int)mark.Line, (int)mark.Column, isExact);
+    static YamlException Fault(ParsingEvent at, string message) => new(at.Start, at.End, message);
+
+    SourceLocation At(Mark mark, bool isExact = false) => new(source, (int)mark.Line, (int)mark.Column, isExact);
 
     /// <summary>Makes a sentence of the library fit after a colon.</summary>
     static string LowerFirst(string message) =>
