@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Cli;
+using Primacy.Files;
 using Primacy.Lab.Servers;
 using Primacy.Web.Api;
 
@@ -25,10 +26,7 @@ internal sealed class DemoService : IAsyncDisposable
         // The default port may be in use by a production service.
         Address = new Uri($"http://{LabInstance.Loopback}:{PortPicker.Pick(1, [])[0]}/");
         StateDirectory = Path.Combine(lab.Directory, "watcher");
-        Directory.CreateDirectory(
-            StateDirectory,
-            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
-        );
+        PrivateDirectory.Create(StateDirectory);
         File.WriteAllText(TokenFile, Token);
         File.SetUnixFileMode(TokenFile, UnixFileMode.UserRead);
         var file = Path.Combine(StateDirectory, "primacy.yaml");

@@ -21,39 +21,34 @@ internal static partial class LabCommand
         {
             Description = "Delete the pod of the primary, which then returns as a second primary.",
         };
-        var kubernetes = new CliCommand(
+        return new CliCommand(
             "kubernetes",
             "Run a Kubernetes cluster with Bitnami's postgresql-ha chart, until Ctrl-C.",
+            examples: null,
             KubernetesNeeds
         )
         {
-            isBroken,
+            Options = { isBroken },
+            Action = GuardedAction(call => RunKubernetesAsync(call, call.GetValue(isBroken))),
         };
-        SetGuardedAction(
-            kubernetes,
-            async (arguments, cancellation) =>
-            {
-                var progress = new ConsoleProgress(arguments.InvocationConfiguration.Error);
-                await using var lab = await KubernetesLab.StartAsync(
-                    new KubernetesLabOptions(),
-                    progress,
-                    cancellation
-                );
-                var (file, tokenFile) = lab.WriteConfiguration();
-                if (arguments.GetValue(isBroken))
-                {
-                    progress.Report("Deleting the pod of the primary");
-                    var former = await lab.BreakAsync(cancellation);
-                    progress.Report($"{former} has returned as a second primary");
-                }
-                foreach (var line in Instructions(lab, file, tokenFile))
-                    Print(arguments, line);
-                // Ctrl-C is the regular way to stop a running lab, not an error.
-                await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-        );
-        return kubernetes;
+    }
+
+    static async Task RunKubernetesAsync(CommandCall call, bool isBroken)
+    {
+        var progress = new ConsoleProgress(call.Error);
+        await using var lab = await KubernetesLab.StartAsync(new KubernetesLabOptions(), progress, call.Cancellation);
+        var (file, tokenFile) = lab.WriteConfiguration();
+        if (isBroken)
+        {
+            progress.Report("Deleting the pod of the primary");
+            var former = await lab.BreakAsync(call.Cancellation);
+            progress.Report($"{former} has returned as a second primary");
+        }
+        foreach (var line in Instructions(lab, file, tokenFile))
+            call.Output.WriteLine(line);
+        // Ctrl-C is the regular way to stop a running lab, not an error.
+        await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, call.Cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     static IEnumerable<string> Instructions(KubernetesLab lab, string file, string tokenFile) =>

@@ -16,7 +16,6 @@ namespace Primacy.Lab.Cli;
 /// <summary><c>primacy lab</c> runs real PostgreSQL servers on this machine and injects faults.</summary>
 internal static partial class LabCommand
 {
-    const int Interrupted = 130;
     const string ProxyCommandName = "proxy";
     const string ProxyNetwork = "proxy";
     const string NamespaceNetwork = "namespaces";
@@ -29,9 +28,7 @@ internal static partial class LabCommand
         Recursive = true,
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy lab split-brain                   demonstrate the repair of a split brain
         primacy lab up                            start a primary (1) and two standbys (2, 3)
         primacy lab promote 2                     promote 2 beside 1, which causes a split brain
@@ -40,8 +37,7 @@ internal static partial class LabCommand
         primacy lab up --name old --postgres 13   start another lab with PostgreSQL 13
         primacy lab down                          stop the lab and delete its data
         primacy lab kubernetes --break            cause a split brain in a Kubernetes cluster
-        """
-    );
+        """;
 
     static readonly HelpSection Servers = new(
         "Servers",
@@ -57,68 +53,54 @@ internal static partial class LabCommand
     public static Command Create() =>
         new CliCommand(LabProgram.CommandName, LabProgram.Description, Examples, Servers)
         {
-            Name,
-            SplitBrainCommand.Create(Name),
-            CreateUp(),
-            CreateStatus(),
-            CreatePromote(),
-            CreateRejoin(),
-            CreateKill(),
-            CreateStop(),
-            CreateStart(),
-            CreateFreeze(),
-            CreateThaw(),
-            CreatePartition(),
-            CreateCut(),
-            CreateHeal(),
-            CreateDown(),
-            CreateKubernetes(),
-            CreateProxy(),
+            Options = { Name },
+            Subcommands =
+            {
+                SplitBrainCommand.Create(Name),
+                CreateUp(),
+                CreateStatus(),
+                CreateFaults(),
+                CreateDown(),
+                CreateKubernetes(),
+                CreateProxy(),
+            },
         };
 
     /// <summary>Attaches to the lab given by <c>--name</c> before the action runs.</summary>
-    static void SetLabAction(Command command, Func<LabCluster, ParseResult, CancellationToken, Task> action) =>
-        SetGuardedAction(
-            command,
-            async (arguments, cancellationToken) =>
-            {
-                var name = arguments.GetRequiredValue(Name);
-                await using var lab = await LabCluster.AttachAsync(
-                    name,
-                    baseDirectory: null,
-                    TimeProvider.System,
-                    cancellationToken
-                );
-                await action(lab, arguments, cancellationToken);
-            }
-        );
+    static CommandAction LabAction(Func<LabCluster, CommandCall, Task> action) =>
+        GuardedAction(async call =>
+        {
+            var name = call.GetRequiredValue(Name);
+            await using var lab = await LabCluster.AttachAsync(
+                name,
+                baseDirectory: null,
+                TimeProvider.System,
+                call.Cancellation
+            );
+            await action(lab, call);
+        });
 
-    static void SetGuardedAction(Command command, Func<ParseResult, CancellationToken, Task> action) =>
-        command.SetAction(
-            async (arguments, cancellationToken) =>
+    static CommandAction GuardedAction(Func<CommandCall, Task> action) =>
+        new(async call =>
+        {
+            try
             {
-                try
-                {
-                    await action(arguments, cancellationToken);
-                    return ExitCodes.Success;
-                }
-                catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-                {
-                    return Interrupted;
-                }
-                catch (Exception failure) when (IsExpected(failure))
-                {
-                    await arguments.InvocationConfiguration.Error.WriteLineAsync($"primacy: {failure.Message}");
-                    return ExitCodes.Failed;
-                }
+                await action(call);
+                return ExitCodes.Success;
             }
-        );
+            catch (OperationCanceledException) when (call.Cancellation.IsCancellationRequested)
+            {
+                return ExitCodes.Interrupted;
+            }
+            catch (Exception failure) when (IsExpected(failure))
+            {
+                return call.Fail(failure.Message);
+            }
+        });
 
     /// <summary>Faults of the machine, the file system or a server. Anything else is a bug.</summary>
     static bool IsExpected(Exception failure) =>
         failure is LabException or NpgsqlException or IOException or UnauthorizedAccessException or Win32Exception;
-
-    static void Print(ParseResult arguments, string line) => arguments.InvocationConfiguration.Output.WriteLine(line);
 
     public static Option<int?> PostgresOption() =>
         new("--postgres")
@@ -147,48 +129,40 @@ internal static partial class LabCommand
             DefaultValueFactory = _ => ProxyNetwork,
         };
         network.AcceptOnlyFromAmong(ProxyNetwork, NamespaceNetwork);
-        var up = new Command("up", "Start a lab that runs until 'primacy lab down'.") { instances, postgres, network };
-        SetGuardedAction(
-            up,
-            async (arguments, cancellationToken) =>
+        return new Command("up", "Start a lab that runs until 'primacy lab down'.")
+        {
+            Options = { instances, postgres, network },
+            Action = GuardedAction(async call =>
             {
                 var options = new LabOptions
                 {
-                    Name = arguments.GetRequiredValue(Name),
-                    Instances = arguments.GetValue(instances),
-                    PostgresMajor = arguments.GetValue(postgres),
+                    Name = call.GetRequiredValue(Name),
+                    Instances = call.GetValue(instances),
+                    PostgresMajor = call.GetValue(postgres),
                     Network =
-                        arguments.GetValue(network) == NamespaceNetwork
-                            ? LabNetworkKind.Namespaces
-                            : LabNetworkKind.Proxy,
+                        call.GetValue(network) == NamespaceNetwork ? LabNetworkKind.Namespaces : LabNetworkKind.Proxy,
                     ProxyCommand = [.. LabProgram.CommandOf(LabProgram.Name), ProxyCommandName],
                 };
-                await using var lab = await LabCluster.StartAsync(
-                    options,
-                    new ConsoleProgress(arguments.InvocationConfiguration.Error),
-                    cancellationToken
-                );
-                await lab.CreateShopAsync(primary: 1, cancellationToken);
+                var progress = new ConsoleProgress(call.Error);
+                await using var lab = await LabCluster.StartAsync(options, progress, call.Cancellation);
+                await lab.CreateShopAsync(primary: 1, call.Cancellation);
                 lab.Keep();
-                await ShowAsync(lab, arguments, cancellationToken);
-            }
-        );
-        return up;
+                Show(call.Output, await lab.StatusAsync(call.Cancellation));
+            }),
+        };
     }
 
-    static Command CreateDown()
-    {
-        var down = new Command("down", "Stop a lab and delete its data.");
-        SetLabAction(
-            down,
-            async (lab, arguments, cancellationToken) =>
-            {
-                await lab.RemoveAsync(cancellationToken);
-                Print(arguments, $"The lab '{lab.Name}' is removed.");
-            }
-        );
-        return down;
-    }
+    static Command CreateDown() =>
+        new("down", "Stop a lab and delete its data.")
+        {
+            Action = LabAction(
+                async (lab, call) =>
+                {
+                    await lab.RemoveAsync(call.Cancellation);
+                    call.Output.WriteLine($"The lab '{lab.Name}' is removed.");
+                }
+            ),
+        };
 
     static Command CreateStatus()
     {
@@ -198,32 +172,25 @@ internal static partial class LabCommand
             DefaultValueFactory = _ => "text",
         };
         output.AcceptOnlyFromAmong("text", "json");
-        var status = new Command("status", "Show role, timeline, WAL position, port and state of each server.")
+        return new Command("status", "Show role, timeline, WAL position, port and state of each server.")
         {
-            output,
+            Options = { output },
+            Action = LabAction(
+                async (lab, call) =>
+                {
+                    var status = await lab.StatusAsync(call.Cancellation);
+                    if (call.GetValue(output) == "text")
+                        Show(call.Output, status);
+                    else
+                        call.Output.WriteLine(JsonSerializer.Serialize(status, LabJson.Default.LabStatus));
+                }
+            ),
         };
-        SetLabAction(
-            status,
-            async (lab, arguments, cancellationToken) =>
-            {
-                if (arguments.GetValue(output) == "text")
-                    await ShowAsync(lab, arguments, cancellationToken);
-                else
-                    Print(
-                        arguments,
-                        JsonSerializer.Serialize(await lab.StatusAsync(cancellationToken), LabJson.Default.LabStatus)
-                    );
-            }
-        );
-        return status;
     }
 
-    static async Task ShowAsync(LabCluster lab, ParseResult arguments, CancellationToken cancellationToken)
+    static void Show(TextWriter output, LabStatus status)
     {
-        var status = await lab.StatusAsync(cancellationToken);
-        var console = AnsiConsole.Create(
-            new AnsiConsoleSettings { Out = new AnsiConsoleOutput(arguments.InvocationConfiguration.Output) }
-        );
+        var console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(output) });
         var table = new Table().RoundedBorder();
         foreach (var column in (string[])["", "instance", "role", "timeline", "LSN", "port", "state"])
             table.AddColumn(column);
@@ -240,11 +207,10 @@ internal static partial class LabCommand
         console.MarkupLineInterpolated($"Lab [bold]{status.Name}[/], PostgreSQL {status.PostgresVersion}");
         console.Write(table);
         if (!status.IsProxyRunning)
-            Print(
-                arguments,
+            output.WriteLine(
                 "The proxy is not running, so the servers are unreachable. 'primacy lab heal 1' restarts it."
             );
-        Print(arguments, $"Monitor: PGPASSFILE={status.PasswordFile} primacy watch '{status.Conninfo}'");
+        output.WriteLine($"Monitor: PGPASSFILE={status.PasswordFile} primacy watch '{status.Conninfo}'");
     }
 
     static string RoleOf(InstanceStatus instance) =>
@@ -275,27 +241,26 @@ internal static partial class LabCommand
     static Command CreateProxy()
     {
         var directory = new Argument<string>("DIRECTORY") { Description = "The directory of the lab." };
-        var proxy = new Command(ProxyCommandName, "Run the proxy of a lab in this process.") { directory };
-        proxy.Hidden = true;
-        SetGuardedAction(
-            proxy,
-            async (arguments, cancellationToken) =>
+        return new Command(ProxyCommandName, "Run the proxy of a lab in this process.")
+        {
+            Hidden = true,
+            Arguments = { directory },
+            Action = GuardedAction(async call =>
             {
-                var lab = new LabDirectory(arguments.GetRequiredValue(directory));
+                var lab = new LabDirectory(call.GetRequiredValue(directory));
                 if (!lab.Exists)
                     throw new LabException($"'{lab.Path}' is not the directory of a lab.");
                 try
                 {
                     await using var server = await ProxyServer.StartAsync(lab, TimeProvider.System);
-                    await server.Completion.WaitAsync(cancellationToken);
+                    await server.Completion.WaitAsync(call.Cancellation);
                 }
                 catch (SocketException unusable)
                 {
                     throw new LabException($"The proxy cannot start: {unusable.Message}", unusable);
                 }
-            }
-        );
-        return proxy;
+            }),
+        };
     }
 }
 

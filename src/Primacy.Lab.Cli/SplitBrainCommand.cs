@@ -12,14 +12,11 @@ namespace Primacy.Lab.Cli;
 /// </summary>
 internal static class SplitBrainCommand
 {
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy lab split-brain                 run the demonstration, in under a minute
         primacy lab split-brain --keep          keep the servers and the web UI running afterwards
         primacy lab split-brain --postgres 13   use PostgreSQL 13
-        """
-    );
+        """;
 
     static readonly HelpSection Steps = new(
         "Steps",
@@ -38,62 +35,45 @@ internal static class SplitBrainCommand
         {
             Description = "Keep the servers and the service running until Ctrl-C.",
         };
-        var command = new CliCommand(
-            "split-brain",
-            "Demonstrate the detection and repair of a split brain.",
-            Examples,
-            Steps
-        )
+        return new CliCommand("split-brain", "Demonstrate the detection and repair of a split brain.", Examples, Steps)
         {
-            postgres,
-            keep,
+            Options = { postgres, keep },
+            Action = new CommandAction(call =>
+            {
+                var options = new LabOptions
+                {
+                    Name = call.Arguments.GetResult(name) is { Implicit: false }
+                        ? call.GetRequiredValue(name)
+                        : LabName(),
+                    PostgresMajor = call.GetValue(postgres),
+                };
+                return RunAsync(call, options, call.GetValue(keep));
+            }),
         };
-        command.SetAction(
-            (arguments, cancellation) =>
-                RunAsync(
-                    arguments,
-                    new LabOptions
-                    {
-                        Name = arguments.GetResult(name) is { Implicit: false }
-                            ? arguments.GetRequiredValue(name)
-                            : LabName(),
-                        PostgresMajor = arguments.GetValue(postgres),
-                    },
-                    arguments.GetValue(keep),
-                    cancellation
-                )
-        );
-        return command;
     }
 
     /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
     static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
 
-    static async Task<int> RunAsync(
-        ParseResult arguments,
-        LabOptions options,
-        bool isKept,
-        CancellationToken cancellation
-    )
+    static async Task<int> RunAsync(CommandCall call, LabOptions options, bool isKept)
     {
-        var output = new DemoOutput(arguments.InvocationConfiguration.Output, TimeProvider.System);
+        var output = new DemoOutput(call.Output, TimeProvider.System);
         try
         {
-            await using var demo = await SplitBrainDemo.StartAsync(output, options, cancellation);
-            await demo.RunAsync(cancellation);
+            await using var demo = await SplitBrainDemo.StartAsync(output, options, call.Cancellation);
+            await demo.RunAsync();
             if (isKept)
-                await demo.KeepRunningAsync(cancellation);
-            return 0;
+                await demo.KeepRunningAsync();
+            return ExitCodes.Success;
         }
-        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        catch (OperationCanceledException) when (call.Cancellation.IsCancellationRequested)
         {
             // Ctrl-C is a regular way to end the demonstration. Its servers are already removed.
-            return isKept ? 0 : 130;
+            return isKept ? ExitCodes.Success : ExitCodes.Interrupted;
         }
         catch (Exception fault) when (fault is LabException or IOException or TimeoutException)
         {
-            await arguments.InvocationConfiguration.Error.WriteLineAsync($"primacy: {fault.Message}");
-            return ExitCodes.Failed;
+            return call.Fail(fault.Message);
         }
     }
 }
@@ -101,7 +81,12 @@ internal static class SplitBrainCommand
 /// <summary>
 /// The split brain demonstration. All facts in its output are read from the API of the service.
 /// </summary>
-internal sealed class SplitBrainDemo : IAsyncDisposable
+internal sealed class SplitBrainDemo(
+    DemoOutput output,
+    LabCluster lab,
+    DemoService service,
+    CancellationToken cancellation
+) : IAsyncDisposable
 {
     const int Primary = 1;
     const int Promoted = 2;
@@ -113,13 +98,7 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     /// <summary>Time for which the new primary is the only one, so that the failover is complete.</summary>
     static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(1);
 
-    readonly DemoOutput _output;
-    readonly LabCluster _lab;
-    readonly DemoService _service;
     readonly List<LabClients> _clients = [];
-
-    SplitBrainDemo(DemoOutput output, LabCluster lab, DemoService service) =>
-        (_output, _lab, _service) = (output, lab, service);
 
     /// <summary>The reason why the plan cannot rejoin a server here; null if it can.</summary>
     string? RejoinObstacle { get; init; }
@@ -131,14 +110,14 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     )
     {
         output.WriteEvent("start", "blue", "Starting three PostgreSQL servers: a primary and two standbys.");
-        var lab = await LabCluster.StartAsync(options, new DemoProgress(output), cancellation);
+        var lab = await LabCluster.StartAsync(options, output, cancellation);
         try
         {
             var program = DemoService.Executable;
             var obstacle = await LabRejoinCommand.FindObstacleAsync(lab, program, cancellation);
             var service = new DemoService(lab, obstacle is null ? LabRejoinCommand.Create(lab, program) : []);
             output.WriteDetail($"PostgreSQL {lab.PostgresVersion}, monitored by Primacy. Web UI: {service.Address}");
-            return new SplitBrainDemo(output, lab, service) { RejoinObstacle = obstacle };
+            return new SplitBrainDemo(output, lab, service, cancellation) { RejoinObstacle = obstacle };
         }
         catch
         {
@@ -147,41 +126,41 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         }
     }
 
-    public async Task RunAsync(CancellationToken cancellation)
+    public async Task RunAsync()
     {
-        await LabClients.PrepareAsync(_lab, Primary, cancellation);
-        await _lab.AllowFenceBySettingsAsync(Primary, cancellation);
+        await LabClients.PrepareAsync(lab, Primary, cancellation);
+        await lab.AllowFenceBySettingsAsync(Primary, cancellation);
         var stale = StartClients(Primary, count: 2);
-        var healthy = await UntilVerdictAsync(VerdictCode.Healthy, cancellation);
-        await UntilCommittedAsync(stale, cancellation);
-        _output.WriteEvent("healthy", "green", healthy.Summary);
+        var healthy = await UntilVerdictAsync(VerdictCode.Healthy);
+        await UntilCommittedAsync(stale);
+        output.WriteEvent("healthy", "green", healthy.Summary);
 
-        await FailOverAsync(cancellation);
-        var detected = await ReturnAsync(stale, cancellation);
-        await RejoinAsync(cancellation);
-        var healed = await UntilVerdictAsync(VerdictCode.Healthy, cancellation);
-        _output.WriteEvent(
+        await FailOverAsync();
+        var detected = await ReturnAsync(stale);
+        await RejoinAsync();
+        var healed = await UntilVerdictAsync(VerdictCode.Healthy);
+        output.WriteEvent(
             "healthy",
             "green",
             $"{healed.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
         );
-        await UntilAsync(_service.GetIncidentsAsync, open => open.Length == 0, "resolved", cancellation);
-        _output.WriteEvent("resolved", "green", "The incident is resolved.");
-        await MergeAsync(stale.Rows, cancellation);
+        await UntilAsync(service.GetIncidentsAsync, open => open.Length == 0, "resolved");
+        output.WriteEvent("resolved", "green", "The incident is resolved.");
+        await MergeAsync(stale.Rows);
     }
 
     /// <summary>Keeps everything running until it is cancelled.</summary>
-    public async Task KeepRunningAsync(CancellationToken cancellation)
+    public async Task KeepRunningAsync()
     {
-        _output.WriteEvent(
+        output.WriteEvent(
             "keep",
             "blue",
             "The servers and the web UI keep running. To rehearse an approval, cause another split:"
         );
-        _output.WriteDetail($"primacy lab promote {Standby} --name {_lab.Name}");
-        _output.WriteDetail($"Then follow the button on {_service.Address}clusters/{_lab.Name}");
-        _output.WriteDetail($"Sign in with the token {_service.Token}");
-        _output.WriteDetail("Press Ctrl-C to stop and remove everything.");
+        output.WriteDetail($"primacy lab promote {Standby} --name {lab.Name}");
+        output.WriteDetail($"Then follow the button on {service.Address}clusters/{lab.Name}");
+        output.WriteDetail($"Sign in with the token {service.Token}");
+        output.WriteDetail("Press Ctrl-C to stop and remove everything.");
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation);
     }
 
@@ -189,48 +168,44 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     {
         foreach (var clients in _clients)
             await clients.DisposeAsync();
-        await _service.DisposeAsync();
-        await _lab.DisposeAsync();
+        await service.DisposeAsync();
+        await lab.DisposeAsync();
         // Also printed after Ctrl-C, to confirm that nothing is left behind.
-        _output.WriteEvent("end", "blue", "Removed all servers and files.");
+        output.WriteEvent("end", "blue", "Removed all servers and files.");
     }
 
     LabClients StartClients(int server, int count)
     {
-        _clients.Add(LabClients.Start(_lab, server, count, TimeProvider.System));
+        _clients.Add(LabClients.Start(lab, server, count, TimeProvider.System));
         return _clients[^1];
     }
 
     /// <summary>Does what an HA manager and a router do when the primary dies.</summary>
-    async Task FailOverAsync(CancellationToken cancellation)
+    async Task FailOverAsync()
     {
-        await _lab.KillAsync(Primary, cancellation);
-        _output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed. Two clients keep trying to reach it.");
+        await lab.KillAsync(Primary, cancellation);
+        output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed. Two clients keep trying to reach it.");
         // A standby that has more WAL than the new primary could not follow it.
-        await _lab.FollowAsync(Standby, Promoted, cancellation);
-        var successor = await _lab.QueryScalarAsync<string>(
+        await lab.FollowAsync(Standby, Promoted, cancellation);
+        var replayed = await lab.QueryScalarAsync<string>(
             Standby,
             "SELECT pg_last_wal_replay_lsn()::text",
             cancellation
         );
-        var isLevel = await _lab.QueryScalarAsync<bool>(
-            Promoted,
-            $"SELECT pg_last_wal_receive_lsn() >= '{successor}'",
-            cancellation
-        );
-        await _lab.PromoteAsync(Promoted, cancellation);
+        var sql = $"SELECT pg_last_wal_receive_lsn() >= '{replayed}'";
+        var isLevel = await lab.QueryScalarAsync<bool>(Promoted, sql, cancellation);
+        await lab.PromoteAsync(Promoted, cancellation);
         if (!isLevel)
-            await _lab.RejoinAsync(Standby, Promoted, cancellation);
+            await lab.RejoinAsync(Standby, Promoted, cancellation);
         var clients = StartClients(Promoted, count: 3);
-        await UntilCommittedAsync(clients, cancellation);
-        var promoted = await UntilAsync(_service.GetClusterAsync, IsFailedOver, "a failover", cancellation);
+        await UntilCommittedAsync(clients);
+        var promoted = await UntilAsync(service.GetClusterAsync, IsFailedOver, "a failover");
         await UntilAsync(
-            _service.GetClusterAsync,
+            service.GetClusterAsync,
             report => IsFailedOver(report) && report.At - promoted.At > FailoverTime,
-            "a completed failover",
-            cancellation
+            "a completed failover"
         );
-        _output.WriteEvent(
+        output.WriteEvent(
             "failover",
             "yellow",
             $"{Name(Promoted)} is promoted, {Name(Standby)} follows it, and three clients write there."
@@ -238,38 +213,34 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     }
 
     /// <summary>Starts the former primary, and prints what Primacy does by itself.</summary>
-    async Task<ClusterReport> ReturnAsync(LabClients stale, CancellationToken cancellation)
+    async Task<ClusterReport> ReturnAsync(LabClients stale)
     {
         var before = stale.Rows;
-        _output.WriteEvent("return", "yellow", $"{Name(Primary)} is started again, as a primary.");
-        var starting = _lab.StartAsync(Primary, cancellation);
-        var detected = await UntilVerdictAsync(VerdictCode.MultiplePrimaries, cancellation);
-        _output.WriteEvent("DETECTED", "red", detected.Summary);
+        output.WriteEvent("return", "yellow", $"{Name(Primary)} is started again, as a primary.");
+        var starting = lab.StartAsync(Primary, cancellation);
+        var detected = await UntilVerdictAsync(VerdictCode.MultiplePrimaries);
+        output.WriteEvent("DETECTED", "red", detected.Summary);
         var fenced = await UntilAsync(
-            _service.GetClusterAsync,
+            service.GetClusterAsync,
             report => report.Instances.Any(one => one.Name == Name(Primary) && one.Fenced == true),
-            "a fence",
-            cancellation
+            "a fence"
         );
         await starting;
-        _output.WriteEvent(
+        output.WriteEvent(
             "FENCED",
             "green",
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"Primacy has fenced {Name(Primary)} by itself, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
-            )
+            $"Primacy has fenced {Name(Primary)} by itself, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
         );
         foreach (var evidence in fenced.Evidence)
-            _output.WriteDetail(evidence);
-        _output.WriteDetail(
+            output.WriteDetail(evidence);
+        output.WriteDetail(
             fenced.Keep is null
                 ? $"No primary is recommended yet: {fenced.KeepReason}."
                 : $"Keep {fenced.Keep}: {fenced.KeepReason}."
         );
 
-        var rows = await UntilSavedAsync(cancellation);
-        _output.WriteEvent(
+        var rows = await UntilSavedAsync();
+        output.WriteEvent(
             "saved",
             "green",
             $"Its clients had written {HumanReadable.Count(stale.Rows - before, "row")} since its return. {rows}"
@@ -279,16 +250,16 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
         return detected;
     }
 
-    async Task RejoinAsync(CancellationToken cancellation)
+    async Task RejoinAsync()
     {
         if (RejoinObstacle is { } obstacle)
         {
-            _output.WriteEvent("rejoin", "yellow", $"{obstacle}, so the lab itself makes {Name(Primary)} a standby.");
-            await _lab.RejoinAsync(Primary, Promoted, cancellation);
+            output.WriteEvent("rejoin", "yellow", $"{obstacle}, so the lab itself makes {Name(Primary)} a standby.");
+            await lab.RejoinAsync(Primary, Promoted, cancellation);
             return;
         }
-        await UntilRunAsync(run => run.State == "verified", "a verified repair", cancellation);
-        _output.WriteEvent(
+        await UntilRunAsync(run => run.State == "verified", "a verified repair");
+        output.WriteEvent(
             "rejoined",
             "green",
             $"Primacy has run 'primacy rejoin': {Name(Primary)} is a standby of {Name(Promoted)}, and its changes are kept."
@@ -297,23 +268,23 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
 
     /// <summary>Does what an operator does afterwards, and asks the kept primary for the result.</summary>
     /// <param name="acknowledged">The number of orders that the former primary has confirmed to its clients.</param>
-    async Task MergeAsync(long acknowledged, CancellationToken cancellation)
+    async Task MergeAsync(long acknowledged)
     {
-        var rows = new DirectoryInfo(Path.Combine(_service.StateDirectory, "rows"));
+        var rows = new DirectoryInfo(Path.Combine(service.StateDirectory, "rows"));
         var name = $"merge.{Name(Primary)}.sql";
         if (
             rows.Exists
             && rows.GetFiles(name, SearchOption.AllDirectories).MaxBy(one => one.LastWriteTimeUtc) is { } script
         )
         {
-            if (LabPsql.Find(_lab) is null)
+            if (LabPsql.Find(lab) is null)
             {
-                _output.WriteEvent("merge", "yellow", $"psql is not installed, so {name} is not applied.");
+                output.WriteEvent("merge", "yellow", $"psql is not installed, so {name} is not applied.");
                 return;
             }
-            _output.WriteEvent("merge", "blue", $"The operator runs on {Name(Promoted)}: psql -f {name}");
+            output.WriteEvent("merge", "blue", $"The operator runs on {Name(Promoted)}: psql -f {name}");
             var result = await LabPsql.RunAsync(
-                _lab,
+                lab,
                 Promoted,
                 LabCluster.ShopDatabase,
                 script.FullName,
@@ -323,12 +294,12 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
             if (!result.IsSuccess)
                 throw new LabException($"the demonstration failed: {result.StandardError.Trim()}");
             foreach (var line in result.StandardOutput.Split('\n', StringSplitOptions.RemoveEmptyEntries))
-                _output.WriteDetail(line);
+                output.WriteDetail(line);
         }
-        var found = await LabClients.CountAsync(_lab, Promoted, Primary, cancellation);
+        var found = await LabClients.CountAsync(lab, Promoted, Primary, cancellation);
         if (found < acknowledged)
             throw new LabException($"the demonstration failed: {Name(Promoted)} has {found} of {acknowledged} orders");
-        _output.WriteEvent(
+        output.WriteEvent(
             "MERGED",
             "green",
             $"{Name(Promoted)} has all {acknowledged} orders that {Name(Primary)} had acknowledged."
@@ -336,62 +307,43 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     }
 
     /// <summary>Waits until the final count is known and, if clients have written, their rows are exported.</summary>
-    async Task<string> UntilSavedAsync(CancellationToken cancellation)
+    async Task<string> UntilSavedAsync()
     {
         if (RejoinObstacle is null)
         {
-            var run = await UntilRunAsync(run => RowsStep(run).State == "done", "saved rows", cancellation);
+            var run = await UntilRunAsync(run => RowsStep(run).State == "done", "saved rows");
             return RowsStep(run).Outcome!;
         }
         // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
-        await UntilAsync(
-            _service.GetPlanAsync,
-            plan => plan.Automation?.State == "declined",
-            "saved rows",
-            cancellation
-        );
-        return $"They are exported to {Path.Combine(_service.StateDirectory, "rows")}.";
+        await UntilAsync(service.GetPlanAsync, plan => plan.Automation?.State == "declined", "saved rows");
+        return $"They are exported to {Path.Combine(service.StateDirectory, "rows")}.";
 
         static RunStepReport RowsStep(RunReport run) => run.Steps.Single(step => step.Kind == "count-rows");
     }
 
-    async Task<RunReport> UntilRunAsync(
-        Func<RunReport, bool> isReached,
-        string expected,
-        CancellationToken cancellation
-    )
+    async Task<RunReport> UntilRunAsync(Func<RunReport, bool> isReached, string expected)
     {
-        var run = await UntilAsync(
-            _service.GetRunAsync,
-            run => isReached(run) || run.Outcome is not null,
-            expected,
-            cancellation
-        );
+        var run = await UntilAsync(service.GetRunAsync, run => isReached(run) || run.Outcome is not null, expected);
         return isReached(run) ? run : throw new TimeoutException($"the demonstration failed: {run.Outcome}");
     }
 
-    Task<ClusterReport> UntilVerdictAsync(VerdictCode code, CancellationToken cancellation) =>
-        UntilAsync(_service.GetClusterAsync, report => report.Verdict == code.Slug, code.Slug, cancellation);
+    Task<ClusterReport> UntilVerdictAsync(VerdictCode code) =>
+        UntilAsync(service.GetClusterAsync, report => report.Verdict == code.Slug, code.Slug);
 
-    static async Task UntilCommittedAsync(LabClients clients, CancellationToken cancellation)
+    async Task UntilCommittedAsync(LabClients clients)
     {
         if (!await Polling.UntilAsync(() => clients.Rows > 0, StepTimeout, TimeProvider.System, cancellation))
             throw new TimeoutException("the demonstration failed: no client could commit");
     }
 
     /// <summary>Repeats a request to the service until its response meets a condition.</summary>
-    async Task<T> UntilAsync<T>(
-        Func<CancellationToken, Task<T?>> request,
-        Func<T, bool> isReached,
-        string expected,
-        CancellationToken cancellation
-    )
+    async Task<T> UntilAsync<T>(Func<CancellationToken, Task<T?>> request, Func<T, bool> isReached, string expected)
         where T : class
     {
         T? response = null;
         if (await Polling.UntilAsync(IsReachedAsync, StepTimeout, TimeProvider.System, cancellation))
             return response!;
-        var last = (await _service.GetClusterAsync(cancellation))?.Summary ?? "nothing";
+        var last = (await service.GetClusterAsync(cancellation))?.Summary ?? "nothing";
         throw new TimeoutException(
             $"the demonstration failed: expected '{expected}' within {StepTimeout.TotalSeconds:0} s, last state: {last}"
         );
@@ -409,40 +361,26 @@ internal sealed class SplitBrainDemo : IAsyncDisposable
     static string Name(int number) => LabInstance.NameOf(number);
 }
 
-/// <summary>Prints the progress of the lab as part of the demonstration.</summary>
-internal sealed class DemoProgress(DemoOutput output) : IProgress<string>
-{
-    public void Report(string value) => output.WriteProgress(value);
-}
-
 /// <summary>Prints the events of the demonstration with the elapsed time, and details below them.</summary>
-internal sealed class DemoOutput
+internal sealed class DemoOutput(TextWriter output, TimeProvider time) : IProgress<string>
 {
     const int MarginWidth = 20;
 
-    readonly IAnsiConsole _console;
-    readonly TimeProvider _time;
-    readonly long _started;
-
-    public DemoOutput(TextWriter output, TimeProvider time)
-    {
-        // Spectre detects whether the output is a terminal; a pipe gets neither colours nor line breaks.
-        _console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(output) });
-        _time = time;
-        _started = time.GetTimestamp();
-    }
+    // Spectre detects whether the output is a terminal; a pipe gets neither colours nor line breaks.
+    readonly IAnsiConsole _console = AnsiConsole.Create(new() { Out = new AnsiConsoleOutput(output) });
+    readonly long _started = time.GetTimestamp();
 
     public void WriteEvent(string mark, string colour, string sentence)
     {
-        var since = _time.GetElapsedTime(_started).TotalSeconds.ToString("0.0", CultureInfo.InvariantCulture);
+        var since = time.GetElapsedTime(_started).TotalSeconds.ToString("0.0", CultureInfo.InvariantCulture);
         _console.WriteLine();
         Write($"[grey]{since, 6} s[/]  [{colour} bold]{mark.EscapeMarkup(), -9}[/]", sentence.EscapeMarkup());
     }
 
     public void WriteDetail(string sentence) => Write("", sentence.EscapeMarkup());
 
-    /// <summary>Prints a minor step.</summary>
-    public void WriteProgress(string step) => Write("", $"[grey]{step.EscapeMarkup()} …[/]");
+    /// <summary>Prints a minor step of the lab.</summary>
+    public void Report(string value) => Write("", $"[grey]{value.EscapeMarkup()} …[/]");
 
     void Write(string margin, string text)
     {

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -19,92 +20,82 @@ internal static class AckCommand
 
     static readonly Option<bool> Undo = new("--undo") { Description = "Remove the acknowledgement." };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy ack orders --for 2h --comment 'shutting db2 down'
             Mute the open incidents of orders for two hours, unless one gets worse. New incidents are notified.
         primacy ack orders/no-primary/20260301T031200.000Z --until 06:00 -m 'waiting for the provider'
             Acknowledge one of several incidents by its key, which 'primacy incidents -o json' shows.
         primacy ack orders --undo
             Remove the acknowledgements.
-        """
-    );
+        """;
 
     public static Command Create(CliServices services)
     {
         var times = new MuteTimeOptions(services.Time);
-        var command = new CliCommand("ack", "Acknowledge an incident.", Examples)
+        return new CliCommand("ack", "Acknowledge an incident.", Examples)
         {
-            Incident,
-            times.For,
-            times.Until,
-            Comment,
-            Undo,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { Incident },
+            Options = { times.For, times.Until, Comment, Undo, ServiceConnection.Options, SharedOptions.Output },
+            Validators = { result => Validate(result, times) },
+            Action = new CommandAction(call => RunAsync(call, times), services),
         };
-        command.Validators.Add(result =>
-        {
-            if (result.GetValue(Undo))
-                return;
-            times.RequireEnd(result);
-            if (string.IsNullOrWhiteSpace(result.GetValue(Comment)))
-                result.AddError("--comment TEXT is required: describe what is being done about the incident");
-        });
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, times, cancellation));
-        return command;
     }
 
-    static async Task<int> RunAsync(ParseResult arguments, MuteTimeOptions times, CancellationToken cancellation)
+    static void Validate(CommandResult result, MuteTimeOptions times)
+    {
+        if (result.GetValue(Undo))
+            return;
+        times.RequireEnd(result);
+        if (string.IsNullOrWhiteSpace(result.GetValue(Comment)))
+            result.AddError("--comment TEXT is required: describe what is being done about the incident");
+    }
+
+    static async Task<int> RunAsync(CommandCall call, MuteTimeOptions times)
     {
         var worst = ExitCodes.Success;
-        var keys = await KeysAsync(arguments, cancellation);
+        var keys = await KeysAsync(call);
         foreach (var key in keys)
-            worst = Math.Max(worst, await RunAsync(arguments, times, key, cancellation));
+            worst = Math.Max(worst, await RunAsync(call, times, key));
         return keys.Count == 0 ? ExitCodes.Failed : worst;
     }
 
-    static Task<int> RunAsync(ParseResult arguments, MuteTimeOptions times, string key, CancellationToken cancellation)
+    static Task<int> RunAsync(CommandCall call, MuteTimeOptions times, string key)
     {
         var path = $"/api/v1/incidents/{Uri.EscapeDataString(key)}/acknowledgement";
-        var isUndone = arguments.GetValue(Undo);
+        var isUndone = call.GetValue(Undo);
         var request = isUndone
-            ? ServiceRequest.Delete(path, arguments.GetValue(Comment))
+            ? ServiceRequest.Delete(path, call.GetValue(Comment))
             : ServiceRequest.Send(
                 HttpMethod.Put,
                 path,
-                new AcknowledgementBody { Why = arguments.GetRequiredValue(Comment)!, Until = times.GetEnd(arguments) },
+                new AcknowledgementBody { Why = call.GetRequiredValue(Comment)!, Until = times.GetEnd(call) },
                 ApiJson.Compact.AcknowledgementBody
             );
-        return ServiceClient.ShowAsync(
-            arguments,
+        return call.Api.ShowAsync(
             request,
-            json => json.AcknowledgementReport,
+            ApiJson.Readable.AcknowledgementReport,
             (screen, acknowledgement) =>
                 screen.Line(
                     isUndone
                         ? $"{acknowledgement.Incident} is no longer acknowledged"
                         : $"{acknowledgement.Incident} is acknowledged by {acknowledgement.By} until "
                             + $"{IncidentsCommand.Time(acknowledgement.Until)} UTC"
-                ),
-            cancellation
+                )
         );
     }
 
     /// <summary>
     /// Returns the key that was given, or those of the cluster's open incidents; none after printing an error.
     /// </summary>
-    static async Task<IReadOnlyList<string>> KeysAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<IReadOnlyList<string>> KeysAsync(CommandCall call)
     {
-        var name = arguments.GetRequiredValue(Incident);
+        var name = call.GetRequiredValue(Incident);
         if (name.Contains('/', StringComparison.Ordinal))
             return [name];
-        var request = ServiceRequest.Get($"/api/v1/incidents?cluster={Uri.EscapeDataString(name)}");
-        var type = ApiJson.Compact.IReadOnlyListIncidentReport;
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } open)
+        var path = $"/api/v1/incidents?cluster={Uri.EscapeDataString(name)}";
+        if (await call.Api.GetAsync(path, ApiJson.Compact.IReadOnlyListIncidentReport) is not { } open)
             return [];
-        var isUndone = arguments.GetValue(Undo);
+        var isUndone = call.GetValue(Undo);
         string[] keys =
         [
             .. open.Where(incident => incident.Cluster == name)
@@ -112,9 +103,7 @@ internal static class AckCommand
                 .Select(incident => incident.Key),
         ];
         if (keys.Length == 0)
-            arguments.InvocationConfiguration.Error.WriteLine(
-                $"primacy: cluster '{name}' has no {(isUndone ? "acknowledged" : "open")} incident"
-            );
+            call.Report($"cluster '{name}' has no {(isUndone ? "acknowledged" : "open")} incident");
         return keys;
     }
 }

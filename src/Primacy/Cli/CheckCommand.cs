@@ -24,17 +24,14 @@ internal static class CheckCommand
 
     static readonly Option<bool> Ready = new("--ready") { Description = "Check the readiness for a failover instead." };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy check 'host=db1,db2,db3 user=primacy'
             Check a cluster.
         primacy check postgresql://primacy@db1:5432,db2:5433/ --output json
             Print the result as JSON.
         primacy check --config /etc/primacy/primacy.yaml --cluster orders
             Check one cluster of a configuration file; without --cluster, check all of them.
-        """
-    );
+        """;
 
     static readonly HelpSection Exits = new(
         "Exit codes",
@@ -55,9 +52,8 @@ internal static class CheckCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand(
+    public static Command Create(CliServices services) =>
+        new CliCommand(
             "check",
             "Check once whether a cluster has exactly one primary.",
             Examples,
@@ -66,40 +62,40 @@ internal static class CheckCommand
             SharedOptions.Connections
         )
         {
-            Connections,
-            SharedOptions.Config,
-            Cluster,
-            Ready,
-            SharedOptions.Name,
-            SharedOptions.Patroni,
-            SharedOptions.Timeout,
-            SharedOptions.Output,
+            Arguments = { Connections },
+            Options =
+            {
+                SharedOptions.Config,
+                Cluster,
+                Ready,
+                SharedOptions.Name,
+                SharedOptions.Patroni,
+                SharedOptions.Timeout,
+                SharedOptions.Output,
+            },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return command;
-    }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var error = arguments.InvocationConfiguration.Error;
-        var settings = Settings(arguments);
-        if (services.Load(settings, error) is not { } options)
+        var settings = SharedOptions.ReadSettings(call, Connections);
+        if (call.Load(settings) is not { } options)
             return ExitCodes.CheckUnknown;
-        var only = arguments.GetValue(Cluster);
+        var only = call.GetValue(Cluster);
         var clusters = options.Clusters.Where(c => only is null || c.Name == only).ToArray();
         if (clusters.Length == 0)
-        {
-            error.WriteLine($"primacy: {(options.Clusters is [] ? NoCluster : NoSuchCluster(only!, options))}");
-            return ExitCodes.CheckUnknown;
-        }
-        void Warn(string text) => error.WriteLine($"primacy: warning: {text}");
+            return call.Fail(
+                options.Clusters is [] ? NoCluster : NoSuchCluster(only!, options),
+                ExitCodes.CheckUnknown
+            );
+        void Warn(string text) => call.Report($"warning: {text}");
         ClearTextLogins.Found += Warn;
-        var checks = clusters.Select(cluster => services.Check(cluster, services.Time, cancellation));
+        var checks = clusters.Select(cluster => call.Services.Check(cluster, call.Time, call.Cancellation));
         var reports = (await Task.WhenAll(checks)).Select(Report).ToArray();
         ClearTextLogins.Found -= Warn;
-        Print(arguments, reports, isList: clusters.Length > 1 || (only is null && settings.ConfigFile is { }));
+        Print(call, reports, isList: clusters.Length > 1 || (only is null && settings.ConfigFile is { }));
         return ExitCodes.Worst(
-            arguments.GetValue(Ready)
+            call.GetValue(Ready)
                 ? reports.Select(FailoverReadinessOutput.ExitCodeOf)
                 : reports.Select(ExitCodes.ForCheck)
         );
@@ -109,28 +105,17 @@ internal static class CheckCommand
     static ClusterReport Report(ClusterSnapshot snapshot) =>
         ClusterReport.From(snapshot with { Assessment = snapshot.Assessment.Conclude() });
 
-    static void Print(ParseResult arguments, ClusterReport[] reports, bool isList)
+    static void Print(CommandCall call, ClusterReport[] reports, bool isList)
     {
-        var output = arguments.InvocationConfiguration.Output;
-        if (!SharedOptions.IsJson(arguments) && arguments.GetValue(Ready))
-            FailoverReadinessOutput.Write(new ConsoleOutput(output), reports);
-        else if (!SharedOptions.IsJson(arguments))
-            new CheckOutput(new ConsoleOutput(output)).Write(reports);
+        if (!call.IsJson && call.GetValue(Ready))
+            FailoverReadinessOutput.Write(call.Screen, reports);
+        else if (!call.IsJson)
+            new CheckOutput(call.Screen).Write(reports);
         else if (isList)
-            output.WriteLine(JsonSerializer.Serialize(reports, ApiJson.Readable.IReadOnlyListClusterReport));
+            call.Output.WriteLine(JsonSerializer.Serialize(reports, ApiJson.Readable.IReadOnlyListClusterReport));
         else
-            output.WriteLine(JsonSerializer.Serialize(reports[0], ApiJson.Readable.ClusterReport));
+            call.Output.WriteLine(JsonSerializer.Serialize(reports[0], ApiJson.Readable.ClusterReport));
     }
-
-    static CommandLineSettings Settings(ParseResult arguments) =>
-        new()
-        {
-            Connections = arguments.GetValue(Connections) ?? [],
-            Names = arguments.GetValue(SharedOptions.Name) ?? [],
-            ConfigFile = arguments.GetValue(SharedOptions.Config),
-            Patroni = arguments.GetValue(SharedOptions.Patroni) ?? [],
-            Timeout = arguments.GetValue(SharedOptions.Timeout),
-        };
 
     const string NoCluster =
         "the configuration declares no clusters, and 'check' does not discover them in Kubernetes: use 'primacy status' "
@@ -159,11 +144,8 @@ internal sealed class CheckOutput(ConsoleOutput screen)
         }
         var states = reports.Select(r => ExitCodes.StatusWord(ExitCodes.ForCheck(r))).ToArray();
         var worst = ExitCodes.StatusWord(ExitCodes.Worst(reports.Select(ExitCodes.ForCheck)));
-        var counts = states.CountBy(s => s).Select(c => Invariant($"{c.Value} {c.Key}"));
-        screen.Headline(
-            worst,
-            Invariant($" - {reports.Count} clusters: {string.Join(", ", counts)}{PerformanceData(reports)}")
-        );
+        var counts = states.CountBy(s => s).Select(c => $"{c.Value} {c.Key}");
+        screen.Headline(worst, $" - {reports.Count} clusters: {string.Join(", ", counts)}{PerformanceData(reports)}");
         foreach (var report in reports)
         {
             screen.Line();
@@ -214,7 +196,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
         var instances = reports.SelectMany(r => r.Instances).ToArray();
         var answering = instances.Count(i => i.Role is { });
         var primaries = reports.Sum(r => r.Primaries.Count);
-        return Invariant($" | primaries={primaries};;; answering={answering};;;0;{instances.Length}");
+        return $" | primaries={primaries};;; answering={answering};;;0;{instances.Length}";
     }
 
     static string Cell<T>(T? value)
@@ -222,6 +204,4 @@ internal sealed class CheckOutput(ConsoleOutput screen)
 
     /// <summary>Replaces bars, which separate the text from the performance data.</summary>
     public static string WithoutBars(string text) => text.Replace('|', '/');
-
-    static string Invariant(FormattableString text) => FormattableString.Invariant(text);
 }

@@ -45,10 +45,10 @@ internal static class CommandLine
             InitCommand.Create(services),
             WatchCommand.Create(services),
             CheckCommand.Create(services),
-            StatusCommand.Create(),
+            StatusCommand.Create(services),
             TopCommand.Create(services),
             ExplainCommand.Create(services),
-            IncidentsCommand.Create(),
+            IncidentsCommand.Create(services),
             DivergenceCommand.Create(services),
             PlanCommand.Create(services),
             RejoinCommand.Create(services),
@@ -59,7 +59,7 @@ internal static class CommandLine
             NotifyCommand.Create(services),
             ConfigCommand.Create(services),
             DiscoverCommand.Create(services),
-            McpCommand.Create(),
+            McpCommand.Create(services),
             new Command(LabProgram.CommandName, LabProgram.Description),
             CompletionCommand.Create(),
             VersionCommand.Create()
@@ -234,8 +234,6 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
 }
 
 /// <summary>A section of a command's help, such as examples or exit codes.</summary>
-/// <param name="Title">The heading, without a colon.</param>
-/// <param name="Text">The lines, not indented.</param>
 internal sealed record HelpSection(string Title, string Text);
 
 /// <summary>The dependencies of the commands. Tests replace them to run a command without servers.</summary>
@@ -269,22 +267,31 @@ internal sealed record CliServices
             ReadLine = Console.IsInputRedirected ? null : Console.ReadLine,
             IsKubectlPlugin = KubectlPlugin.IsStartedAsPlugin(),
         };
+}
 
-    /// <summary>Loads the configuration and prints its messages. Returns null if it has errors.</summary>
-    public WatchOptions? Load(CommandLineSettings settings, TextWriter error) =>
-        ConfigurationMessages.Print(new ConfigurationSource(settings, Environment).Load(), error);
+/// <summary>The action of a command. Those of the lab have no services.</summary>
+internal sealed class CommandAction(Func<CommandCall, Task<int>> run, CliServices? services = null)
+    : AsynchronousCommandLineAction
+{
+    public override Task<int> InvokeAsync(ParseResult parseResult, CancellationToken cancellationToken = default) =>
+        run(new CommandCall(parseResult, services, cancellationToken));
 }
 
 /// <summary>A command whose help has sections after the options; examples come first.</summary>
-internal sealed class CliCommand(string name, string description, params HelpSection[] sections)
+internal sealed class CliCommand(string name, string description, string? examples, params HelpSection[] sections)
     : Command(name, description)
 {
-    public IReadOnlyList<HelpSection> Sections { get; } = sections;
+    public IReadOnlyList<HelpSection> Sections { get; } =
+        examples is null ? sections : [new("Examples", examples), .. sections];
+}
 
-    /// <summary>Adds several options at once.</summary>
-    public void Add(IReadOnlyList<Option> options)
+internal static class SymbolLists
+{
+    /// <summary>Lets a collection initializer add several options or commands at once.</summary>
+    public static void Add<T>(this IList<T> list, IReadOnlyList<T> symbols)
+        where T : Symbol
     {
-        foreach (var option in options)
-            Add(option);
+        foreach (var symbol in symbols)
+            list.Add(symbol);
     }
 }

@@ -44,19 +44,22 @@ internal static class CompletionCommand
 
     static readonly string[] Shells = ["bash", "zsh", "fish"];
 
-    static readonly Argument<string> Shell = NewShell();
+    static readonly Argument<string> Shell = new("SHELL")
+    {
+        Description = "The shell to print the script for.",
+        HelpName = "bash|zsh|fish",
+        Validators = { result => AllowedValues.Check("SHELL", result.Tokens, result, Shells) },
+        CompletionSources = { Shells },
+    };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         source <(primacy completion bash)
             Enable completion in this session. For all: primacy completion bash > /etc/bash_completion.d/primacy
         source <(primacy completion zsh)
             Enable completion in this session. For all, add the line to ~/.zshrc after compinit
         primacy completion fish > ~/.config/fish/completions/primacy.fish
             Enable completion in all sessions.
-        """
-    );
+        """;
 
     public static Command Create()
     {
@@ -72,17 +75,5 @@ internal static class CompletionCommand
             )
         );
         return command;
-    }
-
-    static Argument<string> NewShell()
-    {
-        var shell = new Argument<string>("SHELL")
-        {
-            Description = "The shell to print the script for.",
-            HelpName = "bash|zsh|fish",
-        };
-        shell.Validators.Add(result => AllowedValues.Check("SHELL", result.Tokens, result, Shells));
-        shell.CompletionSources.Add(Shells);
-        return shell;
     }
 }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Primacy.Analysis;
-using Primacy.Configuration;
 
 namespace Primacy.Cli;
 
@@ -14,15 +13,12 @@ internal static class ConfigCommand
         Description = "Also try the alerts, the access to rows, the fence and the rejoin.",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy config check primacy.yaml
             Print every error with its line and column. Exit with 0 if there are none, else with 1.
         primacy config check --connect /etc/primacy/primacy.yaml
             Also print a checklist. Receivers get the end of a test incident, which pages no one.
-        """
-    );
+        """;
 
     static readonly HelpSection Smallest = new(
         "Minimal file",
@@ -40,42 +36,35 @@ internal static class ConfigCommand
         "'primacy init' writes a file. The manual's reference has all keys."
     );
 
-    public static Command Create(CliServices services)
-    {
-        var check = new CliCommand("check", "Validate a configuration file.", Examples, Smallest, Keys)
+    public static Command Create(CliServices services) =>
+        new CliCommand("config", "Validate configuration files.", Examples)
         {
-            File,
-            Connect,
+            new CliCommand("check", "Validate a configuration file.", Examples, Smallest, Keys)
+            {
+                Arguments = { File },
+                Options = { Connect },
+                Action = new CommandAction(CheckAsync, services),
+            },
         };
-        check.SetAction((arguments, cancellation) => CheckAsync(arguments, services, cancellation));
-        return new CliCommand("config", "Validate configuration files.", Examples) { check };
-    }
 
-    static async Task<int> CheckAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> CheckAsync(CommandCall call)
     {
-        var path = arguments.GetRequiredValue(File);
-        var settings = new CommandLineSettings { ConfigFile = path };
-        if (services.Load(settings, arguments.InvocationConfiguration.Error) is not { } options)
+        var path = call.GetRequiredValue(File);
+        if (call.Load(new() { ConfigFile = path }) is not { } options)
             return ExitCodes.Failed;
-        var instances = options.Clusters.Sum(c => c.Instances.Count);
-        arguments.InvocationConfiguration.Output.WriteLine(
-            $"{path} is valid: {HumanReadable.Count(options.Clusters.Count, "cluster")}, "
-                + $"{HumanReadable.Count(instances, "instance")}"
-        );
-        var screen = new ConsoleOutput(arguments.InvocationConfiguration.Output);
-        if (options is { Webhooks: [], Notifications.Receivers.Count: 0 } && !arguments.GetValue(Connect))
-            arguments.InvocationConfiguration.Error.WriteLine($"primacy: {path}: {SetupChecklist.NoReceiver}");
-        if (!arguments.GetValue(Connect))
+        var clusters = HumanReadable.Count(options.Clusters.Count, "cluster");
+        var instances = HumanReadable.Count(options.Clusters.Sum(c => c.Instances.Count), "instance");
+        call.Output.WriteLine($"{path} is valid: {clusters}, {instances}");
+        if (options is { Webhooks: [], Notifications.Receivers.Count: 0 } && !call.GetValue(Connect))
+            call.Report($"{path}: {SetupChecklist.NoReceiver}");
+        if (!call.GetValue(Connect))
             return ExitCodes.Success;
         if (options.Kubernetes is not null)
-            screen.Line(
+            call.Screen.Line(
                 "Clusters in Kubernetes are not checked here. List them with 'primacy discover', and check each with "
                     + "'primacy plan CLUSTER --readiness'."
             );
-        var isReady = await new SetupChecklist(screen, options, services.Time).RunAsync(
-            firesAlert: false,
-            cancellation
-        );
-        return isReady ? ExitCodes.Success : ExitCodes.Failed;
+        var checklist = new SetupChecklist(call.Screen, options, call.Time);
+        return await checklist.RunAsync(firesAlert: false, call.Cancellation) ? ExitCodes.Success : ExitCodes.Failed;
     }
 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Configuration;
@@ -43,101 +42,102 @@ internal static class DiscoverCommand
 
     static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(30);
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy discover
             List the clusters that a service with 'kubernetes: true' monitors.
         primacy discover --config primacy.yaml --output json
             List the clusters that a service with this configuration monitors, as JSON.
-        """
-    );
+        """;
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand("discover", "List the PostgreSQL clusters found in Kubernetes.", Examples)
+    public static Command Create(CliServices services) =>
+        new CliCommand("discover", "List the PostgreSQL clusters found in Kubernetes.", Examples)
         {
-            SharedOptions.Config,
-            Kubeconfig,
-            Context,
-            Namespace,
-            Timeout,
-            SharedOptions.Output,
+            Options = { SharedOptions.Config, Kubeconfig, Context, Namespace, Timeout, SharedOptions.Output },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return command;
-    }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var error = arguments.InvocationConfiguration.Error;
         var problems = new Problems();
-        var options = Options(arguments, services, problems);
+        var options = ReadOptions(call, problems);
+        var given = Setting.From("--timeout", call.GetValue(Timeout));
         var timeout = DurationSyntax.Read(
             "--timeout",
-            arguments.GetValue(Timeout) is { } text ? new Setting(text, new SourceLocation("--timeout")) : null,
+            given,
             TimeSpan.FromSeconds(1),
             TimeSpan.FromMinutes(5),
             problems
         );
         foreach (var problem in problems.Errors)
-            error.WriteLine($"primacy: {problem}");
-        if (problems.Any)
-            return ExitCodes.Failed;
-        return await ShowAsync(arguments, options!, timeout ?? TimeoutDefault, services.Time, cancellation);
+            call.Report($"{problem}");
+        return problems.Any ? ExitCodes.Failed : await ShowAsync(call, options!, timeout ?? TimeoutDefault);
     }
 
-    static async Task<int> ShowAsync(
-        ParseResult arguments,
-        KubernetesOptions options,
-        TimeSpan timeout,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    static async Task<int> ShowAsync(CommandCall call, KubernetesOptions options, TimeSpan timeout)
     {
-        var (output, error) = (arguments.InvocationConfiguration.Output, arguments.InvocationConfiguration.Error);
         try
         {
             using var connection = KubernetesConnection.Open(options);
-            if (await SingleDiscovery.RunAsync(options, connection, timeout, time, cancellation) is not { } found)
-            {
-                error.WriteLine(
-                    $"primacy: the API server {connection.Server} did not list all objects within "
+            if (await DiscoverAsync(call, options, connection, timeout) is not { } found)
+                return call.Fail(
+                    $"the API server {connection.Server} did not list all objects within "
                         + $"{timeout.TotalSeconds:0} s: check the network, or set a longer --timeout"
                 );
-                return ExitCodes.Failed;
-            }
-            var report = DiscoveryReport.Of(found);
-            if (SharedOptions.IsJson(arguments))
-                output.WriteLine(JsonSerializer.Serialize(report, DiscoveryJson.Default.DiscoveryReport));
-            else
-                Write(new ConsoleOutput(output), report);
+            call.Show(DiscoveryReport.Of(found), DiscoveryJson.Default.DiscoveryReport, Write);
             if (found.UnreadablePresets.Count == 0)
                 return ExitCodes.Success;
-            error.WriteLine(
-                "primacy: clusters may be missing, because listing pods, Services or StatefulSets is denied in "
+            return call.Fail(
+                "clusters may be missing, because listing pods, Services or StatefulSets is denied in "
                     + (options.Namespaces.Count == 0 ? "all namespaces" : string.Join(" or ", options.Namespaces))
                     + ": set --namespace, or --config to the file of the service"
             );
-            return ExitCodes.Failed;
         }
         catch (KubernetesAccessException fault)
         {
-            error.WriteLine($"primacy: {fault.Message}");
-            return ExitCodes.Failed;
+            return call.Fail(fault.Message);
         }
     }
 
-    static KubernetesOptions? Options(ParseResult arguments, CliServices services, Problems problems)
+    /// <summary>Runs the discovery once. Returns null after the timeout.</summary>
+    static async Task<DiscoveryResult?> DiscoverAsync(
+        CommandCall call,
+        KubernetesOptions options,
+        KubernetesConnection connection,
+        TimeSpan timeout
+    )
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(call.Cancellation);
+        var seen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        // Credentials are not needed here, so the command also works without the right to read Secrets.
+        options = options with
+        {
+            Secret = null,
+        };
+        var finder = new ClusterDiscovery(options, connection, new NoRoll(), call.Time, NullLoggerFactory.Instance);
+        var running = finder.RunAsync(_ => seen.TrySetResult(), stop.Token);
+        try
+        {
+            await await Task.WhenAny(seen.Task, running).WaitAsync(timeout, call.Time, call.Cancellation);
+            return finder.Result;
+        }
+        catch (TimeoutException)
+        {
+            return null;
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    static KubernetesOptions? ReadOptions(CommandCall call, Problems problems)
     {
         var configured = new KubernetesOptions();
         var inChart = File.Exists(ChartFile) && Environment.GetEnvironmentVariable("POD_NAMESPACE") is not null;
-        if ((arguments.GetValue(SharedOptions.Config) ?? (inChart ? ChartFile : null)) is { } file)
+        if ((call.GetValue(SharedOptions.Config) ?? (inChart ? ChartFile : null)) is { } file)
         {
-            var loaded = new ConfigurationSource(
-                new CommandLineSettings { ConfigFile = file },
-                services.Environment
-            ).Load();
+            var loaded = new ConfigurationSource(new() { ConfigFile = file }, call.Services.Environment).Load();
             if (loaded is not LoadedConfiguration.Valid { Options.Kubernetes: { } fromFile })
             {
                 foreach (var problem in (loaded as LoadedConfiguration.Invalid)?.Errors ?? [])
@@ -150,9 +150,9 @@ internal static class DiscoverCommand
         }
         return configured with
         {
-            Kubeconfig = arguments.GetValue(Kubeconfig) ?? configured.Kubeconfig,
-            Context = arguments.GetValue(Context) ?? configured.Context,
-            Namespaces = arguments.GetValue(Namespace) is { Length: > 0 } named ? [.. named] : configured.Namespaces,
+            Kubeconfig = call.GetValue(Kubeconfig) ?? configured.Kubeconfig,
+            Context = call.GetValue(Context) ?? configured.Context,
+            Namespaces = call.GetValue(Namespace) is { Length: > 0 } named ? [.. named] : configured.Namespaces,
         };
     }
 
@@ -183,6 +183,13 @@ internal static class DiscoverCommand
             instance.Address is null ? "none" : $"{instance.Address}:{instance.Port}",
             instance.Believed.Count == 0 ? "-" : string.Join(", ", instance.Believed),
         ];
+
+    sealed class NoRoll : IMembershipStore
+    {
+        public EquatableArray<ExpectedCluster> Load() => [];
+
+        public void Save(IReadOnlyCollection<ExpectedCluster> changed, IReadOnlyCollection<ClusterKey> gone) { }
+    }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
@@ -229,54 +236,4 @@ internal sealed record DiscoveryReport(
     internal sealed record Instance(string Name, string? Address, int Port, IReadOnlyList<string> Believed);
 
     internal sealed record Pod(string Preset, string Namespace, string Name, string Why);
-}
-
-/// <summary>Runs the Kubernetes discovery once.</summary>
-internal static class SingleDiscovery
-{
-    /// <summary>Returns the discovered clusters; null after the timeout.</summary>
-    public static async Task<DiscoveryResult?> RunAsync(
-        KubernetesOptions options,
-        KubernetesConnection connection,
-        TimeSpan timeout,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
-    {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var seen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Credentials are not needed here, so the command also works without the right to read Secrets.
-        var finder = new ClusterDiscovery(
-            options with
-            {
-                Secret = null,
-            },
-            connection,
-            new NoRoll(),
-            time,
-            NullLoggerFactory.Instance
-        );
-        var running = finder.RunAsync(_ => seen.TrySetResult(), stop.Token);
-        try
-        {
-            await await Task.WhenAny(seen.Task, running).WaitAsync(timeout, time, cancellation);
-            return finder.Result;
-        }
-        catch (TimeoutException)
-        {
-            return null;
-        }
-        finally
-        {
-            await stop.CancelAsync();
-            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    sealed class NoRoll : IMembershipStore
-    {
-        public EquatableArray<ExpectedCluster> Load() => [];
-
-        public void Save(IReadOnlyCollection<ExpectedCluster> changed, IReadOnlyCollection<ClusterKey> gone) { }
-    }
 }

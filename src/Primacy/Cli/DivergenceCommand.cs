@@ -54,9 +54,7 @@ internal static class DivergenceCommand
         HelpName = "TABLE.COLUMN",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy divergence orders
             Show per table how many rows each side has inserted, updated and deleted since the fork.
         primacy divergence orders --config /etc/primacy/primacy.yaml --output json
@@ -67,8 +65,7 @@ internal static class DivergenceCommand
             Rehearse carrying the transactions of db1 to db2. Without '-v dry_run=1' they are applied.
         primacy divergence orders --at orders/multiple-primaries/20260301T031200.000Z
             Show what was recorded during an earlier incident.
-        """
-    );
+        """;
 
     static readonly HelpSection Exits = new(
         "Exit codes",
@@ -80,9 +77,8 @@ internal static class DivergenceCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand(
+    public static Command Create(CliServices services) =>
+        new CliCommand(
             "divergence",
             "Show what each side of a split has written.",
             Examples,
@@ -90,19 +86,20 @@ internal static class DivergenceCommand
             SharedOptions.Connections
         )
         {
-            Cluster,
-            At,
-            Config,
-            Export,
-            Add,
-            SharedOptions.Timeout,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { Cluster },
+            Options =
+            {
+                At,
+                Config,
+                Export,
+                Add,
+                SharedOptions.Timeout,
+                ServiceConnection.Options,
+                SharedOptions.Output,
+            },
+            Validators = { Validate },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.Validators.Add(Validate);
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return command;
-    }
 
     static void Validate(CommandResult result)
     {
@@ -135,105 +132,95 @@ internal static class DivergenceCommand
     static bool IsConnectionString(string cluster) =>
         cluster.Contains('=', StringComparison.Ordinal) || ConnectionStringParser.IsUri(cluster);
 
-    static DivergenceSource FindSource(ParseResult arguments)
+    static DivergenceSource FindSource(CommandCall call)
     {
-        if (arguments.GetValue(At) is not null)
+        if (call.GetValue(At) is not null)
             return DivergenceSource.Record;
-        var hasServers =
-            arguments.GetValue(Config) is not null || IsConnectionString(arguments.GetRequiredValue(Cluster));
+        var hasServers = call.GetValue(Config) is not null || IsConnectionString(call.GetRequiredValue(Cluster));
         return !hasServers ? DivergenceSource.Service
-            : arguments.GetValue(Export) is null ? DivergenceSource.Servers
+            : call.GetValue(Export) is null ? DivergenceSource.Servers
             : DivergenceSource.Export;
     }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var source = FindSource(arguments);
+        var source = FindSource(call);
         string[]? fetched = [];
-        if (source is not DivergenceSource.Export && arguments.GetValue(Export) is { } path)
-            fetched = await ExportDownload.RunAsync(arguments, arguments.GetRequiredValue(Cluster), path, cancellation);
+        if (source is not DivergenceSource.Export && call.GetValue(Export) is { } path)
+            fetched = await ExportDownload.RunAsync(call, call.GetRequiredValue(Cluster), path);
         if (fetched is null)
             return ExitCodes.Failed;
         var report = source is DivergenceSource.Servers or DivergenceSource.Export
-            ? await ReadServersAsync(arguments, services, cancellation)
-            : await RequestAsync(arguments, cancellation);
+            ? await ReadServersAsync(call)
+            : await RequestAsync(call);
         if (report is null)
             return ExitCodes.Failed;
-        ServiceClient.Show(
-            arguments,
+        if (fetched.Length > 0 && source is DivergenceSource.Service)
+            source = DivergenceSource.Fetched;
+        call.Show(
             report,
-            json => json.RowComparisonReport,
-            (screen, _) =>
-                DivergenceOutput.Write(
-                    screen,
-                    report,
-                    fetched.Length > 0 && source is DivergenceSource.Service ? DivergenceSource.Fetched : source
-                )
+            ApiJson.Readable.RowComparisonReport,
+            (screen, _) => DivergenceOutput.Write(screen, report, source)
         );
         if (!report.Complete)
             return ExitCodes.Incomplete;
         return report.Sides.Count + fetched.Length == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;
     }
 
-    static Task<RowComparisonReport?> RequestAsync(ParseResult arguments, CancellationToken cancellation)
+    static Task<RowComparisonReport?> RequestAsync(CommandCall call)
     {
-        var path = $"/api/v1/clusters/{Uri.EscapeDataString(arguments.GetRequiredValue(Cluster))}/divergence";
-        var query = arguments.GetValue(At) is { } incident ? $"?at={Uri.EscapeDataString(incident)}" : "";
+        var path = $"/api/v1/clusters/{Uri.EscapeDataString(call.GetRequiredValue(Cluster))}/divergence";
+        var query = call.GetValue(At) is { } incident ? $"?at={Uri.EscapeDataString(incident)}" : "";
         var request = ServiceRequest.Get(path + query) with { Timeout = ServiceTimeout };
-        return ServiceClient.RequestAsync(arguments, request, ApiJson.Compact.RowComparisonReport, cancellation);
+        return call.Api.RequestAsync(request, ApiJson.Compact.RowComparisonReport);
     }
 
     /// <summary>Returns the report; null after printing an error.</summary>
-    static async Task<RowComparisonReport?> ReadServersAsync(
-        ParseResult arguments,
-        CliServices services,
-        CancellationToken cancellation
-    )
+    static async Task<RowComparisonReport?> ReadServersAsync(CommandCall call)
     {
-        var error = arguments.InvocationConfiguration.Error;
-        var (given, file) = (arguments.GetRequiredValue(Cluster), arguments.GetValue(Config));
+        var (given, file) = (call.GetRequiredValue(Cluster), call.GetValue(Config));
         var settings = new CommandLineSettings
         {
             ConfigFile = file,
             Connections = file is null ? [given] : [],
-            Timeout = arguments.GetValue(SharedOptions.Timeout),
+            Timeout = call.GetValue(SharedOptions.Timeout),
         };
-        if (services.Load(settings, error) is not { } options)
+        if (call.Load(settings) is not { } options)
             return null;
         var name = file is null ? options.Clusters[0].Name : given;
         if (options.Clusters.FirstOrDefault(cluster => cluster.Name == name) is not { } cluster)
         {
             var names = options.Clusters.Select(one => one.Name).ToArray();
-            error.WriteLine($"primacy: unknown cluster '{name}'.{Spelling.Suggest(name, names)}");
+            call.Report($"unknown cluster '{name}'.{Spelling.Suggest(name, names)}");
             return null;
         }
-        var snapshot = await services.Check(cluster, services.Time, cancellation);
-        var reader = new DivergenceReader(services.Time, ServerTimeout)
+        var snapshot = await call.Services.Check(cluster, call.Time, call.Cancellation);
+        var reader = new DivergenceReader(call.Time, ServerTimeout)
         {
             FindRecording = new SplitStore(options.StateDirectory, options.Splits).Find,
-            Added = [.. (arguments.GetValue(Add) ?? []).SelectMany(columns => columns.Split(','))],
+            Added = [.. (call.GetValue(Add) ?? []).SelectMany(columns => columns.Split(','))],
         };
-        var servers = await FindServersAsync(cluster, snapshot.View, reader, cancellation);
+        var servers = await FindServersAsync(cluster, snapshot.View, reader, call.Cancellation);
         if (servers.Count < 2)
             return RowComparisonReport.None(snapshot);
-        if (arguments.GetValue(Export) is not { } path)
+        if (call.GetValue(Export) is not { } path)
             return RowComparisonReport.From(name, null, await CompareAsync(null));
         try
         {
             var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
-            error.WriteLine($"primacy: the {rows} are in {Path.GetFullPath(path)}");
-            ExportDownload.PointToMerge(error, path);
+            call.Report($"the {rows} are in {Path.GetFullPath(path)}");
+            ExportDownload.PointToMerge(call.Error, path);
             return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            error.WriteLine($"primacy: the rows cannot be written: {e.Message}");
+            call.Report($"the rows cannot be written: {e.Message}");
             return null;
         }
 
         async Task<DataDivergence> CompareAsync(ExportDirectory? directory) =>
-            (await reader.ReadAsync(servers, directory, cancellation)).WithGapsOf(snapshot.View);
+            (await reader.ReadAsync(servers, directory, call.Cancellation)).WithGapsOf(snapshot.View);
     }
 
     /// <summary>A single check does not know the past: only its WAL shows that a standby has diverged.</summary>

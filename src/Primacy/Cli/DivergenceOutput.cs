@@ -26,12 +26,7 @@ internal static class DivergenceOutput
                     + HumanReadable.Count(side.Commits, "transaction")
             );
         if (source is DivergenceSource.Record || (source is DivergenceSource.Service && instances.Length > 0))
-            screen.Line(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"  Counted at {report.At:yyyy-MM-dd HH:mm:ss} UTC. Later changes are not included."
-                )
-            );
+            screen.Line($"  Counted at {report.At:yyyy-MM-dd HH:mm:ss} UTC. Later changes are not included.");
         if (report.Tables.Count > TablesWithoutSummaryMax)
             screen.Section("Summary:", [.. Summarize(report)]);
         if (report.Tables.Count > 0)

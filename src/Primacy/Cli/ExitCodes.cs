@@ -11,6 +11,9 @@ internal static class ExitCodes
     /// <summary>A command other than <c>check</c> failed, or its command line is invalid.</summary>
     public const int Failed = 1;
 
+    /// <summary>The code of a shell for a program that SIGINT has ended.</summary>
+    public const int Interrupted = 130;
+
     public const int CheckWarning = 1;
 
     public const int CheckCritical = 2;

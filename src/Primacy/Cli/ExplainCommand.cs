@@ -10,8 +10,6 @@ namespace Primacy.Cli;
 /// <summary><c>primacy explain</c> shows the evidence for a verdict, now or at an earlier time.</summary>
 internal static class ExplainCommand
 {
-    static readonly Argument<string> Cluster = new("CLUSTER") { Description = "The name of the cluster." };
-
     static readonly Option<string?> State = new("--state")
     {
         Description = "Read the journal in this directory instead of querying a service.",
@@ -23,9 +21,7 @@ internal static class ExplainCommand
 
     static readonly TimeSpan AgeShownFrom = TimeSpan.FromSeconds(1);
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy explain orders
             Show the present observations of orders, the conclusions from them, and missing evidence.
         primacy explain orders --at 03:12
@@ -34,28 +30,17 @@ internal static class ExplainCommand
             Print those of 15 minutes ago as JSON.
         primacy explain orders --at 2026-03-01T03:12:00Z --state /var/lib/primacy
             Read them from the journal, without a running service.
-        """
-    );
+        """;
 
     public static Command Create(CliServices services)
     {
         var at = AtOption(services.Time);
-        var command = new CliCommand(
-            "explain",
-            "Explain the verdict on a cluster, now or at an earlier time.",
-            Examples
-        )
+        return new CliCommand("explain", "Explain the verdict on a cluster, now or at an earlier time.", Examples)
         {
-            Cluster,
-            at,
-            ServiceConnection.Options,
-            State,
-            SharedOptions.Output,
+            Arguments = { SharedOptions.Cluster },
+            Options = { at, ServiceConnection.Options, State, SharedOptions.Output },
+            Action = new CommandAction(call => RunAsync(call, call.GetValue(at)), services),
         };
-        command.SetAction(
-            (arguments, cancellation) => RunAsync(arguments, arguments.GetValue(at), services.Time, cancellation)
-        );
-        return command;
     }
 
     static Option<DateTimeOffset?> AtOption(TimeProvider time) =>
@@ -73,48 +58,33 @@ internal static class ExplainCommand
             },
         };
 
-    static Task<int> RunAsync(
-        ParseResult arguments,
-        DateTimeOffset? at,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    static Task<int> RunAsync(CommandCall call, DateTimeOffset? at)
     {
-        var cluster = arguments.GetRequiredValue(Cluster);
-        if (arguments.GetValue(State) is { } directory)
-            return Task.FromResult(Read(arguments, directory, cluster, at ?? time.GetUtcNow()));
+        var cluster = call.GetRequiredValue(SharedOptions.Cluster);
+        if (call.GetValue(State) is { } directory)
+            return Task.FromResult(Read(call, directory, cluster, at ?? call.Time.GetUtcNow()));
         var query = at is { } then
             ? $"?at={then.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'Z'", CultureInfo.InvariantCulture)}"
             : "";
-        return ServiceClient.ShowAsync(
-            arguments,
-            $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/explanation{query}",
-            json => json.ExplanationReport,
-            Write,
-            cancellation
-        );
+        var path = $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/explanation{query}";
+        return call.Api.ShowAsync(path, ApiJson.Readable.ExplanationReport, Write);
     }
 
     /// <summary>Explains a verdict from the journal, without a service.</summary>
-    static int Read(ParseResult arguments, string directory, string cluster, DateTimeOffset at)
+    static int Read(CommandCall call, string directory, string cluster, DateTimeOffset at)
     {
-        var error = arguments.InvocationConfiguration.Error;
         try
         {
             var past = JournalReader.ViewAt(directory, cluster, at);
             if (past.View is not { } view)
-            {
-                error.WriteLine($"primacy: {past.ExplainMissing(cluster, at)}");
-                return ExitCodes.Failed;
-            }
+                return call.Fail(past.ExplainMissing(cluster, at));
             var report = ExplanationReport.From(view, ClusterPolicy.Default.Analysis, at);
-            ServiceClient.Show(arguments, report, json => json.ExplanationReport, Write);
+            call.Show(report, ApiJson.Readable.ExplanationReport, Write);
             return ExitCodes.Success;
         }
         catch (JournalException fault)
         {
-            error.WriteLine($"primacy: {fault.Message}");
-            return ExitCodes.Failed;
+            return call.Fail(fault.Message);
         }
     }
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
@@ -13,12 +12,7 @@ internal static class ExportDownload
 
     /// <summary>Returns the directories that were fetched; null after printing an error.</summary>
     /// <exception cref="IOException">The directory exists or cannot be written, or the download fails.</exception>
-    public static async Task<string[]?> RunAsync(
-        ParseResult arguments,
-        string cluster,
-        string path,
-        CancellationToken cancellation
-    )
+    public static async Task<string[]?> RunAsync(CommandCall call, string cluster, string path)
     {
         var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
         var partial = $"{target}.partial";
@@ -32,18 +26,17 @@ internal static class ExportDownload
         PrivateDirectory.Create(partial);
         try
         {
-            if (await ServiceClient.SendAsync(arguments, request, ExtractAsync, cancellation) is not { } fetched)
+            if (await call.Api.SendAsync(request, ExtractAsync) is not { } fetched)
                 return null;
-            if (fetched.Length > 0)
-                Directory.Move(partial, target);
-            foreach (
-                var line in fetched
-                    .Select(name => $"fetched {Path.Combine(target, name)}")
-                    .DefaultIfEmpty($"no rows or WAL of {cluster} are saved")
-            )
-                arguments.InvocationConfiguration.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(line)}");
-            if (fetched.Length > 0)
-                PointToMerge(arguments.InvocationConfiguration.Error, target);
+            if (fetched.Length == 0)
+            {
+                call.Report(ConsoleOutput.Sanitize($"no rows or WAL of {cluster} are saved"));
+                return fetched;
+            }
+            Directory.Move(partial, target);
+            foreach (var name in fetched)
+                call.Report(ConsoleOutput.Sanitize($"fetched {Path.Combine(target, name)}"));
+            PointToMerge(call.Error, target);
             return fetched;
         }
         finally

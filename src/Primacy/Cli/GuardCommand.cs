@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.Monitoring;
 using Primacy.Repair.Rejoin;
@@ -32,15 +33,12 @@ internal static class GuardCommand
         HelpName = "start|refuse",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy guard -D /var/lib/pgsql/17/data 'host=db1,db2,db3 user=primacy' && pg_ctl start
             Start the server unless another member has become the primary.
         primacy guard -D /var/lib/pgsql/17/data 'host=db1,db2,db3 user=postgres' --wait 90s --rejoin
             Wait for a failover that may be under way, and become a standby if there is one.
-        """
-    );
+        """;
 
     static readonly HelpSection Exits = new(
         "Exit codes",
@@ -52,9 +50,8 @@ internal static class GuardCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand(
+    public static Command Create(CliServices services) =>
+        new CliCommand(
             "guard",
             "Keep a former primary from starting as a second one.",
             Examples,
@@ -62,42 +59,44 @@ internal static class GuardCommand
             SharedOptions.Connections
         )
         {
-            Members,
-            RejoinCommand.DataDirectory,
-            Rejoin,
-            Wait,
-            IfAlone,
-            SharedOptions.Timeout,
-            RejoinCommand.Programs,
-            RejoinCommand.ConfigFile,
+            Arguments = { Members },
+            Options =
+            {
+                RejoinCommand.DataDirectory,
+                Rejoin,
+                Wait,
+                IfAlone,
+                SharedOptions.Timeout,
+                RejoinCommand.Programs,
+                RejoinCommand.ConfigFile,
+            },
+            Validators = { Validate },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(Wait)?.Tokens is [var wait] && DurationSyntax.Parse(wait.Value) is null)
-                result.AddError($"--wait must be a duration such as 90s or 2m, got '{wait.Value}'");
-            AllowedValues.Check("--if-alone", result.GetResult(IfAlone)?.Tokens ?? [], result, ["start", "refuse"]);
-        });
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return command;
+
+    static void Validate(CommandResult result)
+    {
+        if (result.GetResult(Wait)?.Tokens is [var wait] && DurationSyntax.Parse(wait.Value) is null)
+            result.AddError($"--wait must be a duration such as 90s or 2m, got '{wait.Value}'");
+        AllowedValues.Check("--if-alone", result.GetResult(IfAlone)?.Tokens ?? [], result, ["start", "refuse"]);
     }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var console = arguments.InvocationConfiguration;
         var settings = new CommandLineSettings
         {
-            Connections = [arguments.GetRequiredValue(Members)],
-            Timeout = arguments.GetValue(SharedOptions.Timeout),
+            Connections = [call.GetRequiredValue(Members)],
+            Timeout = call.GetValue(SharedOptions.Timeout),
         };
-        if (services.Load(settings, console.Error) is not { Clusters: [var cluster] })
+        if (call.Load(settings) is not { Clusters: [var cluster] })
             return ExitCodes.Failed;
         var options = new RejoinOptions
         {
             DataDirectory = RejoinDirectories.ResolveLinks(
-                Path.GetFullPath(arguments.GetRequiredValue(RejoinCommand.DataDirectory))
+                Path.GetFullPath(call.GetRequiredValue(RejoinCommand.DataDirectory))
             ),
-            ProgramDirectory = arguments.GetValue(RejoinCommand.Programs),
-            ConfigFile = arguments.GetValue(RejoinCommand.ConfigFile),
+            ProgramDirectory = call.GetValue(RejoinCommand.Programs),
+            ConfigFile = call.GetValue(RejoinCommand.ConfigFile),
             IsNoCopy = true,
             IsStartSkipped = true,
         };
@@ -106,50 +105,40 @@ internal static class GuardCommand
             var local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
             if (StandbyConfiguration.IsStandby(local.DataDirectory) || local.IsRunning)
             {
-                console.Output.WriteLine(local.IsRunning ? "The server runs already." : "The server is a standby.");
+                call.Output.WriteLine(local.IsRunning ? "The server runs already." : "The server is a standby.");
                 return ExitCodes.Success;
             }
-            var answers = await AskAsync(local, cluster, arguments, services.Time, cancellation);
-            if (!arguments.GetValue(Rejoin) || SuccessorSearch.FindUndisputed(answers) is not { } successor)
-                return Decide(local, answers, arguments);
-            console.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
-            return await RejoinCommand.RunAsync(options, successor.Connection, console, services.Time, cancellation);
+            var answers = await AskAsync(call, local, cluster);
+            if (!call.GetValue(Rejoin) || SuccessorSearch.FindUndisputed(answers) is not { } successor)
+                return Decide(call, local, answers);
+            call.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
+            return await RejoinCommand.RunAsync(call, options, successor.Connection);
         }
         catch (Exception fault) when (fault is RejoinException or UnauthorizedAccessException)
         {
-            console.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
-            return ExitCodes.Failed;
+            return call.Fail(ConsoleOutput.Sanitize(fault.Message));
         }
     }
 
     /// <summary>Asks the members until one of them is a primary, or the time is over.</summary>
-    static async Task<MemberAnswer[]> AskAsync(
-        LocalServer local,
-        ClusterOptions cluster,
-        ParseResult arguments,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    static async Task<MemberAnswer[]> AskAsync(CommandCall call, LocalServer local, ClusterOptions cluster)
     {
-        var (started, wait) = (time.GetTimestamp(), DurationSyntax.Parse(arguments.GetValue(Wait) ?? "0")!.Value);
+        var (time, cancellation) = (call.Time, call.Cancellation);
+        var (started, wait) = (time.GetTimestamp(), DurationSyntax.Parse(call.GetValue(Wait) ?? "0")!.Value);
         // An interrupted rejoin may have replaced the control file.
         var former = RejoinWorkspace.FindOpen(local.DataDirectory) is { IsReversible: true, Old: var old } ? old : null;
         var control = await local.ReadControlDataAsync(cancellation, Directory.Exists(former) ? former : null);
-        var search = new SuccessorSearch(
-            control,
-            await local.ReadSettingAsync("port", cancellation),
-            cluster.Timeout,
-            time
-        );
+        var port = await local.ReadSettingAsync("port", cancellation);
+        var search = new SuccessorSearch(control, port, cluster.Timeout, time);
         var members = cluster.Instances.Select(one => (one.Instance.Id.Name, one.Connection));
-        using var output = new StepOutput(arguments.InvocationConfiguration.Output, time);
+        using var output = new StepOutput(call.Output, time);
         for (var isFirst = true; ; isFirst = false)
         {
             // The last round begins after the time, so that its answers are fresh at the start.
             var isLast = time.GetElapsedTime(started) >= wait;
             var answers = await search.AskAsync(members, cancellation);
             // A rejoin also waits for the standbys, which change sides after the promotion.
-            var hasSuccessor = arguments.GetValue(Rejoin)
+            var hasSuccessor = call.GetValue(Rejoin)
                 ? SuccessorSearch.FindUndisputed(answers) is not null
                 : answers.Any(one => one.Role is MemberRole.Successor);
             if (isLast || answers is [] || hasSuccessor || answers.Any(one => one.Role is MemberRole.OtherPrimary))
@@ -160,7 +149,7 @@ internal static class GuardCommand
         }
     }
 
-    static int Decide(LocalServer local, MemberAnswer[] answers, ParseResult arguments)
+    static int Decide(CommandCall call, LocalServer local, MemberAnswer[] answers)
     {
         var isAlone = answers.All(one => one.Role is MemberRole.Unknown);
         var (code, result) = answers switch
@@ -183,7 +172,7 @@ internal static class GuardCommand
                 ExitCodes.Failed,
                 "a rejoin of the server is unfinished. Run 'primacy rejoin' again, or with --undo"
             ),
-            _ when isAlone && arguments.GetValue(IfAlone) is "refuse" => (ExitCodes.Alone, "no other member answers"),
+            _ when isAlone && call.GetValue(IfAlone) is "refuse" => (ExitCodes.Alone, "no other member answers"),
             _ when isAlone => (
                 ExitCodes.Success,
                 "warning: no other member answers, and the server starts as a primary"
@@ -194,8 +183,7 @@ internal static class GuardCommand
             ),
             _ => (ExitCodes.Success, null),
         };
-        var console = arguments.InvocationConfiguration;
-        var output = result is null ? console.Output : console.Error;
+        var output = result is null ? call.Output : call.Error;
         output.WriteLine(result is null ? "The server has no successor." : $"primacy: {result}");
         foreach (var answer in answers)
             output.WriteLine($"  {ConsoleOutput.Sanitize(answer.Text)}");

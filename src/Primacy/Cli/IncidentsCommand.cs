@@ -10,39 +10,28 @@ internal static class IncidentsCommand
 {
     static readonly Option<bool> All = new("--all") { Description = "Include resolved incidents." };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy incidents
             List open incidents.
         primacy incidents --all --output json
             List all incidents as JSON.
         primacy incidents show orders
             Show the timeline of an incident of orders.
-        """
-    );
+        """;
 
-    public static Command Create()
-    {
-        var command = new CliCommand("incidents", "List the incidents of a running service.", Examples)
+    public static Command Create(CliServices services) =>
+        new CliCommand("incidents", "List the incidents of a running service.", Examples)
         {
-            ServiceConnection.Options,
-            All,
-            SharedOptions.Output,
-            IncidentsShowCommand.Create(),
+            Options = { ServiceConnection.Options, All, SharedOptions.Output },
+            Subcommands = { IncidentsShowCommand.Create(services) },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction(RunAsync);
-        return command;
-    }
 
-    static Task<int> RunAsync(ParseResult arguments, CancellationToken cancellation) =>
-        ServiceClient.ShowAsync(
-            arguments,
-            arguments.GetValue(All) ? "/api/v1/incidents?all=true" : "/api/v1/incidents",
-            json => json.IReadOnlyListIncidentReport,
-            Write,
-            cancellation
-        );
+    static Task<int> RunAsync(CommandCall call)
+    {
+        var path = call.GetValue(All) ? "/api/v1/incidents?all=true" : "/api/v1/incidents";
+        return call.Api.ShowAsync(path, ApiJson.Readable.IReadOnlyListIncidentReport, Write);
+    }
 
     static void Write(ConsoleOutput screen, IReadOnlyList<IncidentReport> incidents)
     {
@@ -78,73 +67,57 @@ internal static class IncidentsShowCommand
         Description = "The key of an incident, or a cluster: its most severe open incident, else its latest.",
     };
 
-    static readonly Option<string> Output = SharedOptions.OneOf(
-        "Select the output format.",
-        "text",
-        "markdown",
-        "json"
-    );
+    static readonly Option<string> Output = SharedOptions.OutputOption("text", "markdown", "json");
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy incidents show orders
             Show the timeline of the most severe open incident of orders, or else of its latest.
         primacy incidents show orders/multiple-primaries/20260301T031200.000Z --output markdown > report.md
             Write a post-mortem report. 'primacy incidents --all -o json' shows the keys.
         primacy explain orders --at 2026-03-01T03:12:05Z
             Show the evidence at a time in the timeline.
-        """
-    );
+        """;
 
-    public static Command Create()
-    {
-        var command = new CliCommand("show", "Show the timeline of an incident, open or resolved.", Examples)
+    public static Command Create(CliServices services) =>
+        new CliCommand("show", "Show the timeline of an incident, open or resolved.", Examples)
         {
-            Incident,
-            ServiceConnection.Options,
-            Output,
+            Arguments = { Incident },
+            Options = { ServiceConnection.Options, Output },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction(RunAsync);
-        return command;
-    }
 
-    static async Task<int> RunAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        if (await KeyAsync(arguments, cancellation) is not { } key)
+        if (await KeyAsync(call) is not { } key)
             return ExitCodes.Failed;
         var path = $"/api/v1/incidents/{Uri.EscapeDataString(key)}/report";
-        var output = arguments.InvocationConfiguration.Output;
-        var format = arguments.GetValue(Output);
+        var format = call.GetValue(Output);
         if (format == "markdown")
         {
-            var text = await ServiceClient.RequestTextAsync(arguments, ServiceRequest.Get($"{path}.md"), cancellation);
-            output.Write(text);
+            var text = await call.Api.RequestTextAsync(ServiceRequest.Get($"{path}.md"));
+            call.Output.Write(text);
             return text is null ? ExitCodes.Failed : ExitCodes.Success;
         }
-        var (request, type) = (ServiceRequest.Get(path), ApiJson.Compact.IncidentTimelineReport);
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } timeline)
+        if (await call.Api.GetAsync(path, ApiJson.Compact.IncidentTimelineReport) is not { } timeline)
             return ExitCodes.Failed;
         if (format == "json")
-            output.WriteLine(JsonSerializer.Serialize(timeline, ApiJson.Readable.IncidentTimelineReport));
+            call.Output.WriteLine(JsonSerializer.Serialize(timeline, ApiJson.Readable.IncidentTimelineReport));
         else
-            Write(new ConsoleOutput(output), timeline);
+            Write(call.Screen, timeline);
         return ExitCodes.Success;
     }
 
     /// <summary>Returns the key of the incident; null after printing an error, when there is none.</summary>
-    static async Task<string?> KeyAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<string?> KeyAsync(CommandCall call)
     {
-        var name = arguments.GetRequiredValue(Incident);
+        var name = call.GetRequiredValue(Incident);
         if (name.Contains('/', StringComparison.Ordinal))
             return name;
         // The open incidents first; only if there are none, the latest resolved one.
         var path = $"/api/v1/incidents?cluster={Uri.EscapeDataString(name)}";
-        var type = ApiJson.Compact.IReadOnlyListIncidentReport;
         foreach (var filter in (string[])["", "&state=all&limit=1"])
         {
-            var request = ServiceRequest.Get(path + filter);
-            if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } found)
+            if (await call.Api.GetAsync(path + filter, ApiJson.Compact.IReadOnlyListIncidentReport) is not { } found)
                 return null;
             // A split brain usually comes with warnings, which matter less.
             var candidates = found
@@ -153,7 +126,7 @@ internal static class IncidentsShowCommand
             if (candidates.FirstOrDefault() is { } one)
                 return one.Key;
         }
-        arguments.InvocationConfiguration.Error.WriteLine($"primacy: no incident of a cluster '{name}' is recorded");
+        call.Report($"no incident of a cluster '{name}' is recorded");
         return null;
     }
 

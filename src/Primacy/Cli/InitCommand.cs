@@ -8,7 +8,7 @@ using Primacy.Repair;
 namespace Primacy.Cli;
 
 /// <summary><c>primacy init</c> sets up the files and roles for a cluster, and tries them.</summary>
-internal sealed class InitCommand(ParseResult arguments, CliServices services, CancellationToken cancellation)
+internal sealed class InitCommand(CommandCall call)
 {
     static readonly Argument<string[]> Connection = SharedOptions.Connection("One member, with a superuser.");
     static readonly Option<bool> Apply = new("--apply") { Description = "Run the SQL on the primary." };
@@ -19,33 +19,28 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
     static readonly Option<string?> Repair = Text("--repair", "MODE", "Select observe, propose (default) or protect.");
     static readonly Option<string?> Rows = Text("--rows", "yes|no", "Let Primacy read all tables. Default: yes.");
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy init 'host=db1 user=postgres' --apply
             Find the members, ask three questions, write the files, create the roles, send a test alert
             and print a checklist. Exit with 0 if nothing is missing. A second run keeps all files.
         primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
             Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
-        """
-    );
+        """;
 
-    readonly ConsoleOutput _screen = new(arguments.InvocationConfiguration.Output);
-    readonly TextWriter _error = arguments.InvocationConfiguration.Error;
+    readonly ConsoleOutput _screen = call.Screen;
 
     /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
     bool _isRepeated;
 
-    bool MayAsk => services.ReadLine is not null && !arguments.GetValue(Yes);
+    bool MayAsk => call.Services.ReadLine is not null && !call.GetValue(Yes);
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples);
-        command.Add(Connection);
-        command.Add([Apply, Yes, Dir, Name, Webhook, Repair, Rows]);
-        command.SetAction((arguments, cancellation) => new InitCommand(arguments, services, cancellation).RunAsync());
-        return command;
-    }
+    public static Command Create(CliServices services) =>
+        new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples)
+        {
+            Arguments = { Connection },
+            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows },
+            Action = new CommandAction(call => new InitCommand(call).RunAsync(), services),
+        };
 
     static Option<string?> Text(string name, string value, string description) =>
         new(name) { HelpName = value, Description = description };
@@ -58,21 +53,20 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         }
         catch (Exception fault) when (fault is SetupException || ConnectionErrors.IsExpected(fault))
         {
-            _error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
-            return ExitCodes.Failed;
+            return call.Fail(ConsoleOutput.Sanitize(fault.Message));
         }
     }
 
     async Task<bool> SetUpAsync()
     {
-        if (arguments.GetValue(Connection) is not [var conninfo])
+        if (call.GetValue(Connection) is not [var conninfo])
             throw new SetupException("one connection string is required, in quotes: 'host=db1 user=postgres'");
-        if (services.Load(new() { Connections = [conninfo] }, _error) is not { Clusters: [var given] })
+        if (call.Load(new() { Connections = [conninfo] }) is not { Clusters: [var given] })
             return false;
         ConnectionSettings[] logins = [.. given.Instances.Select(one => one.Connection)];
         if (await AskPasswordAsync(logins[0]) is { } password)
             logins = [.. logins.Select(one => one with { Password = password })];
-        var survey = await ClusterSurvey.RunAsync(logins, cancellation);
+        var survey = await ClusterSurvey.RunAsync(logins, call.Cancellation);
         foreach (var one in survey.Members)
         {
             var role = one == survey.Primary ? ", the primary" : "";
@@ -80,7 +74,7 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         }
         _screen.Line("A standby that does not stream now is not found. Add it to 'instances' in the file.");
         var files = await WriteFilesAsync(survey);
-        if (services.Load(new() { ConfigFile = files.Configuration }, _error) is not { } options)
+        if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
         var cluster =
             options.Clusters.FirstOrDefault(one => one.Instances.Any(member => survey.Has(member.Instance)))
@@ -91,23 +85,20 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
 
         var script = new SetupScript(survey.Primary);
         var readsRows = options.Splits.ExportsRows ?? cluster.Repair is RepairMode.Protect;
-        await script.PrepareAsync(cluster, readsRows, cancellation);
-        var title = arguments.GetValue(Apply) ? "Running this" : "Add --apply, or run this in psql as a superuser";
+        await script.PrepareAsync(cluster, readsRows, call.Cancellation);
+        var title = call.GetValue(Apply) ? "Running this" : "Add --apply, or run this in psql as a superuser";
         _screen.Commands($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
-        if (arguments.GetValue(Apply))
-            await script.ApplyAsync(services.Time, cancellation);
+        if (call.GetValue(Apply))
+            await script.ApplyAsync(call.Time, call.Cancellation);
         return await CheckAsync(files, options with { Clusters = [cluster] });
     }
 
     async Task<SetupFiles> WriteFilesAsync(ClusterSurvey survey)
     {
-        var (environment, name) = (services.Environment, arguments.GetValue(Name) ?? "main");
+        var (environment, name) = (call.Services.Environment, call.GetValue(Name) ?? "main");
         var usual = environment.IsRoot ? "/etc/primacy" : Path.Combine(environment.HomeDirectory, ".config/primacy");
-        var files = new SetupFiles(
-            Path.GetFullPath(arguments.GetValue(Dir) ?? usual),
-            environment.IsRoot,
-            _screen.Line
-        );
+        var directory = Path.GetFullPath(call.GetValue(Dir) ?? usual);
+        var files = new SetupFiles(directory, environment.IsRoot, _screen.Line);
         if (File.Exists(files.Configuration))
         {
             _isRepeated = true;
@@ -134,8 +125,8 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
         var file = ConsoleOutput.ShellQuoted(files.Configuration);
         var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
         _screen.Line();
-        var checklist = new SetupChecklist(_screen, options, services.Time);
-        while (!await checklist.RunAsync(firesAlert: !_isRepeated, cancellation))
+        var checklist = new SetupChecklist(_screen, options, call.Time);
+        while (!await checklist.RunAsync(firesAlert: !_isRepeated, call.Cancellation))
         {
             if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
                 continue;
@@ -151,7 +142,7 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
     /// <summary>Returns the value of an option, or else the answer. The first choice is the default.</summary>
     async Task<string> ChooseAsync(Option<string?> option, string question, params string[] choices)
     {
-        var given = arguments.GetValue(option) ?? (arguments.GetValue(Yes) ? "" : null);
+        var given = call.GetValue(option) ?? (call.GetValue(Yes) ? "" : null);
         while ((given ?? await AskAsync($"{question} [{string.Join('/', choices)}]")) is { } answer)
         {
             if (answer is "" || choices.Any(one => one is "URL" ? HttpUrl.Parse(answer) is not null : one == answer))
@@ -164,15 +155,15 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
 
     async Task<string?> AskPasswordAsync(ConnectionSettings login)
     {
-        if (!MayAsk || !(await SurveyedServer.ReadAsync(login, cancellation)).LacksPassword)
+        if (!MayAsk || !(await SurveyedServer.ReadAsync(login, call.Cancellation)).LacksPassword)
             return null;
         // This turns the terminal's echo off before the first key.
         _ = Console.KeyAvailable;
-        _error.Write($"Password for {login.User}: ");
+        call.Error.Write($"Password for {login.User}: ");
         var text = "";
         while (await ReadAsync(() => Console.ReadKey(intercept: true)) is { Key: not ConsoleKey.Enter } key)
             text = key.Key is ConsoleKey.Backspace ? text[..Math.Max(text.Length - 1, 0)] : text + key.KeyChar;
-        _error.WriteLine();
+        call.Error.WriteLine();
         return text;
     }
 
@@ -181,10 +172,10 @@ internal sealed class InitCommand(ParseResult arguments, CliServices services, C
     {
         if (!MayAsk)
             return null;
-        arguments.InvocationConfiguration.Output.Write($"\n{question} ");
-        return (await ReadAsync(services.ReadLine!))?.Trim();
+        call.Output.Write($"\n{question} ");
+        return (await ReadAsync(call.Services.ReadLine!))?.Trim();
     }
 
     /// <summary>Reading a terminal cannot be cancelled, so it has a thread of its own.</summary>
-    Task<T> ReadAsync<T>(Func<T> read) => Task.Run(read, cancellation).WaitAsync(cancellation);
+    Task<T> ReadAsync<T>(Func<T> read) => Task.Run(read, call.Cancellation).WaitAsync(call.Cancellation);
 }

@@ -8,18 +8,7 @@ internal static class MaintenanceCommand
 {
     const string Path = "/api/v1/maintenance";
 
-    static readonly Argument<string> Cluster = new("CLUSTER") { Description = "The name of the cluster." };
-
-    static readonly Option<string> Reason = new("--comment", "-m")
-    {
-        Description = "The reason, shown to the on-call engineer.",
-        HelpName = "TEXT",
-        Required = true,
-    };
-
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy maintenance add orders --for 2h --comment 'minor upgrade'
             Start a window now. Alerts for multiple primaries are still sent, as these are never planned.
         primacy maintenance add orders --from 2026-03-01T02:00:00Z --until 2026-03-01T04:00:00Z -m patches
@@ -28,8 +17,7 @@ internal static class MaintenanceCommand
             List windows, including the recurring ones of the configuration.
         primacy maintenance end orders
             End the windows of a cluster now; 'maintenance list' shows the ID of each one.
-        """
-    );
+        """;
 
     static readonly MuteSubcommands<MaintenanceReport> Subcommands = new(Path, Examples)
     {
@@ -54,45 +42,48 @@ internal static class MaintenanceCommand
         new CliCommand("maintenance", "Schedule maintenance windows, which mute notifications.", Examples)
         {
             Add(services),
-            Subcommands.List("List maintenance windows.", "No maintenance windows."),
-            Subcommands.End("end", "End maintenance windows now.", "The IDs of the windows, or names of clusters."),
+            Subcommands.List(services, "List maintenance windows.", "No maintenance windows."),
+            Subcommands.End(
+                services,
+                "end",
+                "End maintenance windows now.",
+                "The IDs of the windows, or names of clusters."
+            ),
         };
 
     static CliCommand Add(CliServices services)
     {
         var times = new MuteTimeOptions(services.Time);
-        var command = new CliCommand("add", "Schedule a maintenance window for a cluster.", Examples)
+        return new CliCommand("add", "Schedule a maintenance window for a cluster.", Examples)
         {
-            Cluster,
-            times.For,
-            times.Until,
-            times.From,
-            Reason,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { SharedOptions.Cluster },
+            Options =
+            {
+                times.For,
+                times.Until,
+                times.From,
+                SharedOptions.MuteComment,
+                ServiceConnection.Options,
+                SharedOptions.Output,
+            },
+            Validators = { times.RequireEnd },
+            Action = new CommandAction(call => AddAsync(call, times), services),
         };
-        command.Validators.Add(times.RequireEnd);
-        command.SetAction(
-            (arguments, cancellation) =>
-                ServiceClient.ShowAsync(
-                    arguments,
-                    ServiceRequest.Send(
-                        HttpMethod.Post,
-                        Path,
-                        new MaintenanceBody
-                        {
-                            Cluster = arguments.GetRequiredValue(Cluster),
-                            From = times.GetStart(arguments),
-                            Until = times.GetEnd(arguments),
-                            Reason = arguments.GetRequiredValue(Reason),
-                        },
-                        ApiJson.Compact.MaintenanceBody
-                    ),
-                    json => json.MaintenanceReport,
-                    (screen, window) => screen.Line($"{window.Id} until {IncidentsCommand.Time(window.Until)} UTC"),
-                    cancellation
-                )
+    }
+
+    static Task<int> AddAsync(CommandCall call, MuteTimeOptions times)
+    {
+        var body = new MaintenanceBody
+        {
+            Cluster = call.GetRequiredValue(SharedOptions.Cluster),
+            From = times.GetStart(call),
+            Until = times.GetEnd(call),
+            Reason = call.GetRequiredValue(SharedOptions.MuteComment),
+        };
+        return call.Api.ShowAsync(
+            ServiceRequest.Send(HttpMethod.Post, Path, body, ApiJson.Compact.MaintenanceBody),
+            ApiJson.Readable.MaintenanceReport,
+            (screen, window) => screen.Line($"{window.Id} until {IncidentsCommand.Time(window.Until)} UTC")
         );
-        return command;
     }
 }

@@ -65,12 +65,7 @@ internal sealed class McpServer(Func<string, Task<McpResult>> get)
             "initialize" => Result(id, Initialize(parameters["protocolVersion"]?.ToString())),
             "server/discover" => Result(id, Cacheable(DescribeServer("supportedVersions", ListVersions()))),
             // Clients with a handshake reject fields in this result.
-            "ping" => new()
-            {
-                ["jsonrpc"] = "2.0",
-                ["id"] = id,
-                ["result"] = new JsonObject(),
-            },
+            "ping" => Response(id, "result", []),
             "tools/list" => Result(id, Cacheable(new() { ["tools"] = new JsonArray([.. Tools.Select(Describe)]) })),
             "tools/call" => Array.Find(Tools, one => one.Id == parameters["name"]?.ToString()) is { } tool
                 ? Result(id, (await CallAsync(tool, parameters["arguments"] as JsonObject ?? [])).ToJson())
@@ -134,10 +129,8 @@ internal sealed class McpServer(Func<string, Task<McpResult>> get)
 
     async Task<McpResult> CallAsync(ApiOperation tool, JsonObject arguments)
     {
-        if (
-            arguments.Select(one => one.Key).Except(tool.Parameters.Select(one => one.Name)).FirstOrDefault() is
-            { } unknown
-        )
+        var known = tool.Parameters.Select(one => one.Name);
+        if (arguments.Select(one => one.Key).Except(known).FirstOrDefault() is { } unknown)
             return new($"{tool.Id} has no argument '{unknown}'.", IsError: true);
         var (path, query) = (tool.Path, QueryString.Empty);
         foreach (var (name, location, _, _) in tool.Parameters)
@@ -158,20 +151,18 @@ internal sealed class McpServer(Func<string, Task<McpResult>> get)
     {
         result["resultType"] = "complete";
         result["_meta"] = new JsonObject { ["io.modelcontextprotocol/serverInfo"] = ServerInfo() };
-        return new()
-        {
-            ["jsonrpc"] = "2.0",
-            ["id"] = id,
-            ["result"] = result,
-        };
+        return Response(id, "result", result);
     }
 
     static JsonObject Error(JsonNode? id, int code, string message) =>
+        Response(id, "error", new() { ["code"] = code, ["message"] = message });
+
+    static JsonObject Response(JsonNode? id, string kind, JsonObject content) =>
         new()
         {
             ["jsonrpc"] = "2.0",
             ["id"] = id,
-            ["error"] = new JsonObject { ["code"] = code, ["message"] = message },
+            [kind] = content,
         };
 }
 

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Configuration;
 using Primacy.Web.Api;
@@ -7,8 +8,7 @@ namespace Primacy.Cli;
 
 /// <summary>The subcommands that silences and maintenance windows share: list them, and end them.</summary>
 /// <param name="path">The path of the API resource.</param>
-/// <param name="examples">The examples of the command.</param>
-internal sealed class MuteSubcommands<T>(string path, HelpSection examples)
+internal sealed class MuteSubcommands<T>(string path, string examples)
     where T : class
 {
     static readonly Option<bool> All = new("--all") { Description = "Include expired ones." };
@@ -31,71 +31,54 @@ internal sealed class MuteSubcommands<T>(string path, HelpSection examples)
     /// <summary>The columns of the list.</summary>
     public required IReadOnlyList<(string Column, Func<T, string> Value)> Columns { get; init; }
 
-    public CliCommand List(string description, string emptyText)
-    {
-        var command = new CliCommand("list", description, examples)
+    public CliCommand List(CliServices services, string description, string emptyText) =>
+        new("list", description, examples)
         {
-            All,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Options = { All, ServiceConnection.Options, SharedOptions.Output },
+            Action = new CommandAction(call => ListAsync(call, emptyText), services),
         };
-        command.SetAction(
-            (arguments, cancellation) =>
-                ServiceClient.ShowAsync(
-                    arguments,
-                    arguments.GetValue(All) ? $"{path}?all=true" : path,
-                    ListType,
-                    (screen, all) => Write(screen, all, emptyText),
-                    cancellation
-                )
-        );
-        return command;
-    }
 
-    public CliCommand End(string name, string description, string idDescription)
+    public CliCommand End(CliServices services, string name, string description, string idDescription)
     {
         var ids = new Argument<string[]>("ID") { Description = idDescription, Arity = ArgumentArity.OneOrMore };
-        var command = new CliCommand(name, description, examples)
+        return new CliCommand(name, description, examples)
         {
-            ids,
-            Reason,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { ids },
+            Options = { Reason, ServiceConnection.Options, SharedOptions.Output },
+            Action = new CommandAction(call => EndAsync(call, call.GetRequiredValue(ids)), services),
         };
-        command.SetAction(
-            async (arguments, cancellation) =>
-            {
-                var worst = ExitCodes.Success;
-                foreach (var name in arguments.GetRequiredValue(ids))
-                foreach (var id in await FindAsync(arguments, name, cancellation))
-                    worst = Math.Max(worst, await EndAsync(arguments, id, cancellation));
-                return worst;
-            }
+    }
+
+    Task<int> ListAsync(CommandCall call, string emptyText) =>
+        call.Api.ShowAsync(
+            call.GetValue(All) ? $"{path}?all=true" : path,
+            ListType(ApiJson.Readable),
+            (screen, all) => Write(screen, all, emptyText)
         );
-        return command;
+
+    async Task<int> EndAsync(CommandCall call, string[] names)
+    {
+        var (worst, type) = (ExitCodes.Success, ItemType(ApiJson.Readable));
+        foreach (var name in names)
+        foreach (var id in await FindAsync(call, name))
+        {
+            var request = ServiceRequest.Delete($"{path}/{Uri.EscapeDataString(id)}", call.GetValue(Reason));
+            var code = await call.Api.ShowAsync(request, type, (screen, _) => screen.Line($"{id} has ended"));
+            worst = Math.Max(worst, code);
+        }
+        return worst;
     }
 
     /// <summary>Returns the IDs of the items of a cluster, or the name itself if it is an ID.</summary>
-    async Task<IReadOnlyList<string>> FindAsync(ParseResult arguments, string name, CancellationToken cancellation)
+    async Task<IReadOnlyList<string>> FindAsync(CommandCall call, string name)
     {
         if (Guid.TryParse(name, out _))
             return [name];
-        var request = ServiceRequest.Get(path);
-        var type = ListType(ApiJson.Compact);
-        var all = await ServiceClient.RequestAsync(arguments, request, type, cancellation) ?? [];
+        var all = await call.Api.GetAsync(path, ListType(ApiJson.Compact)) ?? [];
         string[] found = [.. all.Where(one => IsOf(one, name)).Select(IdOf)];
         // The service reports an unknown ID.
         return found.Length > 0 ? found : [name];
     }
-
-    Task<int> EndAsync(ParseResult arguments, string id, CancellationToken cancellation) =>
-        ServiceClient.ShowAsync(
-            arguments,
-            ServiceRequest.Delete($"{path}/{Uri.EscapeDataString(id)}", arguments.GetValue(Reason)),
-            ItemType,
-            (screen, _) => screen.Line($"{id} has ended"),
-            cancellation
-        );
 
     void Write(ConsoleOutput screen, IReadOnlyList<T> all, string emptyText)
     {
@@ -112,27 +95,22 @@ internal sealed class MuteSubcommands<T>(string path, HelpSection examples)
 /// <summary>
 /// The options <c>--for</c>, <c>--until</c> and <c>--from</c> of silences, acknowledgements and maintenance windows.
 /// </summary>
-internal sealed class MuteTimeOptions
+internal sealed class MuteTimeOptions(TimeProvider time)
 {
-    readonly TimeProvider _time;
+    public Option<string?> For { get; } =
+        new("--for")
+        {
+            Description = "The duration, such as 30m, 2h or 1h30m.",
+            HelpName = "TIME",
+            Validators = { CheckDuration },
+        };
 
-    public MuteTimeOptions(TimeProvider time)
-    {
-        _time = time;
-        For = new("--for") { Description = "The duration, such as 30m, 2h or 1h30m.", HelpName = "TIME" };
-        For.Validators.Add(result => CheckDuration(result.Tokens[0].Value, result));
-        Until = New("--until", "The end, instead of --for");
-        From = New("--from", "The start, if not now");
-    }
+    public Option<string?> Until { get; } = New("--until", "The end, instead of --for", time);
 
-    public Option<string?> For { get; }
-
-    public Option<string?> Until { get; }
-
-    public Option<string?> From { get; }
+    public Option<string?> From { get; } = New("--from", "The start, if not now", time);
 
     /// <summary>Reports an error unless exactly one of <c>--for</c> and <c>--until</c> is given.</summary>
-    public void RequireEnd(System.CommandLine.Parsing.CommandResult result)
+    public void RequireEnd(CommandResult result)
     {
         var hasDuration = result.GetResult(For) is not null;
         var hasEnd = result.GetResult(Until) is not null;
@@ -140,18 +118,18 @@ internal sealed class MuteTimeOptions
             result.AddError("either --for TIME or --until TIME is required");
     }
 
-    public DateTimeOffset? GetStart(ParseResult arguments) =>
-        arguments.GetValue(From) is { } text ? Instant.Parse(text, _time.GetUtcNow()) : null;
+    public DateTimeOffset? GetStart(CommandCall call) =>
+        call.GetValue(From) is { } text ? Instant.Parse(text, time.GetUtcNow()) : null;
 
-    public DateTimeOffset GetEnd(ParseResult arguments)
+    public DateTimeOffset GetEnd(CommandCall call)
     {
-        var now = _time.GetUtcNow();
-        return arguments.GetValue(Until) is { } text
+        var now = time.GetUtcNow();
+        return call.GetValue(Until) is { } text
             ? Instant.Parse(text, now)!.Value
-            : (GetStart(arguments) ?? now) + DurationSyntax.Parse(arguments.GetRequiredValue(For)!)!.Value;
+            : (GetStart(call) ?? now) + DurationSyntax.Parse(call.GetRequiredValue(For)!)!.Value;
     }
 
-    Option<string?> New(string name, string description)
+    static Option<string?> New(string name, string description, TimeProvider time)
     {
         var option = new Option<string?>(name)
         {
@@ -160,14 +138,15 @@ internal sealed class MuteTimeOptions
         };
         option.Validators.Add(result =>
         {
-            if (Instant.Parse(result.Tokens[0].Value, _time.GetUtcNow()) is null)
+            if (Instant.Parse(result.Tokens[0].Value, time.GetUtcNow()) is null)
                 result.AddError($"{name} must be a time such as {Instant.Forms}, got '{result.Tokens[0].Value}'");
         });
         return option;
     }
 
-    static void CheckDuration(string text, System.CommandLine.Parsing.SymbolResult result)
+    static void CheckDuration(OptionResult result)
     {
+        var text = result.Tokens[0].Value;
         if (DurationSyntax.Parse(text) is not { Ticks: > 0 })
             result.AddError($"--for must be a duration such as 30m, 2h or 1h30m, got '{text}'");
     }

@@ -23,15 +23,12 @@ internal static class NotifyCommand
         HelpName = "FILE",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy notify test on-call
             Send a test incident, firing and resolved, from the running service to one receiver.
         primacy notify test --config primacy.yaml
             Test all receivers of a file before the service uses it.
-        """
-    );
+        """;
 
     static readonly HelpSection ExitStatus = new(
         "Exit status",
@@ -40,63 +37,46 @@ internal static class NotifyCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var test = new CliCommand("test", "Send a test incident to receivers.", Examples, ExitStatus)
+    public static Command Create(CliServices services) =>
+        new CliCommand("notify", "Test notification receivers.", Examples)
         {
-            Receiver,
-            Config,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            new CliCommand("test", "Send a test incident to receivers.", Examples, ExitStatus)
+            {
+                Arguments = { Receiver },
+                Options = { Config, ServiceConnection.Options, SharedOptions.Output },
+                Action = new CommandAction(RunAsync, services),
+            },
         };
-        test.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return new CliCommand("notify", "Test notification receivers.", Examples) { test };
-    }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var name = arguments.GetValue(Receiver);
-        var results = arguments.GetValue(Config) is { } file
-            ? await RunHereAsync(arguments, services, file, name)
-            : await ServiceClient.RequestAsync(
-                arguments,
-                new ServiceRequest(
-                    HttpMethod.Post,
-                    $"/api/v1/receivers/test?receiver={Uri.EscapeDataString(name ?? "")}"
-                )
-                {
-                    Timeout = Timeout,
-                },
-                ApiJson.Compact.IReadOnlyListReceiverTestReport,
-                cancellation
-            );
+        var name = call.GetValue(Receiver);
+        var path = $"/api/v1/receivers/test?receiver={Uri.EscapeDataString(name ?? "")}";
+        var type = ApiJson.Readable.IReadOnlyListReceiverTestReport;
+        var results = call.GetValue(Config) is { } file
+            ? await RunHereAsync(call, file, name)
+            : await call.Api.RequestAsync(new ServiceRequest(HttpMethod.Post, path) { Timeout = Timeout }, type);
         if (results is null)
             return ExitCodes.Failed;
-        ServiceClient.Show(arguments, results, json => json.IReadOnlyListReceiverTestReport, Write);
+        call.Show(results, type, Write);
         return results.All(result => result.IsAccepted) ? ExitCodes.Success : ExitCodes.Failed;
     }
 
-    static async Task<IReadOnlyList<ReceiverTestReport>?> RunHereAsync(
-        ParseResult arguments,
-        CliServices services,
-        string file,
-        string? name
-    )
+    static async Task<IReadOnlyList<ReceiverTestReport>?> RunHereAsync(CommandCall call, string file, string? name)
     {
-        var error = arguments.InvocationConfiguration.Error;
-        if (services.Load(new CommandLineSettings { ConfigFile = file }, error) is not { } options)
+        if (call.Load(new() { ConfigFile = file }) is not { } options)
             return null;
-        var tester = new ReceiverTester(services.Time);
+        var tester = new ReceiverTester(call.Time);
         tester.Use(
             [.. ReceiverNames.Named(options.Webhooks), .. options.Notifications.Receivers],
             options.Notifications.ExternalUrl
         );
         if (tester.Names.Count > 0 && await tester.RunAsync(name, Environment.UserName) is { } results)
             return [.. results.Select(ReceiverTestReport.From)];
-        error.WriteLine(
+        call.Report(
             tester.Names.Count == 0
-                ? $"primacy: {file} has no receivers"
-                : $"primacy: there is no receiver '{name}'.{Spelling.Suggest(name!, tester.Names)}"
+                ? $"{file} has no receivers"
+                : $"there is no receiver '{name}'.{Spelling.Suggest(name!, tester.Names)}"
         );
         return null;
     }

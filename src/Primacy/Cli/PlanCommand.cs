@@ -17,8 +17,6 @@ internal static class PlanCommand
     /// <summary>For requests for which the service runs a configured command.</summary>
     static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(6);
 
-    static readonly Argument<string> Cluster = new("CLUSTER") { Description = "The name of the cluster." };
-
     static readonly Option<string?> Keep = new("--keep")
     {
         Description = "Keep this primary, also against the recommendation. Writes of the other primaries are lost.",
@@ -47,9 +45,7 @@ internal static class PlanCommand
         HelpName = "TEXT",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy plan orders
             Show the steps that end the split brain of orders, the data loss and the hash, or why there is no plan.
         primacy plan orders --keep db2
@@ -62,8 +58,7 @@ internal static class PlanCommand
             Prevent the announced automatic repair.
         primacy plan orders --reopen
             Lift the fence of a primary, as when the one that was kept is gone for good.
-        """
-    );
+        """;
 
     static readonly HelpSection Exits = new(
         "Exit codes",
@@ -75,33 +70,24 @@ internal static class PlanCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand("plan", "Show or execute the repair plan for a split brain.", Examples, Exits)
+    public static Command Create(CliServices services) =>
+        new CliCommand("plan", "Show or execute the repair plan for a split brain.", Examples, Exits)
         {
-            Cluster,
-            Keep,
-            Execute,
-            Readiness,
-            Controls,
-            Reason,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { SharedOptions.Cluster },
+            Options = { Keep, Execute, Readiness, Controls, Reason, ServiceConnection.Options, SharedOptions.Output },
+            Validators = { Validate },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.Validators.Add(Validate);
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services.Time, cancellation));
-        return command;
-    }
 
-    static Task<int> RunAsync(ParseResult arguments, TimeProvider time, CancellationToken cancellation)
+    static Task<int> RunAsync(CommandCall call)
     {
-        if (arguments.GetValue(Execute) is { } hash)
-            return ExecuteAsync(arguments, hash, time, cancellation);
-        if (arguments.GetValue(Readiness))
-            return ShowReadinessAsync(arguments, cancellation);
-        if (Array.Find(Controls, option => IsGiven(arguments.CommandResult, option)) is { } control)
-            return InstructAsync(arguments, control, cancellation);
-        return ShowAsync(arguments, cancellation);
+        if (call.GetValue(Execute) is { } hash)
+            return ExecuteAsync(call, hash);
+        if (call.GetValue(Readiness))
+            return ShowReadinessAsync(call);
+        if (Array.Find(Controls, option => IsGiven(call.Arguments.CommandResult, option)) is { } control)
+            return InstructAsync(call, control);
+        return ShowAsync(call);
     }
 
     static Option OptionOf(RepairControl control) =>
@@ -125,121 +111,88 @@ internal static class PlanCommand
             result.AddError("--reason requires --execute HASH");
     }
 
-    static string PathOf(ParseResult arguments, string resource = "plan") =>
-        $"/api/v1/clusters/{Uri.EscapeDataString(arguments.GetRequiredValue(Cluster))}/{resource}";
+    static string PathOf(CommandCall call, string resource = "plan") =>
+        $"/api/v1/clusters/{Uri.EscapeDataString(call.GetRequiredValue(SharedOptions.Cluster))}/{resource}";
 
-    static async Task<int> ShowReadinessAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<int> ShowReadinessAsync(CommandCall call)
     {
-        var request = ServiceRequest.Get(PathOf(arguments, "repair/readiness")) with { Timeout = CommandTimeout };
+        var request = ServiceRequest.Get(PathOf(call, "repair/readiness")) with { Timeout = CommandTimeout };
         var type = ApiJson.Readable.RepairReadinessReport;
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } report)
+        if (await call.Api.RequestAsync(request, type) is not { } report)
             return ExitCodes.Failed;
-        ServiceClient.Show(arguments, report, json => json.RepairReadinessReport, RepairReadinessOutput.Write);
+        call.Show(report, type, RepairReadinessOutput.Write);
         return report.Ready ? ExitCodes.Success : ExitCodes.NoPlan;
     }
 
-    static Task<int> InstructAsync(ParseResult arguments, Option control, CancellationToken cancellation)
+    static Task<int> InstructAsync(CommandCall call, Option control)
     {
         var body = new RepairControlBody
         {
-            Reason = arguments.GetValue(Reason) ?? "none given",
-            Instance = control is Option<string> instance ? arguments.GetValue(instance) : arguments.GetValue(Keep),
+            Reason = call.GetValue(Reason) ?? "none given",
+            Instance = control is Option<string> instance ? call.GetValue(instance) : call.GetValue(Keep),
         };
-        var path = PathOf(arguments, $"repair/{control.Name.TrimStart('-')}");
+        var path = PathOf(call, $"repair/{control.Name.TrimStart('-')}");
         var request = ServiceRequest.Send(HttpMethod.Post, path, body, ApiJson.Compact.RepairControlBody) with
         {
             Timeout = CommandTimeout,
         };
-        return ServiceClient.ShowAsync(
-            arguments,
+        return call.Api.ShowAsync(
             request,
-            json => json.RepairControlReport,
-            (screen, report) => screen.Line(ConsoleOutput.Sanitize(report.Effect)),
-            cancellation
+            ApiJson.Readable.RepairControlReport,
+            (screen, report) => screen.Line(ConsoleOutput.Sanitize(report.Effect))
         );
     }
 
-    static async Task<int> ShowAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<int> ShowAsync(CommandCall call)
     {
-        var keep = arguments.GetValue(Keep);
-        var request = ServiceRequest.Get(
-            PathOf(arguments) + (keep is null ? "" : $"?keep={Uri.EscapeDataString(keep)}")
-        );
-        var type = ApiJson.Compact.PlanReport;
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } report)
+        var keep = call.GetValue(Keep);
+        var query = keep is null ? "" : $"?keep={Uri.EscapeDataString(keep)}";
+        if (await call.Api.GetAsync(PathOf(call) + query, ApiJson.Compact.PlanReport) is not { } report)
             return ExitCodes.Failed;
-        ServiceClient.Show(
-            arguments,
-            report,
-            json => json.PlanReport,
-            (screen, _) => PlanOutput.Write(screen, report, keep)
-        );
+        call.Show(report, ApiJson.Readable.PlanReport, (screen, _) => PlanOutput.Write(screen, report, keep));
         return report.Plan is null ? ExitCodes.NoPlan : ExitCodes.Success;
     }
 
-    static async Task<int> ExecuteAsync(
-        ParseResult arguments,
-        string hash,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    static async Task<int> ExecuteAsync(CommandCall call, string hash)
     {
         var body = new PlanApprovalBody
         {
             Hash = hash,
-            Reason = arguments.GetRequiredValue(Reason)!,
-            Keep = arguments.GetValue(Keep),
+            Reason = call.GetRequiredValue(Reason)!,
+            Keep = call.GetValue(Keep),
         };
-        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(arguments), body, ApiJson.Compact.PlanApprovalBody);
-        var type = ApiJson.Compact.RunReport;
-        if (await ServiceClient.RequestAsync(arguments, request, type, cancellation) is not { } started)
+        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(call), body, ApiJson.Compact.PlanApprovalBody);
+        if (await call.Api.RequestAsync(request, ApiJson.Compact.RunReport) is not { } started)
             return ExitCodes.Failed;
-        var output = arguments.InvocationConfiguration.Output;
-        var isJson = SharedOptions.IsJson(arguments);
-        var progress = new RepairRunOutput(new ConsoleOutput(isJson ? TextWriter.Null : output));
-        if (await FollowAsync(arguments, started, progress, time, cancellation) is not { } ended)
+        var progress = new RepairRunOutput(call.IsJson ? new ConsoleOutput(TextWriter.Null) : call.Screen);
+        if (await FollowAsync(call, started, progress) is not { } ended)
         {
             // The service continues the repair, whether or not this command can follow it.
             var cluster = ConsoleOutput.Sanitize(started.Cluster);
-            arguments.InvocationConfiguration.Error.WriteLine(
-                $"primacy: repair {started.Id} was started, but its result is unknown: check with 'primacy plan {cluster}'"
+            call.Report(
+                $"repair {started.Id} was started, but its result is unknown: check with 'primacy plan {cluster}'"
             );
             return ExitCodes.NotRepaired;
         }
-        if (isJson)
-            output.WriteLine(JsonSerializer.Serialize(ended, ApiJson.Readable.RunReport));
+        if (call.IsJson)
+            call.Output.WriteLine(JsonSerializer.Serialize(ended, ApiJson.Readable.RunReport));
         return ended.State == "verified" ? ExitCodes.Success : ExitCodes.NotRepaired;
     }
 
     /// <summary>Returns the completed run; null when its result is unknown, also after an interruption.</summary>
-    static async Task<RunReport?> FollowAsync(
-        ParseResult arguments,
-        RunReport run,
-        RepairRunOutput progress,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    static async Task<RunReport?> FollowAsync(CommandCall call, RunReport run, RepairRunOutput progress)
     {
         progress.Show(run);
-        var request = ServiceRequest.Get(PathOf(arguments, "repair"));
         try
         {
             while (run.State == "running")
             {
-                await Task.Delay(PollInterval, time, cancellation);
-                var newest = await ServiceClient.RequestAsync(
-                    arguments,
-                    request,
-                    ApiJson.Compact.RunReport,
-                    cancellation
-                );
-                if (newest is null)
+                await Task.Delay(PollInterval, call.Time, call.Cancellation);
+                if (await call.Api.GetAsync(PathOf(call, "repair"), ApiJson.Compact.RunReport) is not { } newest)
                     return null;
                 if (newest.Id != run.Id)
                 {
-                    arguments.InvocationConfiguration.Error.WriteLine(
-                        "primacy: another repair has started in the meantime"
-                    );
+                    call.Report("another repair has started in the meantime");
                     return null;
                 }
                 run = newest;
@@ -247,7 +200,7 @@ internal static class PlanCommand
             }
             return run;
         }
-        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        catch (OperationCanceledException) when (call.Cancellation.IsCancellationRequested)
         {
             return null;
         }

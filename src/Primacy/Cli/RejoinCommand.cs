@@ -1,6 +1,6 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Globalization;
-using Primacy.Configuration;
 using Primacy.Postgres;
 using Primacy.Repair.Rejoin;
 
@@ -9,8 +9,6 @@ namespace Primacy.Cli;
 /// <summary><c>primacy rejoin</c> makes a former primary a standby again, on its own host.</summary>
 internal static class RejoinCommand
 {
-    const int Interrupted = 130;
-
     public static readonly Option<string> DataDirectory = new("--data-directory", "-D")
     {
         Description = "The data directory of the server on this host.",
@@ -73,9 +71,7 @@ internal static class RejoinCommand
         HelpName = "COMMAND",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy rejoin -D /var/lib/postgresql/17/main --primary 'host=db1 user=postgres' --no-copy
             Stop the server, make it a standby of db1, and wait until it replays the WAL of db1.
         primacy rejoin -D /var/lib/pgsql/17/data --primary 'host=db1 user=postgres' --no-copy --dry-run
@@ -84,8 +80,7 @@ internal static class RejoinCommand
                 --stop-command 'sudo systemctl stop postgresql@17-main' \
                 --start-command 'sudo systemctl start postgresql@17-main'
             Do the same with a server that systemd manages.
-        """
-    );
+        """;
 
     static readonly HelpSection Safety = new(
         "Safety",
@@ -97,102 +92,89 @@ internal static class RejoinCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand(
-            "rejoin",
-            "Make a former primary a standby again, on its own host.",
-            Examples,
-            Safety
-        )
+    public static Command Create(CliServices services) =>
+        new CliCommand("rejoin", "Make a former primary a standby again, on its own host.", Examples, Safety)
         {
-            DataDirectory,
-            Primary,
-            NoCopy,
-            DryRun,
-            Undo,
-            NewCopy,
-            IgnoreRoom,
-            Programs,
-            ConfigFile,
-            Stop,
-            Start,
+            Options =
+            {
+                DataDirectory,
+                Primary,
+                NoCopy,
+                DryRun,
+                Undo,
+                NewCopy,
+                IgnoreRoom,
+                Programs,
+                ConfigFile,
+                Stop,
+                Start,
+            },
+            Validators = { Validate },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(Undo) is null or { Implicit: true } && result.GetResult(Primary) is null)
-                result.AddError("Option '--primary' is required");
-            else if (result.GetValue(Undo) && result.GetValue(DryRun))
-                result.AddError("--undo cannot be combined with --dry-run");
-        });
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services, cancellation));
-        return command;
+
+    static void Validate(CommandResult result)
+    {
+        if (result.GetResult(Undo) is null or { Implicit: true } && result.GetResult(Primary) is null)
+            result.AddError("Option '--primary' is required");
+        else if (result.GetValue(Undo) && result.GetValue(DryRun))
+            result.AddError("--undo cannot be combined with --dry-run");
     }
 
     /// <summary>Runs a rejoin with its output, and returns the exit code.</summary>
     /// <param name="primary">The primary to follow; null to undo the rejoin.</param>
-    public static async Task<int> RunAsync(
-        RejoinOptions options,
-        ConnectionSettings? primary,
-        InvocationConfiguration console,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    public static async Task<int> RunAsync(CommandCall call, RejoinOptions options, ConnectionSettings? primary)
     {
-        using var output = new StepOutput(console.Output, time);
-        await using var rejoin = new ServerRejoin(options, output.Write, time);
+        using var output = new StepOutput(call.Output, call.Time);
+        await using var rejoin = new ServerRejoin(options, output.Write, call.Time);
         try
         {
-            await (primary is null ? rejoin.UndoAsync(cancellation) : rejoin.RunAsync(primary, cancellation));
+            await (primary is null ? rejoin.UndoAsync(call.Cancellation) : rejoin.RunAsync(primary, call.Cancellation));
             return ExitCodes.Success;
         }
         catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
         {
-            if (cancellation.IsCancellationRequested)
-            {
-                console.Error.WriteLine(
-                    $"primacy: interrupted. {rejoin.State} Run the same command again to continue."
+            if (call.Cancellation.IsCancellationRequested)
+                return call.Fail(
+                    $"interrupted. {rejoin.State} Run the same command again to continue.",
+                    ExitCodes.Interrupted
                 );
-                return Interrupted;
-            }
-            console.Error.WriteLine($"primacy: {ConsoleOutput.Sanitize(fault.Message)}");
-            console.Error.WriteLine(
+            call.Report(ConsoleOutput.Sanitize(fault.Message));
+            call.Error.WriteLine(
                 primary is null ? rejoin.State : $"{rejoin.State} Remove the cause, and run the same command again."
             );
             return ExitCodes.Failed;
         }
     }
 
-    static async Task<int> RunAsync(ParseResult arguments, CliServices services, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
         ConnectionSettings? primary = null;
-        if (!arguments.GetValue(Undo) && (primary = ReadPrimary(arguments, services)) is null)
+        if (!call.GetValue(Undo) && (primary = ReadPrimary(call)) is null)
             return ExitCodes.Failed;
         var options = new RejoinOptions
         {
-            DataDirectory = arguments.GetRequiredValue(DataDirectory),
-            IsDryRun = arguments.GetValue(DryRun),
-            IsNewCopy = arguments.GetValue(NewCopy),
-            IsNoCopy = arguments.GetValue(NoCopy),
-            IsRoomIgnored = arguments.GetValue(IgnoreRoom),
-            ProgramDirectory = arguments.GetValue(Programs),
-            ConfigFile = arguments.GetValue(ConfigFile),
-            StopCommand = arguments.GetValue(Stop),
-            StartCommand = arguments.GetValue(Start),
+            DataDirectory = call.GetRequiredValue(DataDirectory),
+            IsDryRun = call.GetValue(DryRun),
+            IsNewCopy = call.GetValue(NewCopy),
+            IsNoCopy = call.GetValue(NoCopy),
+            IsRoomIgnored = call.GetValue(IgnoreRoom),
+            ProgramDirectory = call.GetValue(Programs),
+            ConfigFile = call.GetValue(ConfigFile),
+            StopCommand = call.GetValue(Stop),
+            StartCommand = call.GetValue(Start),
         };
-        return await RunAsync(options, primary, arguments.InvocationConfiguration, services.Time, cancellation);
+        return await RunAsync(call, options, primary);
     }
 
     /// <summary>Returns the settings of the only server in the connection string; null after printing errors.</summary>
-    static ConnectionSettings? ReadPrimary(ParseResult arguments, CliServices services)
+    static ConnectionSettings? ReadPrimary(CommandCall call)
     {
-        var settings = new CommandLineSettings { Connections = [arguments.GetValue(Primary) ?? ""] };
-        var error = arguments.InvocationConfiguration.Error;
-        if (services.Load(settings, error) is not { } options)
+        if (call.Load(new() { Connections = [call.GetValue(Primary) ?? ""] }) is not { } options)
             return null;
         if (options.Clusters is [{ Instances: [var primary] }])
             return primary.Connection;
-        error.WriteLine("primacy: --primary must contain exactly one host");
+        call.Report("--primary must contain exactly one host");
         return null;
     }
 }

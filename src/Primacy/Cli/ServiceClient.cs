@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Security;
@@ -14,85 +15,47 @@ using Primacy.Web.Api;
 namespace Primacy.Cli;
 
 /// <summary>Sends requests to the API of a running service.</summary>
-internal static class ServiceClient
+internal sealed class ServiceClient(CommandCall call)
 {
     /// <summary>Prints the response of a GET request in the selected format, and returns the exit code.</summary>
-    public static Task<int> ShowAsync<T>(
-        ParseResult arguments,
-        string path,
-        Func<ApiJson, JsonTypeInfo<T>> type,
-        Action<ConsoleOutput, T> write,
-        CancellationToken cancellation
-    )
-        where T : class => ShowAsync(arguments, ServiceRequest.Get(path), type, write, cancellation);
+    public Task<int> ShowAsync<T>(string path, JsonTypeInfo<T> type, Action<ConsoleOutput, T> write)
+        where T : class => ShowAsync(ServiceRequest.Get(path), type, write);
 
     /// <summary>Sends a request and prints the response in the selected format. Returns the exit code.</summary>
-    public static async Task<int> ShowAsync<T>(
-        ParseResult arguments,
-        ServiceRequest request,
-        Func<ApiJson, JsonTypeInfo<T>> type,
-        Action<ConsoleOutput, T> write,
-        CancellationToken cancellation
-    )
+    public async Task<int> ShowAsync<T>(ServiceRequest request, JsonTypeInfo<T> type, Action<ConsoleOutput, T> write)
         where T : class
     {
-        if (await RequestAsync(arguments, request, type(ApiJson.Compact), cancellation) is not { } answer)
+        if (await RequestAsync(request, type) is not { } answer)
             return ExitCodes.Failed;
-        Show(arguments, answer, type, write);
+        call.Show(answer, type, write);
         return ExitCodes.Success;
     }
 
-    /// <summary>Prints a response in the selected format.</summary>
-    public static void Show<T>(
-        ParseResult arguments,
-        T answer,
-        Func<ApiJson, JsonTypeInfo<T>> type,
-        Action<ConsoleOutput, T> write
-    )
-    {
-        var output = arguments.InvocationConfiguration.Output;
-        if (SharedOptions.IsJson(arguments))
-            output.WriteLine(JsonSerializer.Serialize(answer, type(ApiJson.Readable)));
-        else
-            write(new ConsoleOutput(output), answer);
-    }
+    /// <summary>Returns the response of a GET request; null after printing an error.</summary>
+    public Task<T?> GetAsync<T>(string path, JsonTypeInfo<T> type)
+        where T : class => RequestAsync(ServiceRequest.Get(path), type);
 
     /// <summary>Returns the response; null after printing an error.</summary>
-    public static Task<T?> RequestAsync<T>(
-        ParseResult arguments,
-        ServiceRequest request,
-        JsonTypeInfo<T> type,
-        CancellationToken cancellation
-    )
+    public Task<T?> RequestAsync<T>(ServiceRequest request, JsonTypeInfo<T> type)
         where T : class =>
         SendAsync(
-            arguments,
             request,
             async (body, stop) =>
-                await JsonSerializer.DeserializeAsync(body, type, stop) ?? throw new JsonException("null"),
-            cancellation
+                await JsonSerializer.DeserializeAsync(body, type, stop) ?? throw new JsonException("null")
         );
 
     /// <summary>Returns the response as text; null after printing an error.</summary>
-    public static Task<string?> RequestTextAsync(
-        ParseResult arguments,
-        ServiceRequest request,
-        CancellationToken cancellation
-    ) => SendAsync(arguments, request, (body, stop) => new StreamReader(body).ReadToEndAsync(stop), cancellation);
+    public Task<string?> RequestTextAsync(ServiceRequest request) =>
+        SendAsync(request, (body, stop) => new StreamReader(body).ReadToEndAsync(stop));
 
     /// <summary>Returns what is read from the response; null after printing an error.</summary>
-    public static async Task<T?> SendAsync<T>(
-        ParseResult arguments,
-        ServiceRequest request,
-        Func<Stream, CancellationToken, Task<T>> read,
-        CancellationToken cancellation
-    )
+    public async Task<T?> SendAsync<T>(ServiceRequest request, Func<Stream, CancellationToken, Task<T>> read)
         where T : class
     {
-        var error = request.Errors ?? arguments.InvocationConfiguration.Error;
-        var service = arguments.GetRequiredValue(SharedOptions.Url);
-        using var client = ServiceConnection.Connect(arguments, request.Timeout);
-        client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(arguments);
+        var (error, cancellation) = (request.Errors ?? call.Error, call.Cancellation);
+        var service = call.GetRequiredValue(SharedOptions.Url);
+        using var client = ServiceConnection.Connect(call.Arguments, request.Timeout);
+        client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(call.Arguments);
         try
         {
             using var message = request.ToMessage(service);
@@ -102,7 +65,7 @@ internal static class ServiceClient
                 await using var body = await response.Content.ReadAsStreamAsync(cancellation);
                 return await read(body, cancellation);
             }
-            await ReportErrorAsync(response, service, request.Path, error, cancellation);
+            await ReportErrorAsync(response, service, request.Path, error);
         }
         catch (HttpRequestException e) when (e.InnerException is SocketException refused)
         {
@@ -138,15 +101,9 @@ internal static class ServiceClient
     /// Prints the errors of the response. A response without errors in Primacy's format is probably from another
     /// server.
     /// </summary>
-    static async Task ReportErrorAsync(
-        HttpResponseMessage response,
-        Uri service,
-        string path,
-        TextWriter error,
-        CancellationToken cancellation
-    )
+    async Task ReportErrorAsync(HttpResponseMessage response, Uri service, string path, TextWriter error)
     {
-        var errors = Errors(await response.Content.ReadAsStringAsync(cancellation));
+        var errors = Errors(await response.Content.ReadAsStringAsync(call.Cancellation));
         var manual = $" {service.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped)}/docs/";
         foreach (var message in errors)
             error.WriteLine($"primacy: {message.Replace(" /docs/", manual, StringComparison.Ordinal)}");
@@ -174,25 +131,30 @@ internal static class ServiceClient
 /// <summary>Options for the connection to a service that uses TLS or authentication.</summary>
 internal static class ServiceConnection
 {
-    public static Option<string?> PasswordFile { get; } =
-        new("--password-file")
-        {
-            Description =
-                "Read the password for the user in --url, such as https://alice@watcher:9432, from this file.",
-            HelpName = "FILE",
-        };
+    static readonly Option<string?> PasswordFile = new("--password-file")
+    {
+        Description = "Read the password for the user in --url, such as https://alice@watcher:9432, from this file.",
+        HelpName = "FILE",
+    };
 
-    public static Option<string?> Authority { get; } =
-        new("--ca")
-        {
-            Description = "Trust these root certificates for https://. Default: those of the system.",
-            HelpName = "FILE",
-        };
+    static readonly Option<string?> Authority = new("--ca")
+    {
+        Description = "Trust these root certificates for https://. Default: those of the system.",
+        HelpName = "FILE",
+    };
 
-    public static Option<string?> Certificate { get; } =
-        new("--cert") { Description = "Use this client certificate (PEM, with its chain).", HelpName = "FILE" };
+    static readonly Option<string?> Certificate = new("--cert")
+    {
+        Description = "Use this client certificate (PEM, with its chain).",
+        HelpName = "FILE",
+    };
 
-    public static Option<string?> Key { get; } = NewKey();
+    static readonly Option<string?> Key = new("--key")
+    {
+        Description = "Read the private key of --cert from this file. Default: the file of --cert.",
+        HelpName = "FILE",
+        Validators = { RequireCertificate },
+    };
 
     /// <summary>The options of every command that queries a service.</summary>
     public static IReadOnlyList<Option> Options { get; } =
@@ -235,19 +197,10 @@ internal static class ServiceConnection
         return chain;
     }
 
-    static Option<string?> NewKey()
+    static void RequireCertificate(OptionResult result)
     {
-        var key = new Option<string?>("--key")
-        {
-            Description = "Read the private key of --cert from this file. Default: the file of --cert.",
-            HelpName = "FILE",
-        };
-        key.Validators.Add(result =>
-        {
-            if (result.GetResult(Certificate) is null)
-                result.AddError("--key requires --cert with the certificate of the key");
-        });
-        return key;
+        if (result.GetResult(Certificate) is null)
+            result.AddError("--key requires --cert with the certificate of the key");
     }
 
     static T ReadFile<T>(string path, Func<string, T> read)
@@ -283,7 +236,6 @@ internal sealed record ServiceRequest(HttpMethod Method, string Path)
     public static ServiceRequest Send<T>(HttpMethod method, string path, T body, JsonTypeInfo<T> type) =>
         new(method, path) { Body = JsonSerializer.SerializeToUtf8Bytes(body, type) };
 
-    /// <param name="path">The resource to delete.</param>
     /// <param name="why">The reason, for the audit log.</param>
     public static ServiceRequest Delete(string path, string? why) =>
         new(HttpMethod.Delete, why is null ? path : $"{path}?why={Uri.EscapeDataString(why)}");

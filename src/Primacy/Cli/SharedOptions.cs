@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Primacy.Configuration;
 using Primacy.Notifications.Http;
 
 namespace Primacy.Cli;
@@ -28,6 +29,8 @@ internal static class SharedOptions
         return argument;
     }
 
+    public static Argument<string> Cluster { get; } = new("CLUSTER") { Description = "The name of the cluster." };
+
     public static Option<string?> Config { get; } =
         new("--config", "-c") { Description = "Read clusters and settings from a YAML file.", HelpName = "FILE" };
 
@@ -53,7 +56,16 @@ internal static class SharedOptions
             HelpName = "TIME",
         };
 
-    public static Option<string> Output { get; } = OneOf("Select the output format.", "text", "json");
+    /// <summary>The comment of a new silence or maintenance window.</summary>
+    public static Option<string> MuteComment { get; } =
+        new("--comment", "-m")
+        {
+            Description = "The reason, shown to the on-call engineer.",
+            HelpName = "TEXT",
+            Required = true,
+        };
+
+    public static Option<string> Output { get; } = OutputOption("text", "json");
 
     public static Option<Uri> Url { get; } =
         new("--url", "--server")
@@ -69,14 +81,23 @@ internal static class SharedOptions
 
     static Uri UrlDefault => new("http://127.0.0.1:9432");
 
-    public static bool IsJson(ParseResult arguments) => arguments.GetValue(Output) == "json";
+    /// <summary>Returns the settings of the options that <c>check</c> and <c>watch</c> share.</summary>
+    public static CommandLineSettings ReadSettings(CommandCall call, Argument<string[]> connections) =>
+        new()
+        {
+            Connections = call.GetValue(connections) ?? [],
+            Names = call.GetValue(Name) ?? [],
+            ConfigFile = call.GetValue(Config),
+            Patroni = call.GetValue(Patroni) ?? [],
+            Timeout = call.GetValue(Timeout),
+        };
 
     /// <summary>Returns the option that selects the output format; the first format is the default.</summary>
-    public static Option<string> OneOf(string description, params string[] formats)
+    public static Option<string> OutputOption(params string[] formats)
     {
         var output = new Option<string>("--output", "-o")
         {
-            Description = description,
+            Description = "Select the output format.",
             HelpName = string.Join('|', formats),
             DefaultValueFactory = _ => formats[0],
         };

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.Web.Api;
 
@@ -9,18 +10,16 @@ internal static class SilenceCommand
 {
     const string Path = "/api/v1/silences";
 
-    static readonly Argument<string[]> Matchers = NewMatchers();
-
-    static readonly Option<string> Comment = new("--comment", "-m")
+    static readonly Argument<string[]> Matchers = new("MATCHER")
     {
-        Description = "The reason, shown to the on-call engineer.",
-        HelpName = "TEXT",
-        Required = true,
+        Description = "The name of a cluster, or a label matcher such as severity=warning.",
+        Arity = ArgumentArity.OneOrMore,
+        HelpName = "MATCHER",
+        Validators = { ValidateMatchers },
+        CompletionSources = { { "cluster=", "verdict=", "alertname=", "severity=" } },
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy silence add orders --for 2h --comment 'network switch is being replaced'
             Mute the cluster orders for two hours. Incidents that still fire afterwards are notified then.
         primacy silence add 'cluster=~"test-.*"' severity=warning --until 18:00 -m 'load test'
@@ -29,8 +28,7 @@ internal static class SilenceCommand
             List active silences.
         primacy silence expire orders -m 'done'
             End the silences of the cluster orders now; 'silence list' shows the ID of each one.
-        """
-    );
+        """;
 
     static readonly HelpSection Labels = new(
         "Labels",
@@ -63,77 +61,61 @@ internal static class SilenceCommand
         new CliCommand("silence", "Mute notifications for matching incidents.", Examples, Labels)
         {
             Add(services),
-            Subcommands.List("List silences.", "No silences."),
-            Subcommands.End("expire", "End silences now.", "The IDs of the silences, or names of clusters."),
+            Subcommands.List(services, "List silences.", "No silences."),
+            Subcommands.End(services, "expire", "End silences now.", "The IDs of the silences, or names of clusters."),
         };
 
     static CliCommand Add(CliServices services)
     {
         var times = new MuteTimeOptions(services.Time);
-        var command = new CliCommand("add", "Add a silence.", Examples, Labels)
+        return new CliCommand("add", "Add a silence.", Examples, Labels)
         {
-            Matchers,
-            times.For,
-            times.Until,
-            times.From,
-            Comment,
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Arguments = { Matchers },
+            Options =
+            {
+                times.For,
+                times.Until,
+                times.From,
+                SharedOptions.MuteComment,
+                ServiceConnection.Options,
+                SharedOptions.Output,
+            },
+            Validators = { times.RequireEnd },
+            Action = new CommandAction(call => AddAsync(call, times), services),
         };
-        command.Validators.Add(times.RequireEnd);
-        command.SetAction((arguments, cancellation) => AddAsync(arguments, times, cancellation));
-        return command;
     }
 
-    static async Task<int> AddAsync(ParseResult arguments, MuteTimeOptions times, CancellationToken cancellation)
+    static async Task<int> AddAsync(CommandCall call, MuteTimeOptions times)
     {
-        var matchers = arguments.GetRequiredValue(Matchers);
-        if (
-            Array.Find(matchers, MatcherSyntax.IsName) is { } name
-            && !await IsKnownAsync(arguments, name, cancellation)
-        )
+        var matchers = call.GetRequiredValue(Matchers);
+        if (Array.Find(matchers, MatcherSyntax.IsName) is { } name && !await IsKnownAsync(call, name))
             return ExitCodes.Failed;
         var body = new SilenceBody
         {
             Matchers = [.. matchers.Select(text => MatcherSyntax.Parse(text) ?? MatcherSyntax.Cluster(text))],
-            StartsAt = times.GetStart(arguments),
-            EndsAt = times.GetEnd(arguments),
-            Comment = arguments.GetRequiredValue(Comment),
+            StartsAt = times.GetStart(call),
+            EndsAt = times.GetEnd(call),
+            Comment = call.GetRequiredValue(SharedOptions.MuteComment),
         };
-        return await ServiceClient.ShowAsync(
-            arguments,
+        return await call.Api.ShowAsync(
             ServiceRequest.Send(HttpMethod.Post, Path, body, ApiJson.Compact.SilenceBody),
-            json => json.SilenceReport,
-            (screen, silence) => screen.Line($"{silence.Id} until {IncidentsCommand.Time(silence.EndsAt)} UTC"),
-            cancellation
+            ApiJson.Readable.SilenceReport,
+            (screen, silence) => screen.Line($"{silence.Id} until {IncidentsCommand.Time(silence.EndsAt)} UTC")
         );
     }
 
     /// <summary>Checks that a cluster exists: a silence with a misspelled name would mute nothing.</summary>
-    static async Task<bool> IsKnownAsync(ParseResult arguments, string cluster, CancellationToken cancellation)
-    {
-        var request = ServiceRequest.Get($"/api/v1/clusters/{Uri.EscapeDataString(cluster)}");
-        return await ServiceClient.RequestAsync(arguments, request, ApiJson.Compact.ClusterReport, cancellation) is { };
-    }
+    static async Task<bool> IsKnownAsync(CommandCall call, string cluster) =>
+        await call.Api.GetAsync($"/api/v1/clusters/{Uri.EscapeDataString(cluster)}", ApiJson.Compact.ClusterReport)
+            is { };
 
-    static Argument<string[]> NewMatchers()
+    static void ValidateMatchers(ArgumentResult result)
     {
-        var matchers = new Argument<string[]>("MATCHER")
-        {
-            Description = "The name of a cluster, or a label matcher such as severity=warning.",
-            Arity = ArgumentArity.OneOrMore,
-            HelpName = "MATCHER",
-        };
-        matchers.Validators.Add(result =>
-        {
-            var unclear = result.Tokens.Select(token => token.Value).Where(text => MatcherSyntax.Parse(text) is null);
-            foreach (var text in unclear.Where(text => !MatcherSyntax.IsName(text)))
-                result.AddError($"MATCHER must have the form cluster=orders or severity!=warning, got '{text}'");
-            if (result.Tokens.Count(token => MatcherSyntax.IsName(token.Value)) > 1)
-                result.AddError("all matchers of a silence must match: add a silence for each cluster");
-        });
-        matchers.CompletionSources.Add("cluster=", "verdict=", "alertname=", "severity=");
-        return matchers;
+        var unclear = result.Tokens.Select(token => token.Value).Where(text => MatcherSyntax.Parse(text) is null);
+        foreach (var text in unclear.Where(text => !MatcherSyntax.IsName(text)))
+            result.AddError($"MATCHER must have the form cluster=orders or severity!=warning, got '{text}'");
+        if (result.Tokens.Count(token => MatcherSyntax.IsName(token.Value)) > 1)
+            result.AddError("all matchers of a silence must match: add a silence for each cluster");
     }
 }
 

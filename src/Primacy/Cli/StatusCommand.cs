@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -7,47 +6,29 @@ namespace Primacy.Cli;
 /// <summary><c>primacy status</c> lists the clusters of a running service with their verdicts.</summary>
 internal static class StatusCommand
 {
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy status
             Show the clusters that the local service monitors.
         primacy status --url http://watcher:9432 --output json
             Show those of another service as JSON.
-        """
-    );
+        """;
 
-    public static Command Create()
-    {
-        var command = new CliCommand("status", "Show the state of all clusters of a running service.", Examples)
+    public static Command Create(CliServices services) =>
+        new CliCommand("status", "Show the state of all clusters of a running service.", Examples)
         {
-            ServiceConnection.Options,
-            SharedOptions.Output,
+            Options = { ServiceConnection.Options, SharedOptions.Output },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction(RunAsync);
-        return command;
-    }
 
-    static async Task<int> RunAsync(ParseResult arguments, CancellationToken cancellation)
+    static async Task<int> RunAsync(CommandCall call)
     {
-        var code = await ServiceClient.ShowAsync(
-            arguments,
-            "/api/v1/clusters",
-            json => json.IReadOnlyListClusterReport,
-            Write,
-            cancellation
-        );
-        if (code != ExitCodes.Success || SharedOptions.IsJson(arguments))
+        var code = await call.Api.ShowAsync("/api/v1/clusters", ApiJson.Readable.IReadOnlyListClusterReport, Write);
+        if (code != ExitCodes.Success || call.IsJson)
             return code;
         // Earlier versions do not have this route. Other errors were already reported for the first request.
-        var request = ServiceRequest.Get("/api/v1/leadership") with
-        {
-            Errors = TextWriter.Null,
-        };
-        var type = ApiJson.Compact.LeadershipReport;
-        var leadership = await ServiceClient.RequestAsync(arguments, request, type, cancellation);
-        if (leadership?.Sentence is { } sentence)
-            new ConsoleOutput(arguments.InvocationConfiguration.Output).Line(sentence);
+        var request = new ServiceRequest(HttpMethod.Get, "/api/v1/leadership") { Errors = TextWriter.Null };
+        if (await call.Api.RequestAsync(request, ApiJson.Compact.LeadershipReport) is { Sentence: { } sentence })
+            call.Screen.Line(sentence);
         return code;
     }
 
@@ -69,10 +50,7 @@ internal static class StatusCommand
             cluster.Cluster,
             cluster.Verdict,
             cluster.Primaries.Count == 0 ? "none" : string.Join(", ", cluster.Primaries),
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}"
-            ),
+            $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}",
             cluster.State?.Headline ?? cluster.Summary,
         ];
 }

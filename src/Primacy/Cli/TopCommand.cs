@@ -13,17 +13,14 @@ internal static class TopCommand
 
     static readonly Option<bool> Once = new("--once") { Description = "Print the overview once and exit." };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy top
             Show the clusters of the local service, updated every second. Quit with q or Ctrl-C.
         primacy top --url https://watcher:9432 --token-file ~/.primacy-token
             Show those of another service, which requires authentication.
         primacy top --once | mail -s 'The clusters this morning' dba@example.com
             Print the overview once, which is the default without a terminal.
-        """
-    );
+        """;
 
     static readonly HelpSection Reading = new(
         "Layout",
@@ -34,31 +31,19 @@ internal static class TopCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand("top", "Show a live overview of all clusters.", Examples, Reading)
+    public static Command Create(CliServices services) =>
+        new CliCommand("top", "Show a live overview of all clusters.", Examples, Reading)
         {
-            ServiceConnection.Options,
-            Once,
-            SharedOptions.Output,
+            Options = { ServiceConnection.Options, Once, SharedOptions.Output },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction((arguments, cancellation) => RunAsync(arguments, services.Time, cancellation));
-        return command;
-    }
 
-    static Task<int> RunAsync(ParseResult arguments, TimeProvider time, CancellationToken cancellation)
+    static Task<int> RunAsync(CommandCall call)
     {
-        var output = arguments.InvocationConfiguration.Output;
-        var isLive = ConsoleOutput.IsTerminal(output) && !Console.IsInputRedirected && !arguments.GetValue(Once);
-        return isLive && !SharedOptions.IsJson(arguments)
-            ? WatchAsync(arguments, time, cancellation)
-            : ServiceClient.ShowAsync(
-                arguments,
-                Path,
-                json => json.IReadOnlyListClusterReport,
-                (screen, clusters) => Write(screen, clusters),
-                cancellation
-            );
+        var isLive = ConsoleOutput.IsTerminal(call.Output) && !Console.IsInputRedirected && !call.GetValue(Once);
+        return isLive && !call.IsJson
+            ? WatchAsync(call)
+            : call.Api.ShowAsync(Path, ApiJson.Readable.IReadOnlyListClusterReport, Write);
     }
 
     /// <summary>Writes all lines: without a terminal there is no height to fit.</summary>
@@ -68,12 +53,11 @@ internal static class TopCommand
             screen.Line(screen.Colored(line.Text, line.ColorKey));
     }
 
-    static async Task<int> WatchAsync(ParseResult arguments, TimeProvider time, CancellationToken cancellation)
+    static async Task<int> WatchAsync(CommandCall call)
     {
-        var service = arguments.GetRequiredValue(SharedOptions.Url);
-        var state = new TopState(service, time);
-        var type = ApiJson.Compact.IReadOnlyListClusterReport;
-        using var live = new LiveScreen(arguments.InvocationConfiguration.Output);
+        var (time, cancellation) = (call.Time, call.Cancellation);
+        var state = new TopState(call.GetRequiredValue(SharedOptions.Url), time);
+        using var live = new LiveScreen(call.Output);
         try
         {
             while (true)
@@ -81,7 +65,7 @@ internal static class TopCommand
                 using var error = new StringWriter();
                 var request = ServiceRequest.Get(Path) with { Errors = error };
                 var requested = time.GetTimestamp();
-                var clusters = await ServiceClient.RequestAsync(arguments, request, type, cancellation);
+                var clusters = await call.Api.RequestAsync(request, ApiJson.Compact.IReadOnlyListClusterReport);
                 state.Update(clusters, error.ToString());
                 // A slow service, for example one with thousands of clusters, is polled less often.
                 var pause = TopState.PollDelay(time.GetElapsedTime(requested));
@@ -141,12 +125,8 @@ internal sealed class TopState(Uri service, TimeProvider time)
         }
         else if (time.GetUtcNow() - _newestSince > StaleAfter)
         {
-            lines.Add(
-                new(
-                    $"The service has not completed a probe for {Ago(_newestSince)}. The current state is unknown.",
-                    "critical"
-                )
-            );
+            var text = $"The service has not completed a probe for {Ago(_newestSince)}. The current state is unknown.";
+            lines.Add(new(text, "critical"));
         }
         if (_respondedAt is { })
             lines.AddRange(TopLayout.Lines(_clusters, Math.Max(1, height - lines.Count)));
@@ -221,12 +201,8 @@ internal static class TopLayout
         foreach (var one in healthy.Take(shown))
         {
             var primary = one.Primaries.Count == 0 ? "none" : Name(one.Primaries[0]);
-            lines.Add(
-                new(
-                    $"✓ {Name(one.Cluster).PadRight(nameWidth)}  primary {primary}  {Answering(one)}{Outcome(one)}",
-                    "healthy"
-                )
-            );
+            var text = $"✓ {Name(one.Cluster).PadRight(nameWidth)}  primary {primary}  {Answering(one)}{Outcome(one)}";
+            lines.Add(new(text, "healthy"));
         }
         if (shown < healthy.Length)
             lines.Add(new(Count(healthy.Length - shown, "more healthy cluster", "more healthy clusters")));
@@ -262,10 +238,7 @@ internal static class TopLayout
             : one.Name == cluster.Keep ? ("  keep", "good")
             : (one.Fenced is true ? "  fenced" : "  stop", "critical");
         var details = one.Role is { } role
-            ? string.Create(
-                CultureInfo.InvariantCulture,
-                $"{role, -8} timeline {one.Timeline?.ToString(CultureInfo.InvariantCulture) ?? "?"} at {one.Lsn}"
-            )
+            ? $"{role, -8} timeline {one.Timeline?.ToString(CultureInfo.InvariantCulture) ?? "?"} at {one.Lsn}"
                 + (one.Clients is { } clients ? $", {HumanReadable.Clients(clients)}" : "")
                 + (side?.ClientCommits is { } count ? $", {HumanReadable.Count(count, "commit")}" : "")
                 + (one.Upstream is { } upstream ? $", follows {Name(upstream)}" : "")
@@ -286,10 +259,7 @@ internal static class TopLayout
     static string Count(int count, string one, string many) => $"{count} {(count == 1 ? one : many)}";
 
     static string Answering(ClusterReport one) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{one.Instances.Count(instance => instance.Role is { })}/{one.Instances.Count} responding"
-        );
+        $"{one.Instances.Count(instance => instance.Role is { })}/{one.Instances.Count} responding";
 
     static string Name(string name)
     {

@@ -6,10 +6,8 @@ namespace Primacy.Cli;
 /// <summary><c>primacy version</c> and <c>primacy --version</c> print the version.</summary>
 internal sealed class VersionCommand : SynchronousCommandLineAction
 {
-    static readonly HelpSection Examples = new("Examples", "primacy version");
-
     public static Command Create() =>
-        new CliCommand("version", "Print the version.", Examples) { Action = new VersionCommand() };
+        new CliCommand("version", "Print the version.", examples: "primacy version") { Action = new VersionCommand() };
 
     public override int Invoke(ParseResult parseResult)
     {

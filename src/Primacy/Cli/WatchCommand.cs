@@ -43,9 +43,7 @@ internal static class WatchCommand
         HelpName = "TIME",
     };
 
-    static readonly HelpSection Examples = new(
-        "Examples",
-        """
+    const string Examples = """
         primacy watch 'host=db1,db2,db3 user=primacy'
             Monitor a cluster. The web UI is at http://127.0.0.1:9432.
         primacy watch --name orders 'host=db1,db2' --name stock postgresql://primacy@s1,s2/
@@ -54,8 +52,7 @@ internal static class WatchCommand
             Send alerts to a webhook, and serve the web UI and metrics on all interfaces.
         primacy watch --config /etc/primacy/primacy.yaml
             Monitor the clusters of a configuration file. Send SIGHUP to reload it.
-        """
-    );
+        """;
 
     static readonly HelpSection Rights = new(
         "Privileges",
@@ -74,9 +71,8 @@ internal static class WatchCommand
         """
     );
 
-    public static Command Create(CliServices services)
-    {
-        var command = new CliCommand(
+    public static Command Create(CliServices services) =>
+        new CliCommand(
             "watch",
             "Monitor clusters and send alerts when one does not have exactly one primary.",
             Examples,
@@ -85,36 +81,32 @@ internal static class WatchCommand
             Inherited
         )
         {
-            Connections,
-            SharedOptions.Config,
-            SharedOptions.Name,
-            State,
-            Webhook,
-            Listen,
-            WebConfigFile,
-            SharedOptions.Patroni,
-            Interval,
-            SharedOptions.Timeout,
+            Arguments = { Connections },
+            Options =
+            {
+                SharedOptions.Config,
+                SharedOptions.Name,
+                State,
+                Webhook,
+                Listen,
+                WebConfigFile,
+                SharedOptions.Patroni,
+                Interval,
+                SharedOptions.Timeout,
+            },
+            Action = new CommandAction(RunAsync, services),
         };
-        command.SetAction(
-            (arguments, cancellation) =>
-                services.Watch(new ConfigurationSource(Settings(arguments), services.Environment), cancellation)
-        );
-        return command;
-    }
 
-    static CommandLineSettings Settings(ParseResult arguments) =>
-        new()
+    static Task<int> RunAsync(CommandCall call)
+    {
+        var settings = SharedOptions.ReadSettings(call, Connections) with
         {
-            Connections = arguments.GetValue(Connections) ?? [],
-            Names = arguments.GetValue(SharedOptions.Name) ?? [],
-            ConfigFile = arguments.GetValue(SharedOptions.Config),
-            State = arguments.GetValue(State),
-            Webhooks = arguments.GetValue(Webhook) ?? [],
-            Listen = arguments.GetValue(Listen),
-            WebConfigFile = arguments.GetValue(WebConfigFile),
-            Patroni = arguments.GetValue(SharedOptions.Patroni) ?? [],
-            Interval = arguments.GetValue(Interval),
-            Timeout = arguments.GetValue(SharedOptions.Timeout),
+            State = call.GetValue(State),
+            Webhooks = call.GetValue(Webhook) ?? [],
+            Listen = call.GetValue(Listen),
+            WebConfigFile = call.GetValue(WebConfigFile),
+            Interval = call.GetValue(Interval),
         };
+        return call.Services.Watch(new ConfigurationSource(settings, call.Services.Environment), call.Cancellation);
+    }
 }
