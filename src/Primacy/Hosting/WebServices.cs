@@ -52,7 +52,7 @@ internal static class WebServices
         services.AddSingleton<RoleTimelineCache>();
         services.AddSingleton<DeliveryCache>();
         services.AddSingleton<FailoverFragment>();
-        services.AddSingleton<RepairControlFragment>();
+        services.AddSingleton<RepairFragments>();
         services.AddSingleton<ClusterPageFactory>();
         services.AddSingleton<TimelineBuilder>();
         AddEndpoints(services);
@@ -95,6 +95,7 @@ internal static class WebServices
         services.AddSingleton<IEndpoints, PageEndpoints>();
         services.AddSingleton<IEndpoints, SignInPages>();
         services.AddSingleton<IEndpoints, MutePages>();
+        services.AddSingleton<IEndpoints, AcknowledgePages>();
         services.AddSingleton<IEndpoints, PlanPages>();
         services.AddSingleton<IEndpoints, RepairControlPages>();
         services.AddSingleton<IEndpoints, IncidentPages>();

@@ -14,9 +14,11 @@ internal sealed class ClusterLookup(SnapshotFeed feed, WatchedClusters watched)
     /// <summary>Returns the newest snapshot, or ends the request.</summary>
     public ClusterSnapshot Get(string name) => Find(name) ?? throw NotFound(name);
 
+    /// <summary>Returns the settings; null if the cluster is not monitored.</summary>
+    public ClusterOptions? OptionsOf(string name) => watched().FirstOrDefault(cluster => cluster.Name == name);
+
     /// <summary>Returns the current policy: a past observation is judged by today's settings.</summary>
-    public AnalysisPolicy PolicyOf(string name) =>
-        (watched().FirstOrDefault(cluster => cluster.Name == name)?.Policy ?? ClusterPolicy.Default).Analysis;
+    public AnalysisPolicy PolicyOf(string name) => (OptionsOf(name)?.Policy ?? ClusterPolicy.Default).Analysis;
 
     public RequestException NotFound(string name) =>
         new(

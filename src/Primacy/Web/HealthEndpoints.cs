@@ -32,8 +32,8 @@ internal sealed class WatcherLiveness(SnapshotFeed feed, WatchedClusters watched
     readonly ConcurrentDictionary<string, DateTimeOffset> _awaitedSince = new();
 
     /// <summary>Returns the age from which an observation no longer describes the current state.</summary>
-    public static TimeSpan StaleAfter(ClusterOptions cluster) =>
-        cluster.Interval * IntervalsMax > Least ? cluster.Interval * IntervalsMax : Least;
+    public static TimeSpan StaleAfter(ClusterOptions? cluster) =>
+        cluster is not null && cluster.Interval * IntervalsMax > Least ? cluster.Interval * IntervalsMax : Least;
 
     /// <summary>Checks whether a snapshot no longer describes the current state.</summary>
     public bool IsStale(ClusterSnapshot snapshot)
@@ -49,12 +49,10 @@ internal sealed class WatcherLiveness(SnapshotFeed feed, WatchedClusters watched
         var newest = feed.Newest;
         return
         [
-            .. watched()
-                .Select(cluster => (cluster.Name, OldAfter: StaleAfter(cluster), Since: Since(cluster.Name)))
-                .Where(cluster => now - cluster.Since > cluster.OldAfter)
-                .Select(cluster =>
-                    $"{cluster.Name} has not been checked for {HumanReadable.Elapsed(now - cluster.Since)}"
-                ),
+            .. from cluster in watched()
+            let age = now - Since(cluster.Name)
+            where age > StaleAfter(cluster)
+            select $"{cluster.Name} has not been checked for {HumanReadable.Elapsed(age)}",
         ];
 
         DateTimeOffset Since(string cluster) =>

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using Primacy.Notifications.Muting;
 
 namespace Primacy.Web;
@@ -13,6 +14,10 @@ internal static class HttpContextExtensions
     /// <summary>Returns a value of the query string; null if it is missing or empty.</summary>
     public static string? Query(this HttpContext context, string name) =>
         context.Request.Query[name].ToString() is { Length: > 0 } value ? value : null;
+
+    /// <summary>Returns the value of a parameter or field that consists of digits; else null.</summary>
+    public static int? ParseNumber(string? text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 
     /// <summary>Returns true if a browser asks for a page, and not for the API.</summary>
     public static bool WantsPage(this HttpContext context) =>

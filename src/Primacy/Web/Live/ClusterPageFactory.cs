@@ -5,7 +5,6 @@ using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
-using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Web.Api;
 using Primacy.Web.Pages;
@@ -14,15 +13,12 @@ namespace Primacy.Web.Live;
 
 /// <summary>Creates the live pages of clusters.</summary>
 internal sealed class ClusterPageFactory(
-    SnapshotFeed feed,
-    WatchedClusters watched,
+    ClusterLookup clusters,
     ActiveMutes mutes,
     RoleTimelineCache roles,
     DeliveryCache deliveries,
-    RepairControlFragment repairControls,
+    RepairFragments repair,
     ClusterStatusReader states,
-    RepairCoordinator repairs,
-    DivergenceMonitor divergences,
     FailoverFragment failover,
     TimeProvider time
 )
@@ -36,12 +32,12 @@ internal sealed class ClusterPageFactory(
     /// <summary>Returns the renderer of a cluster's page, or null if there is no such cluster.</summary>
     public PageRenderer? CreateRenderer(string cluster, int hours)
     {
-        if (!feed.Newest.ContainsKey(cluster) && OptionsOf(cluster) is null)
+        if (clusters.Find(cluster) is null && clusters.OptionsOf(cluster) is null)
             return null;
         (ClusterSnapshot? Snapshot, Mutes Mutes, long At, PageContent Page)? last = null;
         return isLive =>
         {
-            var (snapshot, current) = (feed.Newest.GetValueOrDefault(cluster), mutes.Mutes);
+            var (snapshot, current) = (clusters.Find(cluster), mutes.Mutes);
             if (
                 last is { } known
                 && isLive
@@ -57,42 +53,40 @@ internal sealed class ClusterPageFactory(
 
     PageContent Show(string cluster, ClusterSnapshot? snapshot, int hours, bool isLive)
     {
-        var options = OptionsOf(cluster);
-        var staleAfter = options is null ? TimeSpan.FromSeconds(30) : WatcherLiveness.StaleAfter(options);
+        var options = clusters.OptionsOf(cluster);
+        var staleAfter = WatcherLiveness.StaleAfter(options);
         var policy = (options?.Policy ?? ClusterPolicy.Default).Incidents;
         var timeline = roles.Get(cluster, hours, staleAfter + WatcherLiveness.JournalInterval, snapshot);
         var period = hours == 1 ? "hour" : $"{hours} hours";
         var history = new Fold("roles", $"Roles in the last {period}", () => Templates.Of(timeline)) { IsOpen = true };
-        var verdict = VerdictSection.NotObserved(cluster, staleAfter);
+        var verdict = new VerdictSection(cluster, null, staleAfter, time.GetUtcNow(), isLive);
         IEnumerable<Fold> folds = [history];
         if (snapshot is not null)
         {
             var (status, split, run) = states.Read(snapshot);
-            var state = new StateSection(snapshot, status, split, run) { Plan = PlanOf(snapshot, run) };
-            var incidents = Incidents(snapshot, policy, isLive ? null : time.GetUtcNow());
+            var state = new StateSection(snapshot, status, split, run) { Plan = repair.PlanOf(snapshot, run) };
+            var incidents = Incidents(snapshot, policy, verdict.Shown);
             var line = incidents.Lines.FirstOrDefault(one => one.Key == state.Incident?.Key);
-            verdict = VerdictSection.Of(state, staleAfter, (time.GetUtcNow(), isLive)) with
+            verdict = verdict with
             {
+                State = state,
                 Muted = line?.Muted ?? (line?.PendingReason is { } wait ? $"Not notified yet: {wait}." : null),
             };
             // During a split, everything but the decision is one click away.
-            folds = Folds(state, history, incidents, isLive ? null : time.GetUtcNow())
+            folds = Folds(state, history, incidents, verdict.Shown)
                 .Select(fold =>
                     state.Branches.Count > 0 && fold.Key != "topology" ? fold with { IsOpen = false } : fold
                 );
         }
-        return new PageContent(
-            $"{verdict.Icon} {cluster}: {(verdict.State is { Branches.Count: > 0 } known ? PageText.Name(known.Status.Headline) : verdict.Label)} - Primacy",
-            [
-                new(
-                    Region,
-                    [
-                        new("verdict", () => Templates.Of(verdict)),
-                        .. folds.Select(fold => new PageFragment(fold.Key, () => Templates.Of(fold))),
-                    ]
-                ),
-            ]
-        );
+        var title = verdict.State is { Branches.Count: > 0 } known
+            ? PageText.Name(known.Status.Headline)
+            : verdict.Label;
+        PageFragment[] fragments =
+        [
+            new("verdict", () => Templates.Of(verdict)),
+            .. folds.Select(fold => new PageFragment(fold.Key, () => Templates.Of(fold))),
+        ];
+        return new PageContent($"{verdict.Icon} {cluster}: {title} - Primacy", [new(Region, fragments)]);
     }
 
     IEnumerable<Fold> Folds(StateSection state, Fold history, OpenIncidents incidents, DateTimeOffset? shown)
@@ -104,12 +98,12 @@ internal sealed class ClusterPageFactory(
         {
             IsOpen = true,
         };
-        var table = InstanceTable.Of(snapshot.Cluster, InstanceRows.Of(snapshot, shown));
+        var table = InstanceTable.Of(snapshot.View, state.Verdict, shown);
         yield return new("instances", "Instances", () => Templates.Of(table)) { IsOpen = true };
         yield return history;
         if (incidents.Lines.Count > 0)
             yield return new("incidents", "Open incidents", () => Templates.Of(incidents)) { IsOpen = true };
-        if (repairControls.Of(snapshot) is { } controls)
+        if (repair.ControlsOf(snapshot) is { } controls)
             yield return controls;
         yield return failover.Of(snapshot);
         if (snapshot.View.Evidence.ManagerReports.Count > 0)
@@ -123,36 +117,14 @@ internal sealed class ClusterPageFactory(
 
     OpenIncidents Incidents(ClusterSnapshot snapshot, IncidentPolicy policy, DateTimeOffset? shown) =>
         new([
-            .. snapshot.Incidents.Select(incident =>
-                OpenIncidentLine.Of(incident, mutes.FindMute(incident, time.GetUtcNow()), shown) with
-                {
-                    PendingReason = OpenIncidentLine.PendingReasonOf(incident, policy),
-                    Deliveries = deliveries.Get(incident.Key),
-                }
-            ),
+            .. snapshot.Incidents.Select(incident => new OpenIncidentLine(
+                incident,
+                policy,
+                new DisplayedTime(incident.Since, shown),
+                MuteRow.Describe(mutes.FindMute(incident, time.GetUtcNow())),
+                deliveries.Get(incident.Key)
+            )),
         ]);
-
-    PlanSection PlanOf(ClusterSnapshot snapshot, RepairRun? run)
-    {
-        var last = new PlanSection(snapshot.Cluster, run);
-        try
-        {
-            return snapshot.FindSplit() is null
-                ? last
-                : last with
-                {
-                    Status = repairs.GetCachedStatus(snapshot),
-                    Rows = divergences.GetLatest(snapshot),
-                };
-        }
-        // The page reports journal errors elsewhere.
-        catch (JournalException)
-        {
-            return last;
-        }
-    }
-
-    ClusterOptions? OptionsOf(string cluster) => watched().FirstOrDefault(one => one.Name == cluster);
 }
 
 /// <summary>Caches the notifications of incidents for two seconds, for all clients.</summary>

@@ -10,8 +10,6 @@ namespace Primacy.Web.Live;
 /// </summary>
 internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeProvider time)
 {
-    static readonly TimeSpan OldAfterDefault = TimeSpan.FromSeconds(30);
-
     /// <summary>The age up to which a state is reused for events.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromMilliseconds(100);
 
@@ -45,7 +43,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         foreach (var (name, snapshot) in newest)
         {
             var known = options.GetValueOrDefault(name);
-            var isOld = now - snapshot.At > (known is null ? OldAfterDefault : WatcherLiveness.StaleAfter(known));
+            var isOld = now - snapshot.At > WatcherLiveness.StaleAfter(known);
             Add(name, known, snapshot.Assessment.Headline.Severity, isOld, null);
         }
         foreach (var (name, known) in options)
@@ -83,14 +81,13 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
                     .OrderBy(entry => entry.PendingSince is null)
                     .ThenBy(entry => entry.Name, StringComparer.Ordinal),
             ],
-            HealthCount.Of(entries.Select(entry => entry.EffectiveSeverity))
+            new HealthCount(entries.Count, entries.Count(entry => entry.EffectiveSeverity is not Severity.None))
         );
 }
 
 /// <summary>All clusters in the order of the overview. The object stays the same until one changes its place.</summary>
 /// <param name="Unhealthy">Clusters that need attention, most severe first.</param>
 /// <param name="Healthy">All others: first those that wait for their first check, then by name.</param>
-/// <param name="Health">The cluster counts.</param>
 internal sealed record OverviewState(
     IReadOnlyList<OverviewEntry> Unhealthy,
     IReadOnlyList<OverviewEntry> Healthy,

@@ -36,7 +36,7 @@ internal sealed class OverviewPageFactory(
                 part = OverviewSelection.Of(state, query);
             var newest = feed.Newest;
             var unhealthy = new List<PageFragment>(CardsMax + LinesMax);
-            foreach (var (entry, i) in part.Unhealthy.Take(CardsMax + LinesMax).Select((entry, i) => (entry, i)))
+            foreach (var (i, entry) in part.Unhealthy.Take(CardsMax + LinesMax).Index())
                 unhealthy.Add(PieceOf(entry, newest.GetValueOrDefault(entry.Name), i < CardsMax, isLive));
             if (rendered.Count > CardsMax + LinesMax)
                 rendered.Clear();
@@ -53,11 +53,9 @@ internal sealed class OverviewPageFactory(
             if (
                 rendered.TryGetValue(entry.Name, out var before)
                 && before.IsStill(entry, snapshot, isLarge, mutes.Mutes)
+                && time.GetElapsedTime(before.At) < AgeMax
             )
-            {
-                if (time.GetElapsedTime(before.At) < AgeMax)
-                    return before.Piece;
-            }
+                return before.Piece;
             var piece = Make(entry, snapshot, isLarge, null);
             rendered[entry.Name] = new Shown(entry, snapshot, isLarge, mutes.Mutes, time.GetTimestamp(), piece);
             return piece;
@@ -70,7 +68,8 @@ internal sealed class OverviewPageFactory(
             snapshot is not null && states.Read(snapshot) is var (status, split, run)
                 ? new StateSection(snapshot, status, split, run)
                 : null;
-        var card = ClusterCard.Of(entry, state, one => mutes.FindMute(one, time.GetUtcNow()), isLarge, shown);
+        var mute = state?.Incident is { } incident ? mutes.FindMute(incident, time.GetUtcNow()) : null;
+        var card = new ClusterCard(entry, state, mute, isLarge, shown);
         return new PageFragment(entry.Name, () => Templates.Of(card));
     }
 
@@ -93,7 +92,14 @@ internal sealed class OverviewPageFactory(
 }
 
 /// <summary>The part of the overview that a query selects. Valid until a cluster changes its place.</summary>
-internal sealed record OverviewSelection
+/// <param name="Unhealthy">Unhealthy clusters that match the search.</param>
+/// <param name="OtherRegions">The regions below the unhealthy clusters.</param>
+internal sealed record OverviewSelection(
+    OverviewState State,
+    IReadOnlyList<OverviewEntry> Unhealthy,
+    PageRegion HealthRegion,
+    IReadOnlyList<PageRegion> OtherRegions
+)
 {
     /// <summary>
     /// The size of the healthy clusters on a page in bytes. Together with the unhealthy ones, a page stays below 100
@@ -104,56 +110,34 @@ internal sealed record OverviewSelection
     /// <summary>The size of a tile without its name, which occurs three times.</summary>
     const int TileBytes = 52;
 
-    public required OverviewState State { get; init; }
-
-    /// <summary>Unhealthy clusters that match the search.</summary>
-    public required IReadOnlyList<OverviewEntry> Unhealthy { get; init; }
-
-    public required PageRegion HealthRegion { get; init; }
-
-    /// <summary>The regions below the unhealthy clusters.</summary>
-    public required IReadOnlyList<PageRegion> OtherRegions { get; init; }
-
     public static OverviewSelection Of(OverviewState state, OverviewQuery query)
     {
         var (unhealthy, healthy) = (Matching(state.Unhealthy), Matching(state.Healthy));
         var pages = PagesOf(healthy);
         var page = Math.Clamp(query.Page, 1, Math.Max(1, pages.Count));
-        var tiles = pages.Count == 0 ? [] : healthy[pages[page - 1]];
-        var more = new OverviewNotes
-        {
-            Search = query.Search,
-            Matching = unhealthy.Length + healthy.Length,
-            All = state.Unhealthy.Count + state.Healthy.Count,
-            UnhealthyNotShown = Math.Max(
+        var shown = pages.Count == 0 ? 0..0 : pages[page - 1];
+        var more = new OverviewNotes(
+            query.Search,
+            Matching: unhealthy.Length + healthy.Length,
+            All: state.Unhealthy.Count + state.Healthy.Count,
+            UnhealthyNotShown: Math.Max(
                 0,
                 unhealthy.Length - OverviewPageFactory.CardsMax - OverviewPageFactory.LinesMax
             ),
-            UnhealthyNotMatching = state.Unhealthy.Count - unhealthy.Length,
-        };
-        var turn = new HealthyClusterPager
-        {
-            Count = healthy.Length,
-            Pending = healthy.Count(entry => entry.PendingSince is not null),
-            From = pages.Count == 0 ? 0 : pages[page - 1].Start.Value + 1,
-            To = pages.Count == 0 ? 0 : pages[page - 1].End.Value,
-            Page = page,
-            Pages = pages.Count,
-            PreviousUrl = page > 1 ? $"/{query.ForPage(page - 1)}" : null,
-            NextUrl = page < pages.Count ? $"/{query.ForPage(page + 1)}" : null,
-        };
-        return new OverviewSelection
-        {
-            State = state,
-            Unhealthy = unhealthy,
-            HealthRegion = new PageRegion("tally", [new PageFragment("tally", () => Templates.Of(state.Health))]),
-            OtherRegions =
+            UnhealthyNotMatching: state.Unhealthy.Count - unhealthy.Length
+        );
+        var pending = healthy.Count(entry => entry.PendingSince is not null);
+        var turn = new HealthyClusterPager(query, healthy.Length, pending, shown, page, pages.Count);
+        return new OverviewSelection(
+            state,
+            unhealthy,
+            new PageRegion("tally", [new PageFragment("tally", () => Templates.Of(state.Health))]),
             [
                 new("more", [new PageFragment("more", () => Templates.Of(more))]),
                 new("turn", [new PageFragment("turn", () => Templates.Of(turn))]),
-                new("calm", [.. tiles.Select(entry => entry.Tile)]),
-            ],
-        };
+                new("calm", [.. healthy[shown].Select(entry => entry.Tile)]),
+            ]
+        );
 
         OverviewEntry[] Matching(IReadOnlyList<OverviewEntry> entries) =>
             query.Words.Length == 0 ? [.. entries] : [.. entries.Where(entry => entry.Matches(query.Words))];

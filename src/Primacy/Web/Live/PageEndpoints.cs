@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.ServerSentEvents;
 using Primacy.Web.Access;
 using Primacy.Web.Pages;
@@ -29,15 +28,8 @@ internal sealed class PageEndpoints(
     IResult Overview(HttpContext context)
     {
         var query = OverviewQuery.Of(context.Request);
-        return Templates.Of(
-            new OverviewPage
-            {
-                Query = query,
-                Leadership = leadership().Sentence,
-                Content = overviews.CreateRenderer(query)(isLive: false),
-                Now = time.GetUtcNow(),
-            }
-        );
+        var content = overviews.CreateRenderer(query)(isLive: false);
+        return Templates.Of(new OverviewPage(query, content, time.GetUtcNow(), leadership().Sentence));
     }
 
     IResult Cluster(HttpContext context)
@@ -46,15 +38,7 @@ internal sealed class PageEndpoints(
         var show =
             clusters.CreateRenderer(name, hours)
             ?? throw new RequestException(404, $"There is no cluster '{name}'. The overview lists all clusters.");
-        return Templates.Of(
-            new ClusterPage
-            {
-                Name = name,
-                Hours = hours,
-                Content = show(isLive: false),
-                Now = time.GetUtcNow(),
-            }
-        );
+        return Templates.Of(new ClusterPage(name, hours, show(isLive: false), time.GetUtcNow()));
     }
 
     Task ClusterEventsAsync(HttpContext context)
@@ -66,7 +50,7 @@ internal sealed class PageEndpoints(
 
     /// <summary>Only the offered periods are accepted; a longer one would read the journal for years.</summary>
     static int HoursOf(HttpContext context) =>
-        int.TryParse(context.Request.Query["hours"], NumberStyles.None, CultureInfo.InvariantCulture, out var hours)
+        HttpContextExtensions.ParseNumber(context.Request.Query["hours"]) is { } hours
         && RoleTimeline.HoursChoices.Contains(hours)
             ? hours
             : RoleTimeline.HoursDefault;

@@ -24,14 +24,9 @@ internal sealed class RoleTimelineCache(RoleHistory history, TimeProvider time)
         var read = Read(cluster, now.AddHours(-hours));
         var past = read ?? new RecordedRoles([], IsTruncated: true);
         // The newest observation is shown even if the journal could not be written.
-        var observations =
-            seen is null || past.Observations is [.., var last] && last.At >= seen.At
-                ? past
-                : past with
-                {
-                    Observations = [.. past.Observations, seen],
-                };
-        var timeline = RoleTimeline.Of(cluster, observations, hours, (now, gapMax));
+        if (seen is not null && (past.Observations is not [.., var last] || last.At < seen.At))
+            past = past with { Observations = [.. past.Observations, seen] };
+        var timeline = RoleTimeline.Of(cluster, past, hours, (now, gapMax));
         if (read is null)
             return timeline with { Note = "The history is being read for other pages; reload to see it." };
         _cached[(cluster, hours)] = new CachedTimeline(time.GetTimestamp(), seen?.Members ?? [], timeline);
@@ -125,15 +120,7 @@ internal sealed class RoleHistoryCache(RoleHistory history, TimeProvider time)
         else
         {
             var past = history(cluster, from);
-            _cached[cluster] = new CachedHistory(
-                from,
-                past with
-                {
-                    Observations = Shared(past.Observations),
-                },
-                now,
-                now
-            );
+            _cached[cluster] = new CachedHistory(from, new(Shared(past.Observations), past.IsTruncated), now, now);
         }
         return _cached[cluster].Past;
     }

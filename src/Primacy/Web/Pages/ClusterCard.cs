@@ -1,109 +1,58 @@
-using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Web.Api;
 
 namespace Primacy.Web.Pages;
 
 /// <summary>An unhealthy cluster on the overview.</summary>
-internal sealed record ClusterCard
+/// <param name="state">The state of the cluster; null before the first check.</param>
+/// <param name="mute">The mute that holds back notifications; null if there is none.</param>
+internal sealed class ClusterCard(
+    OverviewEntry entry,
+    StateSection? state,
+    Mute? mute,
+    bool isLarge,
+    DateTimeOffset? shown
+)
 {
     const int SummaryMax = 340;
     const int LineMax = 150;
     const int LabelsMax = 4;
 
-    public required string Name { get; init; }
+    public string Name => entry.Name;
 
     /// <summary>True if the card shows details; otherwise it is a single line.</summary>
-    public required bool IsLarge { get; init; }
+    public bool IsLarge => isLarge;
 
     /// <summary>info, warning or critical.</summary>
-    public required string Tone { get; init; }
+    public string Tone => entry.EffectiveSeverity.Word;
 
-    public required string Icon { get; init; }
+    public string Icon => VerdictLabels.IconOf(entry.EffectiveSeverity);
 
-    public required string Label { get; init; }
+    public string Label => state is null ? "Not checked" : VerdictLabels.Of(state.Verdict.Code);
 
-    public required string Summary { get; init; }
+    public string Summary =>
+        state is null
+            ? "The first check of this cluster has not finished: its state is unknown."
+            : PageText.Cut(state.Status.Headline, LineMax);
 
-    public bool IsStale { get; init; }
+    public bool IsStale => state is not null && entry.IsStale;
 
     /// <summary>The start of the condition; null if unknown.</summary>
-    public DisplayedTime? Since { get; init; }
+    public DisplayedTime? Since => DisplayedTime.Of(state is null ? entry.PendingSince : state.Incident?.Since, shown);
 
     /// <summary>The newest check, if it is outdated; else null.</summary>
-    public DisplayedTime? ObservedAt { get; init; }
+    public DisplayedTime? ObservedAt => IsStale ? DisplayedTime.Of(state?.Snapshot.At, shown) : null;
 
     /// <summary>The state and the next action; null if the card is a single line.</summary>
-    public StateSection? State { get; init; }
+    public StateSection? State => isLarge ? state : null;
 
-    /// <summary>The mute that holds back notifications; null if there is none.</summary>
-    public string? Muted { get; init; }
+    public string? Muted => MuteRow.Describe(mute) is { } text ? PageText.Cut(text, LineMax) : null;
 
-    public string? JournalFault { get; init; }
+    public string? JournalFault => state?.Snapshot.JournalError is { } fault ? PageText.Cut(fault, SummaryMax) : null;
 
     /// <summary>The labels of the cluster, "env=prod".</summary>
-    public IReadOnlyList<string> Tags { get; init; } = [];
+    public IReadOnlyList<string> Tags =>
+        [.. (entry.Options?.Labels ?? []).Take(LabelsMax).Select(one => PageText.Cut($"{one.Name}={one.Value}", 40))];
 
     public string ClusterUrl => Links.ToCluster(Name);
-
-    public static ClusterCard Of(
-        OverviewEntry entry,
-        StateSection? state,
-        Func<Incident, Mute?> muteOf,
-        bool isLarge,
-        DateTimeOffset? shown
-    )
-    {
-        var card = state is null ? NotLookedAt(entry, isLarge, shown) : Seen(entry, state, muteOf, isLarge, shown);
-        return card with
-        {
-            Tags =
-            [
-                .. (entry.Options?.Labels ?? [])
-                    .Take(LabelsMax)
-                    .Select(one => PageText.Cut($"{one.Name}={one.Value}", 40)),
-            ],
-        };
-    }
-
-    static ClusterCard Seen(
-        OverviewEntry entry,
-        StateSection state,
-        Func<Incident, Mute?> muteOf,
-        bool isLarge,
-        DateTimeOffset? shown
-    )
-    {
-        var (snapshot, headline, incident) = (state.Snapshot, state.Verdict, state.Incident);
-        return new ClusterCard
-        {
-            Name = entry.Name,
-            IsLarge = isLarge,
-            Tone = entry.EffectiveSeverity.Word,
-            Icon = VerdictLabels.IconOf(entry.EffectiveSeverity),
-            Label = VerdictLabels.Of(headline.Code),
-            Summary = PageText.Cut(state.Status.Headline, LineMax),
-            IsStale = entry.IsStale,
-            Since = incident is null ? null : DisplayedTime.Of(incident.Since, shown),
-            ObservedAt = entry.IsStale ? DisplayedTime.Of(snapshot.At, shown) : null,
-            State = isLarge ? state : null,
-            Muted =
-                incident is not null && muteOf(incident) is { } mute
-                    ? PageText.Cut(MuteRow.Describe(mute), LineMax)
-                    : null,
-            JournalFault = snapshot.JournalError is { } fault ? PageText.Cut(fault, SummaryMax) : null,
-        };
-    }
-
-    static ClusterCard NotLookedAt(OverviewEntry entry, bool isLarge, DateTimeOffset? shown) =>
-        new()
-        {
-            Name = entry.Name,
-            IsLarge = isLarge,
-            Tone = entry.EffectiveSeverity.Word,
-            Icon = VerdictLabels.IconOf(entry.EffectiveSeverity),
-            Label = "Not checked",
-            Summary = "The first check of this cluster has not finished: its state is unknown.",
-            Since = entry.PendingSince is { } since ? DisplayedTime.Of(since, shown) : null,
-        };
 }

@@ -1,5 +1,3 @@
-using System.Globalization;
-using Primacy.Analysis;
 using Primacy.Explaining;
 using Primacy.Web.Api;
 
@@ -27,7 +25,7 @@ internal sealed record EvidenceSection(string Verdict, IReadOnlyList<EvidenceGro
             var kept = new List<EvidenceNode>();
             foreach (var node in nodes)
             {
-                var text = PageText.Cut(node.Text, PageText.SentenceMax);
+                var text = PageText.Sentence(node.Text);
                 room -= text.Length + Overhead;
                 if (room < 0)
                     left++;
@@ -50,15 +48,10 @@ internal sealed record EvidenceNode(string Key, string Text, string Tone, IReadO
     public bool IsOpen => Tone == "grave" && Key.StartsWith("follows", StringComparison.Ordinal);
 
     public static IReadOnlyList<EvidenceNode> Of(string key, EquatableArray<ExplanationNode> statements) =>
-        [
-            .. statements.Select(
-                (one, i) =>
-                {
-                    var own = string.Create(CultureInfo.InvariantCulture, $"{key}-{i}");
-                    return new EvidenceNode(own, one.Text, one.Mark.Word, Of(own, one.Children));
-                }
-            ),
-        ];
+        [.. statements.Select((statement, i) => Of($"{key}-{i}", statement))];
+
+    static EvidenceNode Of(string key, ExplanationNode statement) =>
+        new(key, statement.Text, statement.Mark.Word, Of(key, statement.Children));
 }
 
 /// <summary>A group of the evidence.</summary>
@@ -74,18 +67,4 @@ internal sealed record EvidenceGroup(string Key, string Title, IReadOnlyList<Evi
 
     static EvidenceGroup Missing(Explanation explanation) =>
         new("missing", "Missing evidence", EvidenceNode.Of("missing", explanation.Missing), IsOpen: true);
-
-    /// <summary>Returns only the evidence of the verdict, collapsed.</summary>
-    public static IReadOnlyList<EvidenceGroup> Of(Verdict verdict) =>
-        [
-            new(
-                "evidence",
-                "Evidence",
-                EvidenceNode.Of(
-                    "evidence",
-                    verdict.Evidence.Select(e => new ExplanationNode(e.Text)).ToEquatableArray()
-                ),
-                IsOpen: false
-            ),
-        ];
 }

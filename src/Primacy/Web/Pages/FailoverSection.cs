@@ -24,6 +24,4 @@ internal sealed record FailoverSection(FailoverReadinessReport Readiness, IReadO
             .Select(candidate =>
                 $"Logical slots on {candidate.Instance}: {string.Join(", ", candidate.Slots.Select(slot => slot.Describe()))}."
             );
-
-    public static string Cut(string text) => PageText.Cut(text, PageText.SentenceMax);
 }

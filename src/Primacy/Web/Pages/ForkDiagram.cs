@@ -1,6 +1,4 @@
-using System.Globalization;
 using Primacy.Analysis;
-using Primacy.Monitoring;
 using Primacy.Topology;
 
 namespace Primacy.Web.Pages;
@@ -9,7 +7,7 @@ namespace Primacy.Web.Pages;
 /// A diagram of a split: the common history starts at the left, the branches continue to the right. Branch lengths are
 /// logarithmic, because a megabyte beside a gigabyte would be invisible otherwise.
 /// </summary>
-internal sealed record ForkDiagram
+internal sealed record ForkDiagram(string Cluster, IReadOnlyList<ForkBranch> Sides)
 {
     public const int Width = 640;
 
@@ -27,21 +25,20 @@ internal sealed record ForkDiagram
     /// <summary>With more primaries than this, a diagram is unreadable and the table has to do.</summary>
     const int BranchesMax = 8;
 
-    public required string Cluster { get; init; }
+    readonly Lsn[] _forks = [.. Sides.Select(branch => branch.Side.Fork).OfType<Lsn>().Distinct().Order()];
 
-    public required int Height { get; init; }
+    public int Height => FirstY + SlotHeight * (Sides.Count - 1) + BelowLast;
 
-    public required int TrunkY { get; init; }
+    public int TrunkY => FirstY + SlotHeight * (Sides.Count - 1) / 2;
 
     /// <summary>The end of the common history, at the last fork.</summary>
-    public required int TrunkEndX { get; init; }
+    public int TrunkEndX => XOf(_forks.LastOrDefault());
 
-    public required IReadOnlyList<ForkPoint> Points { get; init; }
+    public IReadOnlyList<ForkPoint> Points => [.. _forks.Select(PointOf)];
 
-    public required IReadOnlyList<DrawnBranch> Branches { get; init; }
+    public IReadOnlyList<DrawnBranch> Branches => [.. Sides.Select(Draw)];
 
-    /// <summary>True if the position of the fork is known.</summary>
-    public required bool IsForkKnown { get; init; }
+    public bool IsForkKnown => _forks.Length > 0;
 
     /// <summary>Text below the common history, one item per line.</summary>
     public IReadOnlyList<string> TrunkNotes =>
@@ -51,7 +48,7 @@ internal sealed record ForkDiagram
 
     public string Description =>
         PageText.Cut(
-            string.Join(' ', Branches.Select(branch => branch.Branch.Description).Prepend(PartedSentence)),
+            string.Join(' ', Sides.Select(branch => branch.Description).Prepend(PartedSentence)),
             PageText.DescriptionMax
         );
 
@@ -61,58 +58,25 @@ internal sealed record ForkDiagram
             : "The position of the fork is unknown.";
 
     /// <summary>Returns the diagram; null if there are fewer than two branches, or too many.</summary>
-    public static ForkDiagram? Of(string cluster, IReadOnlyList<ForkBranch> branches)
-    {
-        if (branches.Count is < 2 or > BranchesMax)
-            return null;
-        var forks = branches.Select(b => b.Side.Fork).OfType<Lsn>().Distinct().Order().ToArray();
-        var trunkY = FirstY + SlotHeight * (branches.Count - 1) / 2;
-        var bytesMax = branches.Max(b => b.Side.Bytes ?? 0);
-        return new ForkDiagram
-        {
-            Cluster = cluster,
-            Height = FirstY + SlotHeight * (branches.Count - 1) + BelowLast,
-            TrunkY = trunkY,
-            TrunkEndX = XOf(forks, forks.LastOrDefault()),
-            IsForkKnown = forks.Length > 0,
-            Points =
-            [
-                .. forks.Select(fork => new ForkPoint(
-                    XOf(forks, fork),
-                    fork,
-                    branches.Where(b => b.Side.Fork == fork).All(b => b.Side.IsExact)
-                )),
-            ],
-            Branches =
-            [
-                .. branches.Select(
-                    (branch, i) =>
-                        Draw(branch, XOf(forks, branch.Side.Fork ?? default), trunkY, FirstY + SlotHeight * i, bytesMax)
-                ),
-            ],
-        };
-    }
+    public static ForkDiagram? Of(string cluster, IReadOnlyList<ForkBranch> branches) =>
+        branches.Count is < 2 or > BranchesMax ? null : new(cluster, branches);
 
-    static DrawnBranch Draw(ForkBranch branch, int x, int trunkY, int y, ulong bytesMax)
+    ForkPoint PointOf(Lsn fork) => new(XOf(fork), fork, Sides.Where(b => b.Side.Fork == fork).All(b => b.Side.IsExact));
+
+    DrawnBranch Draw(ForkBranch branch, int index)
     {
+        var (x, y) = (XOf(branch.Side.Fork ?? default), FirstY + SlotHeight * index);
+        var bytesMax = Sides.Max(b => b.Side.Bytes ?? 0);
         var start = x + BendLength;
         var longest = Width - TrunkX - start - BranchLengthMin;
         var share =
             bytesMax == 0 ? 0 : Math.Log2(1 + (double)(branch.Side.Bytes ?? 0)) / Math.Log2(1 + (double)bytesMax);
         var end = start + BranchLengthMin + (int)(longest * share);
-        return new DrawnBranch(
-            branch,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"M{x} {trunkY}C{x + BendLength / 2} {trunkY} {x + BendLength / 2} {y} {start} {y}H{end}"
-            ),
-            start,
-            end,
-            y
-        );
+        var path = $"M{x} {TrunkY}C{x + BendLength / 2} {TrunkY} {x + BendLength / 2} {y} {start} {y}H{end}";
+        return new DrawnBranch(branch, path, start, end, y);
     }
 
-    static int XOf(Lsn[] forks, Lsn fork) => FirstForkX + ForkSpacing * Math.Max(0, Array.IndexOf(forks, fork));
+    int XOf(Lsn fork) => FirstForkX + ForkSpacing * Math.Max(0, Array.IndexOf(_forks, fork));
 }
 
 /// <summary>A branch with its position in the diagram.</summary>
@@ -166,18 +130,13 @@ internal sealed record ForkBranch
         $"{PageText.Name(Side.Instance.Name)} on {TimelineText}, {PositionText}, {ClientsText}.";
 
     /// <summary>Returns the branches of a split; none if there is no split.</summary>
-    public static IReadOnlyList<ForkBranch> Of(ClusterSnapshot snapshot)
-    {
-        var headline = snapshot.Assessment.Headline;
-        return
+    public static IReadOnlyList<ForkBranch> Of(ClusterView view, Verdict headline) =>
         [
             .. (headline.Split?.Sides ?? []).Select(side => new ForkBranch
             {
                 Side = side,
-                Followers = snapshot.View[side.Instance] is { } primary
-                    ? [.. snapshot.View.FollowersOf(primary).Select(m => m.Id)]
-                    : [],
-                ClientAddresses = snapshot.View[side.Instance]?.State?.Usage?.ClientAddresses,
+                Followers = view[side.Instance] is { } primary ? [.. view.FollowersOf(primary).Select(m => m.Id)] : [],
+                ClientAddresses = view[side.Instance]?.State?.Usage?.ClientAddresses,
                 Tone = headline.Recommendation switch
                 {
                     PrimaryRecommendation.Keep keep when keep.Instance == side.Instance => "keep",
@@ -186,7 +145,6 @@ internal sealed record ForkBranch
                 },
             }),
         ];
-    }
 
     string? Commits => Side.ClientCommits is { } count ? HumanReadable.ClientCommits(count) : null;
 

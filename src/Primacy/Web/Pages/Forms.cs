@@ -58,6 +58,13 @@ internal sealed class Forms(Authorization authorization, AntiforgeryTokens token
         }
     }
 
+    public static Task<IReadOnlyList<string>> TryAsync(Action act) =>
+        TryAsync(() =>
+        {
+            act();
+            return Task.CompletedTask;
+        });
+
     /// <summary>Redirects after a successful action, so that reloading the page does not repeat it.</summary>
     public static IResult SeeOther(HttpContext context, string path)
     {
@@ -74,4 +81,11 @@ internal sealed record PostedForm(HttpContext Context, Actor Actor, IFormCollect
 
     /// <summary>Returns a field; null if it is empty.</summary>
     public string? Optional(string name) => this[name] is { Length: > 0 } value ? value : null;
+
+    /// <summary>The chosen duration; the default unless it is one of those offered.</summary>
+    public int Hours =>
+        ActionForm.Hours.FirstOrDefault(
+            hours => hours == HttpContextExtensions.ParseNumber(this["hours"]),
+            ActionForm.HoursDefault
+        );
 }

@@ -7,27 +7,27 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The page that shows a cluster at a past time.</summary>
-internal sealed record HistoricalClusterPage
+/// <param name="View">The observation that is shown.</param>
+/// <param name="Incident">The incident that linked here; null if none did.</param>
+internal sealed record HistoricalClusterPage(
+    HistoricalView Past,
+    ClusterView View,
+    Assessment Assessment,
+    DateTimeOffset RequestedAt,
+    string? Incident
+)
 {
-    public required string Cluster { get; init; }
+    public string Cluster => View.Cluster;
 
-    /// <summary>The time of the observation that is shown.</summary>
-    public required DateTimeOffset At { get; init; }
+    public DateTimeOffset At => View.At;
 
-    public DateTimeOffset RequestedAt { get; init; }
+    public Verdict Headline => Assessment.Headline;
 
-    public required Verdict Headline { get; init; }
+    public ForkDiagram? Fork => ForkDiagram.Of(Cluster, ForkBranch.Of(View, Headline));
 
-    public required ForkDiagram? Fork { get; init; }
+    public InstanceTable Instances => InstanceTable.Of(View, Headline, At);
 
-    public required InstanceTable Instances { get; init; }
-
-    public required IReadOnlyList<EvidenceGroup> Evidence { get; init; }
-
-    public required HistoricalView Past { get; init; }
-
-    /// <summary>The incident that linked here; null if none did.</summary>
-    public string? Incident { get; init; }
+    public IReadOnlyList<EvidenceGroup> Evidence => EvidenceGroup.Of(Explanation.Of(View, Assessment));
 
     public string Tone => Headline.Severity.Word;
 
@@ -45,31 +45,4 @@ internal sealed record HistoricalClusterPage
     public string? LaterUrl => Past.Later is { } at ? Links.ToHistory(Cluster, at, Incident) : null;
 
     public string? IncidentUrl => Incident is null ? null : Links.ToIncident(Incident);
-
-    public static HistoricalClusterPage Of(ClusterView view, AnalysisPolicy policy, HistoricalView past)
-    {
-        var assessment = Analyzer.Analyze(view, policy);
-        var snapshot = new ClusterSnapshot
-        {
-            Cluster = view.Cluster,
-            At = view.At,
-            Cycle = 0,
-            Duration = TimeSpan.Zero,
-            View = view,
-            Assessment = assessment,
-            Incidents = [],
-            IsComplete = true,
-        };
-        return new HistoricalClusterPage
-        {
-            Cluster = view.Cluster,
-            At = view.At,
-            RequestedAt = view.At,
-            Headline = assessment.Headline,
-            Fork = ForkDiagram.Of(view.Cluster, ForkBranch.Of(snapshot)),
-            Instances = InstanceTable.Of(view.Cluster, InstanceRows.Of(snapshot, view.At)),
-            Evidence = EvidenceGroup.Of(Explanation.Of(view, assessment)),
-            Past = past,
-        };
-    }
 }

@@ -7,23 +7,18 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The page that lists incidents.</summary>
-internal sealed record IncidentListPage
+/// <param name="Cluster">The selected cluster; empty for all.</param>
+/// <param name="IsFirst">True if this is the first page of the list.</param>
+/// <param name="LastKey">The key of the last incident on this page; null on the last page.</param>
+internal sealed record IncidentListPage(
+    IReadOnlyList<IncidentListEntry> Entries,
+    IReadOnlyList<string> Clusters,
+    string Cluster,
+    IncidentState State,
+    bool IsFirst,
+    string? LastKey
+)
 {
-    public required IReadOnlyList<IncidentListEntry> Entries { get; init; }
-
-    public required IReadOnlyList<string> Clusters { get; init; }
-
-    /// <summary>The selected cluster; empty for all.</summary>
-    public required string Cluster { get; init; }
-
-    public required IncidentState State { get; init; }
-
-    /// <summary>True if this is the first page of the list.</summary>
-    public required bool IsFirst { get; init; }
-
-    /// <summary>The key of the last incident on this page; null on the last page.</summary>
-    public required string? LastKey { get; init; }
-
     /// <summary>The monitored clusters, and the selected one if it is no longer monitored.</summary>
     public IEnumerable<string> Choices =>
         Cluster.Length == 0 || Clusters.Contains(Cluster) ? Clusters : Clusters.Prepend(Cluster);
@@ -38,45 +33,25 @@ internal sealed record IncidentListPage
 }
 
 /// <summary>An incident in the list of incidents.</summary>
-internal sealed record IncidentListEntry
+internal sealed class IncidentListEntry(Incident incident, Mute? mute, DateTimeOffset now)
 {
-    public required string Href { get; init; }
+    public string Href => Links.ToIncident(incident.Key);
 
-    public required string Cluster { get; init; }
+    public string Cluster => incident.Cluster;
 
-    public required string Label { get; init; }
+    public string Label =>
+        VerdictLabels.Of(incident.Code) + (VerdictLabels.KindOf(incident.Verdict) is { } kind ? $", {kind}" : "");
 
     /// <summary>warning, critical or, once resolved, over.</summary>
-    public required string Tone { get; init; }
+    public string Tone => incident.Phase is IncidentPhase.Resolved ? "over" : incident.Code.Severity.Word;
 
-    public required string State { get; init; }
+    public string State => incident.Phase.Word;
 
-    public required string Since { get; init; }
+    public string Since => HumanReadable.Utc(incident.Since);
 
-    public required string Lasted { get; init; }
+    public string Lasted => new DisplayedTime(incident.Since, incident.ResolvedAt ?? now).Age;
 
-    public required string Summary { get; init; }
+    public string Summary => IncidentStatus.Of(incident).Headline;
 
-    public string? Muted { get; init; }
-
-    public static IncidentListEntry Of(Incident incident, Mute? mute, DateTimeOffset now)
-    {
-        var isOver = incident.Phase is IncidentPhase.Resolved;
-        return new IncidentListEntry
-        {
-            Href = Links.ToIncident(incident.Key),
-            Cluster = incident.Cluster,
-            Label =
-                VerdictLabels.Of(incident.Code)
-                + (VerdictLabels.KindOf(incident.Verdict) is { } kind ? $", {kind}" : ""),
-            Tone = isOver ? "over" : incident.Code.Severity.Word,
-            State = isOver ? "resolved" : incident.Phase.Word,
-            Since = TimeText.Second(incident.Since),
-            Lasted = HumanReadable.Elapsed(Later(incident.ResolvedAt ?? now, incident.Since) - incident.Since),
-            Summary = IncidentStatus.Of(incident).Headline,
-            Muted = isOver || mute is null ? null : MuteRow.Describe(mute),
-        };
-    }
-
-    static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
+    public string? Muted => incident.Phase is IncidentPhase.Resolved ? null : MuteRow.Describe(mute);
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Notifications;
@@ -9,27 +8,27 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The page of one incident.</summary>
-internal sealed record IncidentPage
+internal sealed record IncidentPage(IncidentTimeline Timeline, int RequestedPart, string? Muted)
 {
     /// <summary>The maximum size of a page's timeline in characters; keeps the page below 100 KB.</summary>
     const int WeightMax = 55_000;
 
     const int DeliveriesMax = 60;
 
-    public required IncidentTimeline Timeline { get; init; }
+    readonly List<List<TimelineEntryLine>> _parts = Divide(Timeline);
 
     /// <summary>The part of the timeline that is shown, starting at 1.</summary>
-    public required int Part { get; init; }
+    public int Part => Math.Min(RequestedPart, Parts);
 
-    public required int Parts { get; init; }
+    public int Parts => _parts.Count;
 
-    public required IReadOnlyList<TimelineMinute> Minutes { get; init; }
+    public IReadOnlyList<TimelineMinute> Minutes => TimelineMinute.Of(_parts[Part - 1]);
 
-    public required IReadOnlyList<SplitSideRow> Sides { get; init; }
+    public IReadOnlyList<SplitSideRow> Sides =>
+        [.. (Incident.Verdict.Split?.Sides ?? []).Select(side => new SplitSideRow(side, Incident.Verdict))];
 
-    public required IReadOnlyList<DeliveryRow> Deliveries { get; init; }
-
-    public string? Muted { get; init; }
+    public IReadOnlyList<DeliveryRow> Deliveries =>
+        [.. Timeline.Deliveries.TakeLast(DeliveriesMax).Select(record => new DeliveryRow(record))];
 
     public string Key => Incident.Key;
 
@@ -39,7 +38,7 @@ internal sealed record IncidentPage
 
     public string? Kind => VerdictLabels.KindOf(Incident.Verdict);
 
-    public string State => Timeline.IsOver ? "resolved" : Incident.Phase.Word;
+    public string State => Incident.Phase.Word;
 
     public string Tone => Timeline.IsOver ? "none" : Incident.Code.Severity.Word;
 
@@ -59,39 +58,17 @@ internal sealed record IncidentPage
 
     Incident Incident => Timeline.Incident;
 
-    public static IncidentPage Of(IncidentTimeline timeline, int part)
-    {
-        var key = timeline.Incident.Key;
-        TimelineEntryLine[] lines =
-        [
-            .. timeline.Story.Select(one => new TimelineEntryLine(
-                one,
-                Links.ToHistory(timeline.Incident.Cluster, one.At, key)
-            )),
-        ];
-        var parts = Divide(lines);
-        var shown = Math.Min(part, parts.Count);
-        return new IncidentPage
-        {
-            Timeline = timeline,
-            Part = shown,
-            Parts = parts.Count,
-            Minutes = TimelineMinute.Of(parts[shown - 1]),
-            Sides = SplitSideRow.Of(timeline.Incident.Verdict),
-            Deliveries = [.. timeline.Deliveries.TakeLast(DeliveriesMax).Select(DeliveryRow.From)],
-        };
-    }
-
     /// <summary>Splits the timeline into parts that each fit on a page; returns at least one.</summary>
-    static List<List<TimelineEntryLine>> Divide(IEnumerable<TimelineEntryLine> lines)
+    static List<List<TimelineEntryLine>> Divide(IncidentTimeline timeline)
     {
         List<List<TimelineEntryLine>> parts =
         [
             [],
         ];
         var weight = 0;
-        foreach (var line in lines)
+        foreach (var entry in timeline.Story)
         {
+            var line = new TimelineEntryLine(entry, timeline.Incident);
             if (weight + line.Weight > WeightMax && parts[^1].Count > 0)
             {
                 parts.Add([]);
@@ -105,16 +82,19 @@ internal sealed record IncidentPage
 }
 
 /// <summary>One side of a split, as last observed.</summary>
-internal sealed record SplitSideRow(
-    string Name,
-    string? Recommendation,
-    string Timeline,
-    string Lsn,
-    string Fork,
-    string Written
-)
+internal sealed class SplitSideRow(SplitSide side, Verdict verdict)
 {
     const int NameMax = 200;
+
+    public string Name => TextSanitizer.ToSingleLine(side.Instance.Name, NameMax);
+
+    public string? Recommendation =>
+        verdict.Recommendation switch
+        {
+            PrimaryRecommendation.Keep keep when keep.Instance == side.Instance => "keep",
+            PrimaryRecommendation.Keep => "stop",
+            _ => null,
+        };
 
     public string Tone =>
         Recommendation switch
@@ -124,28 +104,18 @@ internal sealed record SplitSideRow(
             _ => "",
         };
 
-    public static IReadOnlyList<SplitSideRow> Of(Verdict verdict) =>
-        [
-            .. (verdict.Split?.Sides ?? []).Select(side => new SplitSideRow(
-                TextSanitizer.ToSingleLine(side.Instance.Name, NameMax),
-                verdict.Recommendation switch
-                {
-                    PrimaryRecommendation.Keep keep when keep.Instance == side.Instance => "keep",
-                    PrimaryRecommendation.Keep => "stop",
-                    _ => null,
-                },
-                side.Timeline?.ToString() ?? "unknown",
-                $"{side.Lsn}",
-                side.Fork is { } fork ? $"{fork}{(side.IsExact ? "" : " or earlier")}" : "unknown",
-                side.Harm
-            )),
-        ];
+    public string Timeline => side.Timeline?.ToString() ?? "unknown";
+
+    public string Lsn => $"{side.Lsn}";
+
+    public string Fork => side.Fork is { } fork ? $"{fork}{(side.IsExact ? "" : " or earlier")}" : "unknown";
+
+    public string Written => side.Harm;
 }
 
 /// <summary>The timeline entries of one minute.</summary>
 /// <param name="At">The minute, "03:12".</param>
 /// <param name="Day">The day, if it differs from the previous group; else null.</param>
-/// <param name="Lines">The entries.</param>
 internal sealed record TimelineMinute(string At, string? Day, IReadOnlyList<TimelineEntryLine> Lines)
 {
     /// <summary>Groups ordered entries by minute.</summary>
@@ -153,37 +123,22 @@ internal sealed record TimelineMinute(string At, string? Day, IReadOnlyList<Time
     {
         var all = new List<TimelineMinute>();
         var day = "";
-        foreach (var group in Groups(lines))
+        foreach (var group in lines.GroupBy(line => line.Entry.At.UtcTicks / TimeSpan.TicksPerMinute))
         {
-            var its = TimeText.Day(group[0].Entry.At);
-            all.Add(new(TimeText.Minute(group[0].Entry.At), its == day ? null : its, group));
+            var at = group.First().Entry.At;
+            var its = TimeText.Day(at);
+            all.Add(new(TimeText.Minute(at), its == day ? null : its, [.. group]));
             day = its;
         }
         return all;
     }
-
-    static IEnumerable<List<TimelineEntryLine>> Groups(IEnumerable<TimelineEntryLine> lines)
-    {
-        List<TimelineEntryLine> group = [];
-        foreach (var line in lines)
-        {
-            if (group.Count > 0 && MinuteOf(group[^1]) != MinuteOf(line))
-            {
-                yield return group;
-                group = [];
-            }
-            group.Add(line);
-        }
-        if (group.Count > 0)
-            yield return group;
-    }
-
-    static long MinuteOf(TimelineEntryLine line) => line.Entry.At.UtcTicks / TimeSpan.TicksPerMinute;
 }
 
 /// <summary>A timeline entry on the incident page.</summary>
-internal sealed record TimelineEntryLine(TimelineEntry Entry, string Href)
+internal sealed record TimelineEntryLine(TimelineEntry Entry, Incident Incident)
 {
+    public string Href { get; } = Links.ToHistory(Incident.Cluster, Entry.At, Incident.Key);
+
     public string Tone => Entry.Mark.Word;
 
     public string Kind =>
@@ -216,35 +171,29 @@ internal sealed record TimelineEntryLine(TimelineEntry Entry, string Href)
 }
 
 /// <summary>The delivery of one notification, as a table row.</summary>
-internal sealed record DeliveryRow(
-    string Receiver,
-    string Event,
-    string State,
-    string Tone,
-    string Time,
-    string Attempts
-)
+internal sealed class DeliveryRow(DeliveryRecord record)
 {
-    public string? Reason { get; init; }
+    public string Receiver => record.Receiver;
 
-    public static DeliveryRow From(DeliveryRecord record) =>
-        new(
-            record.Receiver,
-            record.Kind.ToString().ToLowerInvariant(),
-            record.State,
-            record.State switch
-            {
-                "delivered" => "good",
-                "waiting" when record.Attempts > 0 => "grave",
-                "abandoned" => "doubtful",
-                _ => "plain",
-            },
-            TimeText.Second(record.DeliveredAt ?? record.SettledAt ?? record.CreatedAt),
-            record.Attempts.ToString(CultureInfo.InvariantCulture)
-        )
+    public string Event => record.Kind.Word;
+
+    public string State => record.State;
+
+    public string Tone =>
+        record.State switch
         {
-            Reason = (record.MutedBy ?? record.LastError) is { } fault
-                ? TextSanitizer.ToSingleLine(fault, TextSanitizer.ReasonLengthMax)
-                : null,
+            "delivered" => "good",
+            "waiting" when record.Attempts > 0 => "grave",
+            "abandoned" => "doubtful",
+            _ => "plain",
         };
+
+    public string Time => HumanReadable.Utc(record.DeliveredAt ?? record.SettledAt ?? record.CreatedAt);
+
+    public int Attempts => record.Attempts;
+
+    public string? Reason =>
+        (record.MutedBy ?? record.LastError) is { } fault
+            ? TextSanitizer.ToSingleLine(fault, TextSanitizer.ReasonLengthMax)
+            : null;
 }

@@ -1,4 +1,4 @@
-using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Api;
 
@@ -30,39 +30,32 @@ internal sealed class IncidentPages(
         var state = IncidentRoutes.ParseState(context.Query("state") ?? "all");
         var part = history(new(state, cluster), PageSize + 1, after);
         var shown = part.Take(PageSize).ToArray();
+        IncidentListEntry[] entries =
+        [
+            .. shown.Select(one => new IncidentListEntry(one, mutes.FindMute(one, now), now)),
+        ];
+        string[] names = [.. clusters.Names.Order(StringComparer.Ordinal)];
+        var lastKey = part.Count > PageSize ? shown[^1].Key : null;
         return Templates.Of(
-            new IncidentListPage
-            {
-                Entries = [.. shown.Select(one => IncidentListEntry.Of(one, mutes.FindMute(one, now), now))],
-                Clusters = [.. clusters.Names.Order(StringComparer.Ordinal)],
-                Cluster = cluster ?? "",
-                State = state,
-                IsFirst = after is null,
-                LastKey = part.Count > PageSize ? shown[^1].Key : null,
-            }
+            new IncidentListPage(entries, names, cluster ?? "", state, IsFirst: after is null, lastKey)
         );
     }
 
     async Task<IResult> OneAsync(HttpContext context)
     {
-        var text = context.Query("part") ?? "1";
-        if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var part) || part < 1)
+        var part = HttpContextExtensions.ParseNumber(context.Query("part") ?? "1") ?? 0;
+        if (part < 1)
             throw new RequestException(400, "'part' must be a number from 1.");
         var timeline = await postmortems.LoadAsync(context);
         var mute = timeline.IsOver ? null : mutes.FindMute(timeline.Incident, time.GetUtcNow());
-        return Templates.Of(
-            IncidentPage.Of(timeline, part) with
-            {
-                Muted = mute is null ? null : MuteRow.Describe(mute),
-            }
-        );
+        return Templates.Of(new IncidentPage(timeline, part, MuteRow.Describe(mute)));
     }
 
     IResult Past(HttpContext context)
     {
         var name = context.Route("name");
         var (at, past, view) = observations.ReadPast(name, context.Query("at") ?? "-0s");
-        var model = HistoricalClusterPage.Of(view, clusters.PolicyOf(name), past);
-        return Templates.Of(model with { RequestedAt = at, Incident = context.Query("incident") });
+        var assessment = Analyzer.Analyze(view, clusters.PolicyOf(name));
+        return Templates.Of(new HistoricalClusterPage(past, view, assessment, at, context.Query("incident")));
     }
 }

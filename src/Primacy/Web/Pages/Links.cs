@@ -20,7 +20,7 @@ internal static class Links
     /// <summary>Returns the page that shows a cluster at a past time.</summary>
     /// <param name="incident">The incident that the page links back to; null for none.</param>
     public static string ToHistory(string cluster, DateTimeOffset at, string? incident) =>
-        $"/clusters/{Uri.EscapeDataString(cluster)}/then?at={Instant(at)}"
+        $"{ToCluster(cluster)}/then?at={Instant(at)}"
         + (incident is null ? "" : $"&incident={Uri.EscapeDataString(incident)}");
 
     public static string ToAcknowledge(string key) => $"/acknowledge?incident={Uri.EscapeDataString(key)}";

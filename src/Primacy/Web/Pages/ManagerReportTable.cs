@@ -23,7 +23,7 @@ internal sealed record ManagerReportTable(IReadOnlyList<ManagerReportGroup> Grou
     static string StandingOf(ClusterView view, ManagerReport report) =>
         report switch
         {
-            { Error: { } fault } => $"no report: it {PageText.Cut(fault, PageText.SentenceMax)}",
+            { Error: { } fault } => $"no report: it {PageText.Sentence(fault)}",
             _ when !report.IsFresh(view.At) => "outdated report",
             { HasQuorum: true } => "backed by a quorum",
             { IsPaused: true } => "automatic failover is paused",

@@ -1,14 +1,12 @@
-using System.Globalization;
 using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
-using RazorSlices;
 
 namespace Primacy.Web.Pages;
 
-/// <summary>Forms that silence, acknowledge and schedule maintenance. They work without JavaScript.</summary>
+/// <summary>Forms that silence and schedule maintenance. They work without JavaScript.</summary>
 internal sealed class MutePages(
     Forms forms,
     Authorization authorization,
@@ -16,7 +14,6 @@ internal sealed class MutePages(
     SilenceRoutes silences,
     MaintenanceRoutes maintenance,
     ReceiverRoutes receivers,
-    IncidentLookup incidents,
     ClusterLookup clusters,
     TimeProvider time
 ) : IEndpoints
@@ -31,13 +28,11 @@ internal sealed class MutePages(
         forms.MapPost(app, "/maintenance", rule, ScheduleAsync);
         forms.MapPost(app, "/silences/end", rule, EndAsync);
         forms.MapPost(app, "/receivers/test", rule, TestReceiversAsync);
-        forms.MapPost(app, "/acknowledge", rule, AcknowledgeAsync);
-        app.MapRead("/acknowledge", context => AskForAcknowledgement(context, authorization.Require(context, rule)));
     }
 
     Task<IResult> SilenceAsync(PostedForm form)
     {
-        var (cluster, verdict, comment, hours) = (form["cluster"], form["verdict"], form["comment"], Hours(form));
+        var (cluster, verdict, comment, hours) = (form["cluster"], form["verdict"], form["comment"], form.Hours);
         return SubmitAsync(
             form,
             Add,
@@ -64,13 +59,7 @@ internal sealed class MutePages(
 
     Task<IResult> ScheduleAsync(PostedForm form)
     {
-        var typed = new MaintenanceForm
-        {
-            Cluster = form["cluster"],
-            From = form["from"],
-            Hours = Hours(form),
-            Reason = form["reason"],
-        };
+        var typed = new MaintenanceForm(form["cluster"], form["from"], form.Hours, form["reason"]);
         return SubmitAsync(form, Add, page => page with { Maintenance = typed });
 
         void Add()
@@ -118,40 +107,14 @@ internal sealed class MutePages(
         return Templates.Of(Silences(form.Context) with { TestResults = results, Errors = errors });
     }
 
-    RazorSlice AskForAcknowledgement(HttpContext context, Actor actor)
-    {
-        var key = context.Query("incident") ?? "";
-        return Templates.Of(
-            Acknowledgement(actor, key) ?? throw new RequestException(404, $"There is no incident '{key}'.")
-        );
-    }
-
-    async Task<IResult> AcknowledgeAsync(PostedForm form)
-    {
-        var (key, why, hours) = (form["incident"], form["why"], Hours(form));
-        var until = time.GetUtcNow().AddHours(hours);
-        var errors = await TryAsync(() => mutes.Acknowledge(key, until, why, form.Actor).OrThrow());
-        if (errors.Count == 0)
-            return Forms.SeeOther(form.Context, incidents(key) is { } known ? Links.ToCluster(known.Cluster) : "/");
-        var model = Acknowledgement(form.Actor, key) ?? throw new RequestException(404, errors);
-        return Templates.Of(model with { Errors = errors, Reason = why, Hours = hours });
-    }
-
     /// <summary>Performs an action; if it fails, shows the page with the errors and what the user has typed.</summary>
     async Task<IResult> SubmitAsync(PostedForm form, Action act, Func<SilencesPage, SilencesPage> withInput)
     {
-        var errors = await TryAsync(act);
+        var errors = await Forms.TryAsync(act);
         return errors.Count == 0
             ? Forms.SeeOther(form.Context, Path)
             : Templates.Of(withInput(Silences(form.Context)) with { Errors = errors });
     }
-
-    static Task<IReadOnlyList<string>> TryAsync(Action act) =>
-        Forms.TryAsync(() =>
-        {
-            act();
-            return Task.CompletedTask;
-        });
 
     SilencesPage Silences(HttpContext context) =>
         new()
@@ -162,24 +125,6 @@ internal sealed class MutePages(
             MaySignIn = authorization.OffersSignIn,
             Receivers = receivers.Names,
             Cluster = context.Query("cluster") ?? "",
-            Maintenance = new MaintenanceForm { Cluster = context.Query("cluster") ?? "" },
+            Maintenance = new MaintenanceForm(context.Query("cluster") ?? ""),
         };
-
-    AcknowledgePage? Acknowledgement(Actor actor, string key) =>
-        incidents(key) is { } incident
-            ? new AcknowledgePage
-            {
-                Form = forms.For(actor),
-                Key = incident.Key,
-                Label = VerdictLabels.Of(incident.Code),
-                Cluster = incident.Cluster,
-                Summary = IncidentStatus.Of(incident).Headline,
-            }
-            : null;
-
-    static int Hours(PostedForm form) =>
-        int.TryParse(form["hours"], NumberStyles.None, CultureInfo.InvariantCulture, out var hours)
-        && ActionForm.Hours.Contains(hours)
-            ? hours
-            : ActionForm.HoursDefault;
 }

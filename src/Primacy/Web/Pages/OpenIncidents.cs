@@ -1,7 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Web.Api;
 
@@ -21,7 +20,7 @@ internal sealed record DeliveryLine(string Receiver, string Event, string Tone, 
     public static DeliveryLine Of(DeliveryRecord record) =>
         new(
             PageText.Name(record.Receiver),
-            record.Kind.ToString().ToLowerInvariant(),
+            record.Kind.Word,
             record switch
             {
                 { IsDelivered: true } => "good",
@@ -46,8 +45,7 @@ internal sealed record DeliveryLine(string Receiver, string Event, string Tone, 
 
     static string Tries(DeliveryRecord record) => record.Attempts > 1 ? $" after {Times(record.Attempts)}" : "";
 
-    static string Times(int count) =>
-        count == 1 ? "once" : string.Create(CultureInfo.InvariantCulture, $"{count} times");
+    static string Times(int count) => count == 1 ? "once" : $"{count} times";
 
     static string Fault(DeliveryRecord record) =>
         record.LastError is { } fault ? $": {PageText.Cut(fault, FaultMax)}" : "";
@@ -58,39 +56,27 @@ internal sealed record DeliveryLine(string Receiver, string Event, string Tone, 
 
 /// <summary>An open incident on the cluster page.</summary>
 internal sealed record OpenIncidentLine(
-    string Key,
-    string Phase,
-    string Label,
-    string Tone,
-    long SinceMilliseconds,
-    string Age,
-    string? Muted
+    Incident Incident,
+    IncidentPolicy Policy,
+    DisplayedTime Since,
+    string? Muted,
+    IReadOnlyList<DeliveryLine> Deliveries
 )
 {
-    /// <summary>Its notifications.</summary>
-    public IReadOnlyList<DeliveryLine> Deliveries { get; init; } = [];
+    public string Key => Incident.Key;
 
-    /// <summary>The reason why no notification has been sent yet; null once one has.</summary>
-    public string? PendingReason { get; init; }
+    public string Phase => Incident.Phase.Word;
 
-    /// <summary>The page of the incident.</summary>
+    public string Label => VerdictLabels.Of(Incident.Code);
+
+    public string Tone => Incident.Code.Severity.Word;
+
     public string IncidentUrl => Links.ToIncident(Key);
 
-    /// <summary>Returns the reason why no notification has been sent yet; null if that is not pending.</summary>
-    public static string? PendingReasonOf(Incident incident, IncidentPolicy policy) =>
-        incident.Phase is not IncidentPhase.Pending ? null
-        : policy.For(incident.Code) is { } wait && incident.ObservedFor < wait
-            ? $"observed for {HumanReadable.Elapsed(incident.ObservedFor)}; notifications start after {HumanReadable.Elapsed(wait)}"
+    /// <summary>The reason why no notification has been sent yet; null once one has.</summary>
+    public string? PendingReason =>
+        Incident.Phase is not IncidentPhase.Pending ? null
+        : Policy.For(Incident.Code) is { } wait && Incident.ObservedFor < wait
+            ? $"observed for {HumanReadable.Elapsed(Incident.ObservedFor)}; notifications start after {HumanReadable.Elapsed(wait)}"
         : "held back, because a more severe incident covers it";
-
-    public static OpenIncidentLine Of(Incident incident, Mute? mute, DateTimeOffset? now) =>
-        new(
-            incident.Key,
-            incident.Phase.Word,
-            VerdictLabels.Of(incident.Code),
-            incident.Code.Severity.Word,
-            incident.Since.ToUnixTimeMilliseconds(),
-            AgeText.Of(incident.Since, now),
-            mute is null ? null : MuteRow.Describe(mute)
-        );
 }

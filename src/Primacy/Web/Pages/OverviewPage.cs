@@ -1,20 +1,9 @@
-using System.Globalization;
-using Primacy.Analysis;
-
 namespace Primacy.Web.Pages;
 
 /// <summary>The overview of all clusters, unhealthy ones first.</summary>
-internal sealed record OverviewPage
+/// <param name="Leadership">The role of this replica; null if there is only one.</param>
+internal sealed record OverviewPage(OverviewQuery Query, PageContent Content, DateTimeOffset Now, string? Leadership)
 {
-    public required OverviewQuery Query { get; init; }
-
-    public required PageContent Content { get; init; }
-
-    public required DateTimeOffset Now { get; init; }
-
-    /// <summary>The role of this replica; null if there is only one.</summary>
-    public string? Leadership { get; init; }
-
     public long NowMilliseconds => Now.ToUnixTimeMilliseconds();
 
     public string EventsUrl => $"/events{Query.QueryString}";
@@ -26,17 +15,6 @@ internal sealed record OverviewPage
 /// <summary>The number of clusters, and of those that are not healthy.</summary>
 internal sealed record HealthCount(int Total, int Unhealthy)
 {
-    public static HealthCount Of(IEnumerable<Severity> clusters)
-    {
-        var (total, unhealthy) = (0, 0);
-        foreach (var severity in clusters)
-        {
-            total++;
-            unhealthy += severity is Severity.None ? 0 : 1;
-        }
-        return new HealthCount(total, unhealthy);
-    }
-
     /// <summary>The title of the browser tab. The number comes first, because a tab shows only the beginning.</summary>
     public string Title => Unhealthy > 0 ? $"({Unhealthy}) Primacy" : "Primacy";
 
@@ -52,18 +30,14 @@ internal sealed record HealthCount(int Total, int Unhealthy)
 }
 
 /// <summary>Remarks about the search and about unhealthy clusters that are not shown.</summary>
-internal sealed record OverviewNotes
+internal sealed record OverviewNotes(
+    string Search,
+    int Matching,
+    int All,
+    int UnhealthyNotShown,
+    int UnhealthyNotMatching
+)
 {
-    public required string Search { get; init; }
-
-    public required int Matching { get; init; }
-
-    public required int All { get; init; }
-
-    public required int UnhealthyNotShown { get; init; }
-
-    public required int UnhealthyNotMatching { get; init; }
-
     public IEnumerable<string> Sentences
     {
         get
@@ -90,32 +64,26 @@ internal sealed record OverviewNotes
 internal sealed record ClusterTile(string Name, bool IsPending);
 
 /// <summary>The range of healthy clusters that is shown, with links to the others.</summary>
-internal sealed record HealthyClusterPager
+/// <param name="Pending">The number of clusters that wait for their first check, and so may not be healthy.</param>
+internal sealed record HealthyClusterPager(
+    OverviewQuery Query,
+    int Count,
+    int Pending,
+    Range Shown,
+    int Page,
+    int Pages
+)
 {
-    public required int Count { get; init; }
+    public string? PreviousUrl => Page > 1 ? $"/{Query.ForPage(Page - 1)}" : null;
 
-    /// <summary>The number of clusters that wait for their first check, and so are not known to be healthy.</summary>
-    public required int Pending { get; init; }
-
-    public required int From { get; init; }
-
-    public required int To { get; init; }
-
-    public required int Page { get; init; }
-
-    public required int Pages { get; init; }
-
-    /// <summary>The previous page; null on the first one.</summary>
-    public string? PreviousUrl { get; init; }
-
-    public string? NextUrl { get; init; }
+    public string? NextUrl => Page < Pages ? $"/{Query.ForPage(Page + 1)}" : null;
 
     public string Text =>
         Count == 0 ? ""
         : Pending == 0 ? $"{Count} healthy{Part}"
         : $"{Count - Pending} healthy, {Pending} not checked yet{Part}";
 
-    string Part => Pages > 1 ? $"; {From} to {To}" : "";
+    string Part => Pages > 1 ? $"; {Shown.Start.Value + 1} to {Shown.End.Value}" : "";
 }
 
 /// <summary>A search on the overview.</summary>
@@ -131,19 +99,15 @@ internal sealed record OverviewQuery(string Search, int Page)
     public static OverviewQuery Of(HttpRequest request)
     {
         var search = request.Query["q"].ToString().Trim();
-        return new OverviewQuery(
-            search.Length > SearchMax ? search[..SearchMax] : search,
-            int.TryParse(request.Query["page"], NumberStyles.None, CultureInfo.InvariantCulture, out var page)
-                ? Math.Max(1, page)
-                : 1
-        );
+        var page = HttpContextExtensions.ParseNumber(request.Query["page"]) ?? 1;
+        return new OverviewQuery(search.Length > SearchMax ? search[..SearchMax] : search, Math.Max(1, page));
     }
 
     /// <summary>Returns the query string of a page, "?q=eu&amp;page=2", or an empty text.</summary>
     public string ForPage(int page)
     {
         var search = Search.Length == 0 ? null : $"q={Uri.EscapeDataString(Search)}";
-        var number = page <= 1 ? null : string.Create(CultureInfo.InvariantCulture, $"page={page}");
+        var number = page <= 1 ? null : $"page={page}";
         return (search, number) switch
         {
             (null, null) => "",

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Notifications.Messages;
 
 namespace Primacy.Web.Pages;
 
@@ -17,24 +18,9 @@ internal static class PageText
 
     public static string Name(string name) => Cut(name, NameMax);
 
-    /// <summary>Cuts a text to the given number of characters.</summary>
-    public static string Cut(string text, int most)
-    {
-        if (text.Length <= most)
-            return text;
-        var end = char.IsHighSurrogate(text[most - 2]) ? most - 2 : most - 1;
-        return $"{text[..end]}…";
-    }
-}
+    public static string Sentence(string? text) => Cut(text ?? "", SentenceMax);
 
-/// <summary>Ages of timestamps, in the format in which the page's script updates them.</summary>
-internal static class AgeText
-{
-    /// <summary>
-    /// Returns the age, or an empty text if the script fills it in: an unchanged fragment must stay equal.
-    /// </summary>
-    public static string Of(DateTimeOffset at, DateTimeOffset? now) =>
-        now is { } known ? HumanReadable.Elapsed(known > at ? known - at : TimeSpan.Zero) : "";
+    public static string Cut(string text, int most) => TextSanitizer.Truncate(text, most);
 }
 
 /// <summary>Text and icons for verdicts, so that nothing is expressed by colour alone.</summary>
@@ -64,20 +50,24 @@ internal static class VerdictLabels
 }
 
 /// <summary>A time as pages show it: its age and the time itself.</summary>
-/// <param name="AtMilliseconds">Milliseconds since 1970.</param>
-/// <param name="Age">The age, "3 min"; empty if the script fills it in.</param>
-/// <param name="Utc">The time, "2026-03-01 03:00:12 UTC".</param>
-internal sealed record DisplayedTime(long AtMilliseconds, string Age, string Utc)
+/// <param name="now">The current time; null if the page's script fills in the age.</param>
+internal sealed class DisplayedTime(DateTimeOffset at, DateTimeOffset? now)
 {
-    public static DisplayedTime Of(DateTimeOffset at, DateTimeOffset? now) =>
-        new(at.ToUnixTimeMilliseconds(), AgeText.Of(at, now), TimeText.Second(at));
+    /// <summary>Milliseconds since 1970.</summary>
+    public long AtMilliseconds => at.ToUnixTimeMilliseconds();
+
+    /// <summary>"3 min", in the script's format; empty if it fills it in, so that the fragment stays equal.</summary>
+    public string Age => now is { } known ? HumanReadable.Elapsed(known > at ? known - at : TimeSpan.Zero) : "";
+
+    public string Utc => HumanReadable.Utc(at);
+
+    public static DisplayedTime? Of(DateTimeOffset? at, DateTimeOffset? now) =>
+        at is { } known ? new(known, now) : null;
 }
 
 /// <summary>Formats times for pages: in UTC, like the servers' logs.</summary>
 internal static class TimeText
 {
-    public static string Second(DateTimeOffset at) => Of(at, "yyyy-MM-dd HH:mm:ss 'UTC'");
-
     public static string Day(DateTimeOffset at) => Of(at, "yyyy-MM-dd");
 
     public static string Minute(DateTimeOffset at) => Of(at, "HH:mm");

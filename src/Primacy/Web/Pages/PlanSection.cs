@@ -19,6 +19,4 @@ internal sealed record PlanSection(
 
     /// <summary>The reason why no plan can be approved now; null if one can, or if that is not known yet.</summary>
     public string? Obstacle => Status?.Objection ?? Refusals.FirstOrDefault(one => !one.IsTransient)?.Reason;
-
-    public static string Cut(string? text) => PageText.Cut(text ?? "", PageText.SentenceMax);
 }

@@ -43,7 +43,7 @@ internal sealed record SilencesPage
     public int Hours { get; init; } = ActionForm.HoursDefault;
 
     /// <summary>The entered maintenance window, shown again if the request was rejected.</summary>
-    public MaintenanceForm Maintenance { get; init; } = new();
+    public required MaintenanceForm Maintenance { get; init; }
 
     /// <summary>The names of the notification receivers.</summary>
     public IReadOnlyList<string> Receivers { get; init; } = [];
@@ -66,19 +66,16 @@ internal sealed record ActionForm(string Actor, string AntiforgeryToken)
 }
 
 /// <summary>A maintenance window as entered in the form.</summary>
-internal sealed record MaintenanceForm
+/// <param name="From">The start in UTC; empty for now.</param>
+internal sealed record MaintenanceForm(
+    string Cluster,
+    string From = "",
+    int Hours = ActionForm.HoursDefault,
+    string Reason = ""
+)
 {
     /// <summary>The formats in which browsers submit a datetime-local field.</summary>
     static readonly string[] s_times = ["yyyy-MM-dd'T'HH:mm", "yyyy-MM-dd'T'HH:mm:ss"];
-
-    public string Cluster { get; init; } = "";
-
-    /// <summary>The start in UTC; empty for now.</summary>
-    public string From { get; init; } = "";
-
-    public int Hours { get; init; } = ActionForm.HoursDefault;
-
-    public string Reason { get; init; } = "";
 
     /// <summary>Returns the start; null if the entered text is invalid.</summary>
     public DateTimeOffset? Begins(DateTimeOffset now) =>
@@ -98,77 +95,58 @@ internal sealed record MaintenanceForm
 /// <param name="Kind">silence, acknowledgement or maintenance.</param>
 /// <param name="Id">The id of the silence or window, or the incident's key.</param>
 /// <param name="Target">The muted incidents.</param>
-/// <param name="Times">The start and end.</param>
 /// <param name="By">The user who created it.</param>
-/// <param name="MayEnd">
-/// Whether it can be ended here; recurring windows can only be changed in the configuration.
-/// </param>
 internal sealed record MuteRow(
     string Kind,
     string Id,
     string Target,
-    string Times,
+    DateTimeOffset From,
+    DateTimeOffset Until,
     string By,
-    string Reason,
-    bool MayEnd
+    string Reason
 )
 {
-    /// <summary>"silence by anna until 2026-03-01 04:00 UTC: the switch is replaced".</summary>
-    public static string Describe(Mute mute) =>
-        PageText.Cut($"{mute.Kind.Word} by {mute.By} until {Utc(mute.Until)}: {mute.Reason}", PageText.SentenceMax);
+    /// <summary>True if it can be ended here; recurring windows can only be changed in the configuration.</summary>
+    public bool MayEnd { get; init; } = true;
+
+    public string Times => $"{Utc(From)} to {Utc(Until)}";
+
+    /// <summary>"silence by anna until 2026-03-01 04:00 UTC: the switch is replaced"; null without a mute.</summary>
+    public static string? Describe(Mute? mute) =>
+        mute is null
+            ? null
+            : PageText.Sentence($"{mute.Kind.Word} by {mute.By} until {Utc(mute.Until)}: {mute.Reason}");
 
     /// <summary>Returns all current and future mutes, earliest end first.</summary>
-    public static IReadOnlyList<MuteRow> Of(Mutes mutes, DateTimeOffset now) =>
+    public static IReadOnlyList<MuteRow> Of(Mutes mutes, DateTimeOffset now)
+    {
+        var recurring = mutes.Recurring.Select(one => one.Newest(now)).OfType<MaintenanceWindow>();
+        MuteRow[] all =
         [
-            .. mutes
-                .Silences.Select(one => (End: one.EndsAt, Line: Of(one)))
-                .Concat(mutes.Acknowledgements.Select(one => (End: one.Until, Line: Of(one))))
-                .Concat(mutes.Windows.Select(one => (End: one.Until, Line: Of(one, mayEnd: true))))
-                .Concat(
-                    mutes
-                        .Recurring.Select(one => one.Newest(now))
-                        .OfType<MaintenanceWindow>()
-                        .Select(one => (End: one.Until, Line: Of(one, mayEnd: false)))
-                )
-                .Where(one => one.End > now)
-                .OrderBy(one => one.End)
-                .Select(one => one.Line),
+            .. mutes.Silences.Select(Of),
+            .. mutes.Acknowledgements.Select(Of),
+            .. mutes.Windows.Select(Of),
+            .. recurring.Select(one => Of(one) with { MayEnd = false }),
         ];
+        return [.. all.Where(row => row.Until > now).OrderBy(row => row.Until)];
+    }
 
     static MuteRow Of(Silence one) =>
         new(
             MuteKind.Silence.Word,
             one.Id,
             string.Join(' ', one.Matchers),
-            Between(one.StartsAt, one.EndsAt),
+            one.StartsAt,
+            one.EndsAt,
             one.CreatedBy,
-            one.Comment,
-            true
+            one.Comment
         );
 
     static MuteRow Of(Acknowledgement one) =>
-        new(
-            MuteKind.Acknowledgement.Word,
-            one.Incident.Key,
-            one.Incident.Key,
-            Between(one.At, one.Until),
-            one.By,
-            one.Reason,
-            true
-        );
+        new(MuteKind.Acknowledgement.Word, one.Incident.Key, one.Incident.Key, one.At, one.Until, one.By, one.Reason);
 
-    static MuteRow Of(MaintenanceWindow one, bool mayEnd) =>
-        new(
-            MuteKind.Maintenance.Word,
-            one.Id,
-            $"cluster=\"{one.Cluster}\"",
-            Between(one.From, one.Until),
-            one.By,
-            one.Reason,
-            mayEnd
-        );
-
-    static string Between(DateTimeOffset from, DateTimeOffset until) => $"{Utc(from)} to {Utc(until)}";
+    static MuteRow Of(MaintenanceWindow one) =>
+        new(MuteKind.Maintenance.Word, one.Id, $"cluster=\"{one.Cluster}\"", one.From, one.Until, one.By, one.Reason);
 
     static string Utc(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd HH:mm 'UTC'", CultureInfo.InvariantCulture);

@@ -10,7 +10,7 @@ namespace Primacy.Web.Pages;
 /// <param name="Run">The repair of that split; null if there is none.</param>
 internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Status, Incident? Split, RepairRun? Run)
 {
-    public IReadOnlyList<ForkBranch> Branches { get; } = ForkBranch.Of(Snapshot);
+    public IReadOnlyList<ForkBranch> Branches { get; } = ForkBranch.Of(Snapshot.View, Snapshot.Assessment.Headline);
 
     /// <summary>The plan of a current split; null on the overview, whose button leads to the cluster's page.</summary>
     public PlanSection? Plan { get; init; }

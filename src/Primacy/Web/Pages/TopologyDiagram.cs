@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Topology;
@@ -9,7 +8,13 @@ namespace Primacy.Web.Pages;
 /// A diagram of the replication topology: primaries at the left, standbys to the right of their upstream, and
 /// interrupted replication as a dashed line.
 /// </summary>
-internal sealed record TopologyDiagram
+/// <param name="OmittedCount">The number of instances that do not fit.</param>
+internal sealed record TopologyDiagram(
+    string Cluster,
+    IReadOnlyList<TopologyNode> Nodes,
+    IReadOnlyList<TopologyEdge> Edges,
+    int OmittedCount
+)
 {
     const int NodesMax = 20;
     const int Left = 26;
@@ -17,15 +22,6 @@ internal sealed record TopologyDiagram
     const int ColumnPitch = 206;
     const int RowPitch = 74;
     const int DepthMax = 5;
-
-    public required string Cluster { get; init; }
-
-    public required IReadOnlyList<TopologyNode> Nodes { get; init; }
-
-    public required IReadOnlyList<TopologyEdge> Edges { get; init; }
-
-    /// <summary>The number of instances that do not fit.</summary>
-    public required int OmittedCount { get; init; }
 
     public int Width => Nodes.Count == 0 ? 0 : Nodes.Max(node => node.RightX) + Top;
 
@@ -55,19 +51,13 @@ internal sealed record TopologyDiagram
         // Primaries first, then other top-level instances; the last pass takes the rest, such as rings.
         foreach (var top in placements.Where(placement => placement.Member.State is { Role: ServerRole.Primary }))
             Place(top, 0);
-        foreach (var top in placements.Where(placement => IsTop(placement)))
+        foreach (var top in placements.Where(IsTop))
             Place(top, 0);
         foreach (var rest in placements)
             Place(rest, 0);
         foreach (var promoted in placements.Where(placement => placement.Link == "parted"))
             Connect(promoted);
-        return new TopologyDiagram
-        {
-            Cluster = snapshot.Cluster,
-            Nodes = [.. nodes.Values],
-            Edges = edges,
-            OmittedCount = placements.Length - nodes.Count,
-        };
+        return new TopologyDiagram(snapshot.Cluster, [.. nodes.Values], edges, placements.Length - nodes.Count);
 
         void Place(NodePlacement placement, int depth)
         {
@@ -95,7 +85,7 @@ internal sealed record TopologyDiagram
                 nodes.TryGetValue(placement.Member.Id, out var node)
                 && nodes.TryGetValue(placement.Upstream!.Id, out var from)
             )
-                edges.Add(Bracket(from, node, placement.Description!));
+                edges.Add(Bracket(from, node, placement.Description));
         }
     }
 
@@ -107,12 +97,12 @@ internal sealed record TopologyDiagram
         var (x, y, endX, endY) = (from.RightX, from.MiddleY, to.X, to.MiddleY);
         var path =
             y == endY
-                ? Path($"M{x} {y}H{endX}")
-                : Path($"M{x} {y}h16Q{x + 24} {y} {x + 24} {y + 8}V{endY - 8}Q{x + 24} {endY} {x + 32} {endY}H{endX}");
+                ? $"M{x} {y}H{endX}"
+                : $"M{x} {y}h16Q{x + 24} {y} {x + 24} {y + 8}V{endY - 8}Q{x + 24} {endY} {x + 32} {endY}H{endX}";
         return new TopologyEdge(
             path,
             placement.Link,
-            placement.Description!,
+            placement.Description,
             (x + endX) / 2,
             y == endY ? y : (y + endY) / 2
         );
@@ -124,47 +114,48 @@ internal sealed record TopologyDiagram
         var (y, endY) = (from.MiddleY, to.MiddleY);
         var turn = y < endY ? 8 : -8;
         return new TopologyEdge(
-            Path($"M{Left} {y}H20Q12 {y} 12 {y + turn}V{endY - turn}Q12 {endY} 20 {endY}H{Left}"),
+            $"M{Left} {y}H20Q12 {y} 12 {y + turn}V{endY - turn}Q12 {endY} 20 {endY}H{Left}",
             "cut",
             sentence,
             12,
             (y + endY) / 2
         );
     }
-
-    static string Path(FormattableString path) => path.ToString(CultureInfo.InvariantCulture);
 }
 
 /// <summary>The position of an instance in the replication topology.</summary>
-/// <param name="Member">The instance.</param>
 /// <param name="Upstream">Its current or former upstream; null for a top-level instance.</param>
 /// <param name="Link">The link to the upstream: streams, doubtful, cut or parted.</param>
-/// <param name="Description">The link as a sentence; null for a top-level instance.</param>
-internal sealed record NodePlacement(Member Member, Member? Upstream, string Link, string? Description)
+internal sealed record NodePlacement(Member Member, Member? Upstream = null, string Link = "")
 {
+    /// <summary>The link as a sentence; only for an instance with an upstream.</summary>
+    public string Description
+    {
+        get
+        {
+            var (name, upstream) = (PageText.Name(Member.Id.Name), PageText.Name(Upstream!.Id.Name));
+            return Link switch
+            {
+                "streams" => $"{name} streams from {upstream}.",
+                "doubtful" => $"{name} does not answer, but {upstream} reports that it is streaming.",
+                "parted" => $"{name} streamed from {upstream} until it was promoted.",
+                _ => $"{name} used to stream from {upstream}, but no longer does.",
+            };
+        }
+    }
+
     /// <summary>Finds the upstream of an instance: the current one, the reported one, or the last known one.</summary>
     public static NodePlacement Of(ClusterView view, Member member)
     {
         if (member.State is { Role: ServerRole.Primary })
             return Top(view, member);
         if (view.Replication.UpstreamOf(member) is { } upstream && upstream.Id != member.Id)
-            return new NodePlacement(
-                member,
-                upstream,
-                "streams",
-                $"{PageText.Name(member.Id.Name)} streams from {PageText.Name(upstream.Id.Name)}."
-            );
+            return new(member, upstream, "streams");
         if (member.State is null && !view.IsDown(member) && view.Replication.SenderTo(member) is { } sender)
-        {
-            return new NodePlacement(
-                member,
-                sender,
-                "doubtful",
-                $"{PageText.Name(member.Id.Name)} does not answer, but {PageText.Name(sender.Id.Name)} reports that it is "
-                    + "streaming."
-            );
-        }
-        return member.LastKnown?.Role is ServerRole.Primary ? Top(view, member) : Former(view, member);
+            return new(member, sender, "doubtful");
+        if (member.LastKnown?.Role is ServerRole.Primary)
+            return Top(view, member);
+        return Followed(view, member) is { } former ? new(member, former, "cut") : new(member);
     }
 
     /// <summary>
@@ -172,23 +163,8 @@ internal sealed record NodePlacement(Member Member, Member? Upstream, string Lin
     /// </summary>
     static NodePlacement Top(ClusterView view, Member member) =>
         Followed(view, member) is { } former && IsOrWasPrimary(view, former)
-            ? new NodePlacement(
-                member,
-                former,
-                "parted",
-                $"{PageText.Name(member.Id.Name)} streamed from {PageText.Name(former.Id.Name)} until it was promoted."
-            )
-            : new NodePlacement(member, null, "", null);
-
-    static NodePlacement Former(ClusterView view, Member member) =>
-        Followed(view, member) is { } former
-            ? new NodePlacement(
-                member,
-                former,
-                "cut",
-                $"{PageText.Name(member.Id.Name)} used to stream from {PageText.Name(former.Id.Name)}, but no longer does."
-            )
-            : new NodePlacement(member, null, "", null);
+            ? new(member, former, "parted")
+            : new(member);
 
     static Member? Followed(ClusterView view, Member member) =>
         member.LastKnown?.FollowedPrimary is { } id && id != member.Id ? view[id] : null;
@@ -209,28 +185,16 @@ internal sealed record TopologyEdge(string Path, string Tone, string Description
 }
 
 /// <summary>An instance in the topology diagram.</summary>
-internal sealed record TopologyNode
+/// <param name="Role">The role: "primary", "standby", "no answer".</param>
+/// <param name="Tone">keep, goes, primary, standby, idle, lost, silent or foreign: the CSS class.</param>
+/// <param name="Detail">"timeline 2, 3 clients", or the reason why there is no answer.</param>
+internal sealed record TopologyNode(string FullName, string Role, string Tone, string Detail, int X, int Y)
 {
     public const int Width = 158;
     public const int Height = 58;
 
     const int NameMax = 16;
     const int DetailMax = 23;
-
-    public required string FullName { get; init; }
-
-    /// <summary>The role: "primary", "standby", "no answer".</summary>
-    public required string Role { get; init; }
-
-    /// <summary>keep, goes, primary, standby, idle, lost, silent or foreign: the CSS class.</summary>
-    public required string Tone { get; init; }
-
-    /// <summary>"timeline 2, 3 clients", or the reason why there is no answer.</summary>
-    public required string Detail { get; init; }
-
-    public required int X { get; init; }
-
-    public required int Y { get; init; }
 
     public string Name => PageText.Cut(FullName, NameMax);
 
@@ -241,15 +205,7 @@ internal sealed record TopologyNode
     public static TopologyNode Of(ClusterSnapshot snapshot, Member member, int x, int y)
     {
         var (role, tone) = RoleOf(snapshot, member);
-        return new TopologyNode
-        {
-            FullName = PageText.Name(member.Id.Name),
-            Role = role,
-            Tone = tone,
-            Detail = PageText.Cut(DetailOf(member), DetailMax),
-            X = x,
-            Y = y,
-        };
+        return new(PageText.Name(member.Id.Name), role, tone, PageText.Cut(DetailOf(member), DetailMax), x, y);
     }
 
     static (string Role, string Tone) RoleOf(ClusterSnapshot snapshot, Member member)
@@ -274,7 +230,7 @@ internal sealed record TopologyNode
         };
     }
 
-    /// <summary>WAL positions are only in the table, since they cplacemente with every observation.</summary>
+    /// <summary>WAL positions are only in the table, since they change with every observation.</summary>
     static string DetailOf(Member member) =>
         member.State switch
         {

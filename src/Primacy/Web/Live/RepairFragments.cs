@@ -7,8 +7,10 @@ using Primacy.Web.Pages;
 
 namespace Primacy.Web.Live;
 
-/// <summary>Creates the fragment with fences, automation, the standing order and the readiness for repairs.</summary>
-internal sealed class RepairControlFragment(
+/// <summary>Creates the fragments about repairs on a cluster's page.</summary>
+internal sealed class RepairFragments(
+    RepairCoordinator repairs,
+    DivergenceMonitor divergences,
     ServerLookup lookup,
     RepairAutomation automation,
     RepairLog log,
@@ -17,7 +19,20 @@ internal sealed class RepairControlFragment(
 {
     const int LinesMax = 24;
 
-    public Fold? Of(ClusterSnapshot snapshot)
+    public PlanSection PlanOf(ClusterSnapshot snapshot, RepairRun? run)
+    {
+        try
+        {
+            if (snapshot.FindSplit() is not null)
+                return new(snapshot.Cluster, run, repairs.GetCachedStatus(snapshot), divergences.GetLatest(snapshot));
+        }
+        // The page reports journal errors elsewhere.
+        catch (JournalException) { }
+        return new(snapshot.Cluster, run);
+    }
+
+    /// <summary>Returns fences, automation, the standing order and the readiness; null without repairs.</summary>
+    public Fold? ControlsOf(ClusterSnapshot snapshot)
     {
         if (lookup.FindCluster(snapshot.Cluster) is not { Repair: not RepairMode.Observe } cluster)
             return null;
