@@ -33,16 +33,11 @@ internal sealed partial class DiscoveryService(
     public KubernetesConnection? Connection => Volatile.Read(ref _connection);
 
     public PodName? FindPod(string cluster, InstanceId instance) =>
-        Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
-        && Clusters.FirstOrDefault(one => one.Key == key) is { } found
-        && found.Instances.Any(one => one.Name == instance.Name)
-            ? new PodName(key.Namespace, instance.Name)
+        FindCluster(cluster) is { } found && found.Instances.Any(one => one.Name == instance.Name)
+            ? new PodName(found.Key.Namespace, instance.Name)
             : null;
 
-    public EquatableArray<PgpoolAddress> FindPgpools(string cluster) =>
-        Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
-            ? Clusters.FirstOrDefault(one => one.Key == key)?.Pgpools ?? []
-            : [];
+    public EquatableArray<PgpoolAddress> FindPgpools(string cluster) => FindCluster(cluster)?.Pgpools ?? [];
 
     /// <summary>The discovered clusters; empty until the first result.</summary>
     public EquatableArray<ClusterTarget> Clusters { get; private set; }
@@ -85,6 +80,9 @@ internal sealed partial class DiscoveryService(
             await done;
         }
     }
+
+    ClusterTarget? FindCluster(string name) =>
+        Volatile.Read(ref _keys).TryGetValue(name, out var key) ? Clusters.FirstOrDefault(one => one.Key == key) : null;
 
     async Task DiscoverAsync(KubernetesOptions? options, CancellationToken cancellation)
     {

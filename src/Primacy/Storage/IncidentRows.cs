@@ -78,7 +78,7 @@ internal static class IncidentRows
         return other.Since is { } since ? FindNearest(connection, other, since) : FindLatest(connection, other);
     }
 
-    static Incident Read(SqliteDataReader row) => StoredIncident.Read(row.GetString(0));
+    public static Incident Read(SqliteDataReader row) => StoredIncident.Read(row.GetString(0));
 
     /// <summary>
     /// Returns the time at which the next incident with the same verdict and cluster was detected; null if there is

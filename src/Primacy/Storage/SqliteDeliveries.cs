@@ -21,7 +21,9 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         DateTimeOffset now
     )
     {
-        foreach (var receiver in routing.ReceiversOf(incidentEvent, ReceiversNotifiedOf(connection, incidentEvent)))
+        var notified =
+            incidentEvent.Kind is IncidentEventKind.Resolved ? ReceiversOf(connection, incidentEvent.Incident.Key) : [];
+        foreach (var receiver in routing.ReceiversOf(incidentEvent, notified))
         {
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
             // ended.
@@ -122,16 +124,14 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             row => (DeliveryRows.Delivery(row), row.Time(8))
         );
 
-    public Delivery? Refresh(Delivery delivery) =>
-        file.Query(
-                $"SELECT body FROM incident WHERE key = {delivery.Event.Incident.Key} AND open_position IS NOT NULL",
-                row =>
-                    delivery with
-                    {
-                        Event = delivery.Event with { Incident = StoredIncident.Read(row.GetString(0)) },
-                    }
-            )
-            .SingleOrDefault();
+    public Delivery? Refresh(Delivery delivery)
+    {
+        var open = file.Query(
+            $"SELECT body FROM incident WHERE key = {delivery.Event.Incident.Key} AND open_position IS NOT NULL",
+            IncidentRows.Read
+        );
+        return open is [var incident] ? delivery with { Event = delivery.Event with { Incident = incident } } : null;
+    }
 
     public IReadOnlyList<Delivery> Pending(string receiver, string incident) =>
         file.Query(
@@ -218,16 +218,13 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
 
-    static HashSet<string> ReceiversNotifiedOf(SqliteConnection connection, IncidentEvent incidentEvent) =>
-        incidentEvent.Kind is IncidentEventKind.Resolved
-            ?
-            [
-                .. connection.Query(
-                    $"SELECT DISTINCT receiver FROM delivery WHERE incident = {incidentEvent.Incident.Key}",
-                    row => row.GetString(0)
-                ),
-            ]
-            : [];
+    static HashSet<string> ReceiversOf(SqliteConnection connection, string key) =>
+        [
+            .. connection.Query(
+                $"SELECT DISTINCT receiver FROM delivery WHERE incident = {key}",
+                row => row.GetString(0)
+            ),
+        ];
 }
 
 internal static class DeliveryRows

@@ -15,7 +15,7 @@ internal sealed record ManagerReportTable(IReadOnlyList<ManagerReportGroup> Grou
 
     static ManagerReportGroup GroupOf(ClusterView view, ManagerReport report) =>
         new(
-            PageText.Cut(report.DisplayName, PageText.NameMax),
+            PageText.Name(report.DisplayName),
             StandingOf(view, report),
             [.. report.Members.Take(RowsMax).Select(claimed => RowOf(view, report, claimed))]
         );

@@ -23,7 +23,7 @@ internal static class RoleSpans
     /// <param name="observations">The observations, oldest first.</param>
     /// <param name="until">The end of the last period.</param>
     /// <param name="gapMax">The longest time for which an observation holds.</param>
-    public static IReadOnlyList<(InstanceId Instance, IReadOnlyList<RoleSpan> Spans)> Of(
+    public static IReadOnlyList<(InstanceId Instance, List<RoleSpan> Spans)> Of(
         IReadOnlyList<ClusterRoles> observations,
         DateTimeOffset until,
         TimeSpan gapMax
@@ -48,25 +48,17 @@ internal static class RoleSpans
         // Current members come first, in their order, then former members.
         var current =
             observations.Count == 0 ? [] : observations[^1].Members.Select(member => member.Instance).ToArray();
-        return
-        [
-            .. current
-                .Concat(rows.Keys.Except(current))
-                .Where(rows.ContainsKey)
-                .Select(instance => (instance, (IReadOnlyList<RoleSpan>)rows[instance])),
-        ];
+        return [.. current.Concat(rows.Keys.Except(current)).Where(rows.ContainsKey).Select(id => (id, rows[id]))];
     }
 
     /// <summary>Returns the periods in which more than one instance was a primary.</summary>
-    public static IReadOnlyList<(DateTimeOffset From, DateTimeOffset To)> FindOverlaps(
-        IEnumerable<IReadOnlyList<RoleSpan>> rows
-    )
+    public static IReadOnlyList<RoleSpan> FindOverlaps(IEnumerable<IReadOnlyList<RoleSpan>> rows)
     {
         var changes = rows.SelectMany(row => row.Where(span => span.Role is ObservedRole.Primary))
             .SelectMany(span => (IEnumerable<(DateTimeOffset At, int Step)>)[(span.From, 1), (span.To, -1)])
             .OrderBy(change => change.At)
             .ThenBy(change => change.Step);
-        var overlaps = new List<(DateTimeOffset, DateTimeOffset)>();
+        var overlaps = new List<RoleSpan>();
         var (count, since) = (0, default(DateTimeOffset));
         foreach (var (at, step) in changes)
         {
@@ -74,7 +66,7 @@ internal static class RoleSpans
             if (count == 2 && step == 1)
                 since = at;
             else if (count == 1 && step == -1 && at > since)
-                overlaps.Add((since, at));
+                overlaps.Add(new RoleSpan(ObservedRole.Primary, null, since, at));
         }
         return overlaps;
     }

@@ -75,10 +75,10 @@ internal sealed record RoleTimeline
         Window.TotalHours switch
         {
             1 => "hour",
-            < 2 / 60.0 => Invariant($"{Math.Ceiling(Window.TotalSeconds)} seconds"),
-            < 2 => Invariant($"{Math.Ceiling(Window.TotalMinutes)} minutes"),
-            var hours when hours % 1 == 0 => Invariant($"{hours} hours"),
-            var hours => Invariant($"{hours:F1} hours"),
+            < 2 / 60.0 => $"{Math.Ceiling(Window.TotalSeconds)} seconds",
+            < 2 => $"{Math.Ceiling(Window.TotalMinutes)} minutes",
+            var hours when hours % 1 == 0 => $"{hours} hours",
+            var hours => $"{hours:F1} hours",
         };
 
     public static RoleTimeline Of(
@@ -97,43 +97,30 @@ internal sealed record RoleTimeline
         while (grain < 20 && shown.Sum(row => scale.Bars(row.Spans, grain).Count) > BarsMax)
             grain *= 2;
         var isTitled = shown.Sum(row => scale.Bars(row.Spans, grain).Count) <= TitledBarsMax;
-        var y = FirstY;
         var overlaps = RoleSpans.FindOverlaps(all.Select(row => row.Spans));
-        if (overlaps.Count > 0)
-            y += RowPitch;
+        var y = overlaps.Count > 0 ? FirstY + RowPitch : FirstY;
         return new RoleTimeline
         {
             Cluster = cluster,
             Hours = hours,
             Window = time.Now - from,
-            Rows =
-            [
-                .. shown.Select(
-                    (row, i) =>
-                        new RoleTimelineRow(
-                            PageText.Name(row.Instance.Name),
-                            row.Spans[^1].Text,
-                            y + i * RowPitch,
-                            isTitled ? scale.Bars(row.Spans, grain) : Untitled(scale.Bars(row.Spans, grain)),
-                            scale.Switches(row.Spans, SwitchesMax / shown.Length)
-                        )
-                ),
-            ],
-            Overlaps = scale.Bars(
-                [.. overlaps.Select(span => new RoleSpan(ObservedRole.Primary, null, span.From, span.To))],
-                grain
-            ),
+            Rows = [.. shown.Select((row, i) => RowOf(row.Instance, row.Spans, y + i * RowPitch))],
+            Overlaps = scale.Bars(overlaps, grain),
             Ticks = scale.Ticks(),
-            Changes = ChangesOf(cluster, all),
+            Changes = [.. ChangesOf(cluster, all).Take(ChangesMax)],
             Note = LeftOut(all.Count - shown.Length, past, from > time.Now.AddHours(-hours)),
             EmptyText = all.Count == 0 ? $"No observation of this cluster is stored for the last {hours} h." : null,
         };
+
+        RoleTimelineRow RowOf(InstanceId instance, IReadOnlyList<RoleSpan> spans, int top)
+        {
+            RoleBar[] bars = [.. scale.Bars(spans, grain).Select(bar => isTitled ? bar : bar with { Title = null })];
+            var switches = scale.Switches(spans, SwitchesMax / shown.Length);
+            return new(PageText.Name(instance.Name), spans[^1].Text, top, bars, switches);
+        }
     }
 
     public static bool HasRoom(RoleBar bar) => bar.Width >= WordsMin;
-
-    static IReadOnlyList<RoleBar> Untitled(IReadOnlyList<RoleBar> bars) =>
-        [.. bars.Select(bar => bar with { Title = null })];
 
     /// <summary>
     /// Returns the start of the diagram. A service that started recently would otherwise show slivers at the right.
@@ -154,30 +141,24 @@ internal sealed record RoleTimeline
     static string? LeftOut(int instances, RecordedRoles past, bool isShort) =>
         (instances, past.IsTruncated, isShort) switch
         {
-            (> 0, _, _) => Invariant($"{instances} more instances are not shown."),
+            (> 0, _, _) => $"{instances} more instances are not shown.",
             (_, true, _) => "Too many changes: the start of the period is not shown. Select fewer hours.",
             (_, _, true) => "No earlier history is stored.",
             _ => null,
         };
 
-    static string Invariant(FormattableString text) => FormattableString.Invariant(text);
-
-    static RoleChange[] ChangesOf(
+    static IEnumerable<RoleChange> ChangesOf(
         string cluster,
-        IReadOnlyList<(InstanceId Instance, IReadOnlyList<RoleSpan> Spans)> all
+        IEnumerable<(InstanceId Instance, List<RoleSpan> Spans)> all
     ) =>
-        [
-            .. all.SelectMany(row =>
-                    row.Spans.Zip(row.Spans.Skip(1)).Select(pair => (row.Instance, pair.First, pair.Second))
-                )
-                .OrderByDescending(change => change.Second.From)
-                .Take(ChangesMax)
-                .Select(change => new RoleChange(
-                    HumanReadable.Utc(change.Second.From),
-                    $"{PageText.Name(change.Instance.Name)} from {change.First.Text} to {change.Second.Text}",
-                    Links.ToHistory(cluster, change.Second.From, null)
-                )),
-        ];
+        from row in all
+        from change in row.Spans.Zip(row.Spans.Skip(1))
+        orderby change.Second.From descending
+        select new RoleChange(
+            HumanReadable.Utc(change.Second.From),
+            $"{PageText.Name(row.Instance.Name)} from {change.First.Text} to {change.Second.Text}",
+            Links.ToHistory(cluster, change.Second.From, null)
+        );
 }
 
 /// <summary>The row of one instance.</summary>
