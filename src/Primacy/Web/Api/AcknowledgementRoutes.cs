@@ -15,10 +15,9 @@ internal sealed class AcknowledgementRoutes(
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new ApiOperation("GET", Path, "getAcknowledgement", "Get the acknowledgement of an incident.")
-            .Takes(ApiParameter.Incident)
-            .Fails(404)
-            .Returns((AcknowledgementRoutes routes, ApiRequest request) => routes.Get(request.Id)),
+        new ApiOperation("GET", Path, "getAcknowledgement", "Get the acknowledgement of an incident.").Returns(
+            (AcknowledgementRoutes routes, ApiRequest request) => routes.Get(request.Id)
+        ),
         new ApiOperation(
             "PUT",
             Path,
@@ -26,16 +25,13 @@ internal sealed class AcknowledgementRoutes(
             "Acknowledge an incident: mutes its notifications until it gets worse."
         )
             .Requires(Permission.Mute)
-            .Takes(ApiParameter.Incident)
-            .Fails(404, 422, 503)
             .Returns(
                 (AcknowledgementRoutes routes, ApiRequest request, AcknowledgementBody body) =>
                     routes.Put(request, body)
             ),
         new ApiOperation("DELETE", Path, "unacknowledge", "Withdraw an acknowledgement.")
             .Requires(Permission.Mute)
-            .Takes(ApiParameter.Incident, ApiParameter.Reason)
-            .Fails(404, 503)
+            .Takes(ApiParameter.Reason)
             .Returns((AcknowledgementRoutes routes, ApiRequest request) => routes.Delete(request)),
     ];
 

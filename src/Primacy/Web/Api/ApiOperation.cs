@@ -15,7 +15,7 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
 {
     const long BodyBytesMax = 64 * 1024;
 
-    public IReadOnlyList<ApiParameter> Parameters { get; private init; } = [];
+    public IReadOnlyList<ApiParameter> Parameters { get; private init; } = [.. ApiParameter.In(Path)];
 
     public JsonTypeInfo? Body { get; private init; }
 
@@ -28,7 +28,8 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
     /// <summary>The rule for the user; null if the operation needs no user.</summary>
     public AccessRule? Access { get; private init; }
 
-    public IReadOnlyList<int> ErrorStatuses { get; private init; } = [];
+    /// <summary>The statuses of errors. An object that the path names may be missing.</summary>
+    public IReadOnlyList<int> ErrorStatuses { get; private init; } = ApiParameter.In(Path).Any() ? [404] : [];
 
     public Func<ApiRequest, Task<IResult>> Handler { get; private init; } = null!;
 
@@ -46,8 +47,9 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
             ErrorStatuses = [.. ErrorStatuses.Union(statuses)],
         };
 
+    /// <summary>Requires a user. Such operations use the audit log, and fail with the journal.</summary>
     public ApiOperation Requires(Permission needed, bool isLeaderOnly = false) =>
-        Fails(isLeaderOnly ? [401, 403, 409] : [401, 403]) with
+        Fails(isLeaderOnly ? [401, 403, 409, 503] : [401, 403, 503]) with
         {
             Access = new AccessRule(needed, isLeaderOnly),
         };
@@ -78,7 +80,7 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
         where TService : notnull
     {
         var type = TypeOf<TBody>(ApiJson.Strict);
-        return Fails(400, 415)
+        return Fails(400, 415, 422)
             .Returns<TService, T>(
                 async (service, request) => await handler(service, request, await ReadBodyAsync(request.Context, type))
             ) with
@@ -158,10 +160,14 @@ internal sealed class ApiRequest(HttpContext context, Actor? actor)
 /// <param name="Type">"string", "integer" or "boolean".</param>
 internal sealed record ApiParameter(string Name, string Location, string Type, string Description)
 {
-    public static ApiParameter Cluster { get; } = new("name", "path", "string", "The cluster's name.");
-
-    public static ApiParameter Incident { get; } =
-        new("id", "path", "string", "The incident's key, with each slash escaped as %2F.");
+    /// <summary>The parameters of paths, each with the collection that it follows.</summary>
+    static readonly (string Collection, string Name, string Description)[] s_inPaths =
+    [
+        ("clusters", "name", "The cluster's name."),
+        ("incidents", "id", "The incident's key, with each slash escaped as %2F."),
+        ("silences", "id", "The silence's id."),
+        ("maintenance", "id", "The window's id."),
+    ];
 
     public static ApiParameter Limit { get; } =
         new("limit", "query", "integer", "Maximum number of items, 1 to 1000. The Link header contains the next page.");
@@ -170,6 +176,11 @@ internal sealed record ApiParameter(string Name, string Location, string Type, s
         new("after", "query", "string", "Start after this item; taken from the Link header.");
 
     public static ApiParameter Reason { get; } = new("why", "query", "string", "The reason, for the audit log.");
+
+    public static IEnumerable<ApiParameter> In(string path) =>
+        from one in s_inPaths
+        where path.Contains($"/{one.Collection}/{{{one.Name}}}", StringComparison.Ordinal)
+        select new ApiParameter(one.Name, "path", "string", one.Description);
 
     public static ApiParameter Query(string name, string description) => new(name, "query", "string", description);
 

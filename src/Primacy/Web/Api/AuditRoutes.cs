@@ -15,7 +15,6 @@ internal static class AuditRoutes
         )
             .Requires(Permission.Read)
             .Paged()
-            .Fails(503)
             .Returns((MuteService mutes, ApiRequest request) => List(mutes, new Paging(request))),
     ];
 

@@ -189,7 +189,6 @@ internal sealed record ComparisonReport(
 /// <param name="Older">The primary on the older timeline.</param>
 /// <param name="Newer">The primary on the newest timeline.</param>
 /// <param name="Fork">The LSN where the newer timeline forked off; an upper bound unless exact.</param>
-/// <param name="Exact">True if the fork is the exact position.</param>
 /// <param name="OlderBytes">Bytes of WAL the older one wrote past the fork; a lower bound unless exact.</param>
 /// <param name="NewerBytes">Bytes of WAL the newer one wrote past the fork; a lower bound unless exact.</param>
 /// <param name="State">unknown, overlap or diverged.</param>

@@ -19,18 +19,17 @@ internal sealed class ClusterRoutes(
         new ApiOperation("GET", Path, "listClusters", "List the clusters with their newest observation.").Returns(
             (ClusterRoutes routes, ApiRequest _) => routes.List()
         ),
-        new ApiOperation("GET", $"{Path}/{{name}}", "getCluster", "Get the newest observation of a cluster.")
-            .Takes(ApiParameter.Cluster)
-            .Fails(404)
-            .Returns((ClusterRoutes routes, ApiRequest request) => routes.Get(request.Cluster)),
+        new ApiOperation("GET", $"{Path}/{{name}}", "getCluster", "Get the newest observation of a cluster.").Returns(
+            (ClusterRoutes routes, ApiRequest request) => routes.Get(request.Cluster)
+        ),
         new ApiOperation(
             "GET",
             $"{Path}/{{name}}/explanation",
             "explainCluster",
             "Explain a verdict: observed facts, conclusions and missing evidence."
         )
-            .Takes(ApiParameter.Cluster, ApiParameter.Query("at", $"Explain a past time instead: {Instant.Forms}."))
-            .Fails(400, 404, 503)
+            .Takes(ApiParameter.Query("at", $"Explain a past time instead: {Instant.Forms}."))
+            .Fails(400, 503)
             .Returns(
                 (ClusterRoutes routes, ApiRequest request) => routes.Explain(request.Cluster, request.Query("at"))
             ),
@@ -61,10 +60,7 @@ internal sealed class ClusterRoutes(
         if (text is null)
         {
             var snapshot = clusters.Get(name);
-            return ExplanationReport.From(snapshot.View, snapshot.Assessment, askedFor: null) with
-            {
-                State = StateReport.From(states.Read(snapshot).Status),
-            };
+            return ExplanationReport.From(snapshot.View, snapshot.Assessment, states.Read(snapshot).Status);
         }
         var (at, _, view) = ReadPast(name, text);
         return ExplanationReport.From(view, clusters.PolicyOf(name), at);

@@ -20,11 +20,8 @@ internal sealed class DivergenceRoutes(
             "getDivergence",
             "Count the rows that each diverged server has changed since the fork."
         )
-            .Takes(
-                ApiParameter.Cluster,
-                ApiParameter.Query("at", "Return what was recorded during the incident with this key.")
-            )
-            .Fails(404, 503)
+            .Takes(ApiParameter.Query("at", "Return what was recorded during the incident with this key."))
+            .Fails(503)
             .Returns((DivergenceRoutes routes, ApiRequest request) => routes.GetAsync(request)),
     ];
 

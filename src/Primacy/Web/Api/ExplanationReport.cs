@@ -41,10 +41,18 @@ internal sealed record ExplanationReport
     public required IReadOnlyList<StatementReport> Missing { get; init; }
 
     /// <summary>Explains a stored observation by analyzing it again.</summary>
-    public static ExplanationReport From(ClusterView view, AnalysisPolicy policy, DateTimeOffset askedFor) =>
-        From(view, Analyzer.Analyze(view, policy), askedFor);
+    public static ExplanationReport From(ClusterView view, AnalysisPolicy policy, DateTimeOffset askedFor)
+    {
+        var assessment = Analyzer.Analyze(view, policy);
+        return From(view, assessment, IncidentStatus.Of(view.Cluster, assessment.Headline), askedFor);
+    }
 
-    public static ExplanationReport From(ClusterView view, Assessment assessment, DateTimeOffset? askedFor)
+    public static ExplanationReport From(
+        ClusterView view,
+        Assessment assessment,
+        IncidentStatus status,
+        DateTimeOffset? askedFor = null
+    )
     {
         var explanation = Explanation.Of(view, assessment);
         return new ExplanationReport
@@ -55,7 +63,7 @@ internal sealed record ExplanationReport
             Verdict = explanation.Headline.Code.Slug,
             Severity = explanation.Headline.Severity.Word,
             Summary = explanation.Headline.Summary,
-            State = StateReport.From(IncidentStatus.Of(view.Cluster, explanation.Headline)),
+            State = StateReport.From(status),
             Seen = [.. explanation.Observations.Select(StatementReport.From)],
             Follows = [.. explanation.Findings.Select(StatementReport.From)],
             Missing = [.. explanation.Missing.Select(StatementReport.From)],

@@ -1,4 +1,3 @@
-using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Web.Access;
@@ -6,7 +5,7 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>The download of saved rows and WAL.</summary>
-internal sealed class ExportRoutes(ClusterLookup clusters, SnapshotFeed feed, SavedData saved, RepairLog log)
+internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, RepairLog log)
 {
     const string ContentType = "application/gzip";
 
@@ -22,14 +21,12 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SnapshotFeed feed, Sa
             ContentType = ContentType,
         }
             .Requires(Permission.Approve)
-            .Takes(ApiParameter.Cluster)
-            .Fails(404, 503)
             .Responds((ExportRoutes routes, ApiRequest request) => routes.DownloadAsync(request)),
     ];
 
     async Task<IResult> DownloadAsync(ApiRequest request)
     {
-        var snapshot = feed.Newest.GetValueOrDefault(request.Cluster) ?? throw clusters.NotFound(request.Cluster);
+        var snapshot = clusters.Get(request.Cluster);
         log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL.") { Actor = request.Actor });
         var response = request.Context.Response;
         response.ContentType = ContentType;

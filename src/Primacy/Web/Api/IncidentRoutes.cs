@@ -30,8 +30,7 @@ internal sealed class IncidentRoutes(
             .Fails(503)
             .Returns((IncidentRoutes routes, ApiRequest request) => routes.List(request)),
         new ApiOperation("GET", "/api/v1/incidents/{id}", "getIncident", "Get an incident, open or resolved.")
-            .Takes(ApiParameter.Incident)
-            .Fails(404, 503)
+            .Fails(503)
             .Returns((IncidentRoutes routes, ApiRequest request) => routes.Get(request.Id)),
     ];
 

@@ -94,7 +94,7 @@ internal sealed record InstanceReport
             Clients = member.State?.Clients,
             LagSeconds = ReplicationLag.Of(view, member) is { } lag ? lag.Seconds : member.State?.LagSeconds,
             LagBytes = ReplicationLag.Of(view, member)?.Bytes,
-            Upstream = UpstreamOf(view, member),
+            Upstream = view.Replication.UpstreamOf(member)?.Id.Name ?? member.State?.Upstream?.Host,
             Standbys = [.. (member.State?.Standbys ?? []).Select(StandbyReport.From)],
             Missing =
             [
@@ -107,9 +107,6 @@ internal sealed record InstanceReport
             ObservedAt = member.Newest?.At,
             TookMilliseconds = member.Newest?.Took.TotalMilliseconds,
         };
-
-    static string? UpstreamOf(ClusterView view, Member member) =>
-        view.Replication.UpstreamOf(member)?.Id.Name ?? member.State?.Upstream?.Host;
 }
 
 /// <summary>The origin of an instance's timeline.</summary>
@@ -125,15 +122,10 @@ internal sealed record TimelineHistoryReport(
     WalFilesReport? WalFiles
 )
 {
-    public static TimelineHistoryReport? Of(ClusterView view, InstanceId instance)
-    {
-        foreach (var history in view.Evidence.TimelineHistories)
-        {
-            if (history.Instance == instance)
-                return From(history);
-        }
-        return null;
-    }
+    public static TimelineHistoryReport? Of(ClusterView view, InstanceId instance) =>
+        view.Evidence.TimelineHistories.FirstOrDefault(one => one.Instance == instance) is { } found
+            ? From(found)
+            : null;
 
     static TimelineHistoryReport From(TimelineHistory history) =>
         new(

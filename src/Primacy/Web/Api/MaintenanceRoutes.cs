@@ -16,14 +16,12 @@ internal sealed class MaintenanceRoutes(MuteService mutes, TimeProvider time)
             .Returns((MaintenanceRoutes routes, ApiRequest request) => routes.List(request)),
         new ApiOperation("POST", Path, "planMaintenance", "Schedule a maintenance window for a cluster.")
             .Requires(Permission.Mute)
-            .Fails(422, 503)
             .Returns(
                 (MaintenanceRoutes routes, ApiRequest request, MaintenanceBody body) => routes.Add(body, request.Actor)
             ),
         new ApiOperation("DELETE", $"{Path}/{{id}}", "endMaintenance", "End a maintenance window now.")
             .Requires(Permission.Mute)
-            .Takes(new("id", "path", "string", "The window's id."), ApiParameter.Reason)
-            .Fails(404, 503)
+            .Takes(ApiParameter.Reason)
             .Returns((MaintenanceRoutes routes, ApiRequest request) => routes.End(request)),
     ];
 

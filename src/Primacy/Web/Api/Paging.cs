@@ -41,15 +41,10 @@ internal sealed class Paging(ApiRequest request)
         return page;
     }
 
-    static int ParseLimit(string? text)
-    {
-        if (text is null)
-            return LimitMax;
-        var isNumber = int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit);
-        return isNumber && limit is >= 1 and <= LimitMax
+    static int ParseLimit(string? text) =>
+        (text is null ? LimitMax : HttpContextExtensions.ParseNumber(text)) is int limit and >= 1 and <= LimitMax
             ? limit
             : throw new RequestException(400, $"'limit' must be a number from 1 to {LimitMax}.");
-    }
 
     static string Escaped(string text) => Uri.EscapeDataString(text);
 }

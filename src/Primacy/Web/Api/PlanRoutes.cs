@@ -25,22 +25,16 @@ internal sealed class PlanRoutes(
             "planCluster",
             "Get the plan that ends a cluster's split, or the reasons why there is none."
         )
-            .Takes(
-                ApiParameter.Cluster,
-                ApiParameter.Query("keep", "The primary to keep, if the evidence does not decide.")
-            )
-            .Fails(404, 503)
+            .Takes(ApiParameter.Query("keep", "The primary to keep, if the evidence does not decide."))
+            .Fails(503)
             .Returns((PlanRoutes routes, ApiRequest request) => routes.GetAsync(request)),
         new ApiOperation("POST", $"{Path}/plan", "approvePlan", "Approve a plan by its hash and start it.")
             .Requires(Permission.Approve, isLeaderOnly: true)
-            .Takes(ApiParameter.Cluster)
-            .Fails(404, 422, 503)
             .Returns(
                 (PlanRoutes routes, ApiRequest request, PlanApprovalBody body) => routes.ApproveAsync(request, body)
             ),
         new ApiOperation("GET", $"{Path}/repair", "getRepair", "Get the progress of the current or last repair.")
-            .Takes(ApiParameter.Cluster)
-            .Fails(404, 503)
+            .Fails(503)
             .Returns((PlanRoutes routes, ApiRequest request) => routes.GetRun(request.Cluster)),
     ];
 

@@ -14,12 +14,10 @@ internal sealed class PostmortemRoutes(TimelineBuilder timelines, ClusterLookup 
             "reportIncident",
             "Get an incident's timeline: observations, state changes, user actions and notifications."
         )
-            .Takes(ApiParameter.Incident)
-            .Fails(404, 503)
+            .Fails(503)
             .Returns((PostmortemRoutes routes, ApiRequest request) => routes.JsonAsync(request.Context)),
         new ApiOperation("GET", $"{Path}.md", "reportIncidentAsMarkdown", "Get an incident's timeline as Markdown.")
-            .Takes(ApiParameter.Incident)
-            .Fails(404, 503)
+            .Fails(503)
             .Responds((PostmortemRoutes routes, ApiRequest request) => routes.MarkdownAsync(request.Context)),
     ];
 

@@ -18,7 +18,7 @@ internal sealed class ReceiverRoutes(ReceiverTester tester, MuteService mutes)
         )
             .Requires(Permission.Mute)
             .Takes(ApiParameter.Query("receiver", "The name of a receiver; all if omitted."))
-            .Fails(404, 503)
+            .Fails(404)
             .Returns(
                 (ReceiverRoutes routes, ApiRequest request) =>
                     routes.TestAsync(request.Query("receiver"), request.Actor)

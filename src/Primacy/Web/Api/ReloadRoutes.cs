@@ -10,7 +10,7 @@ internal sealed class ReloadRoutes(MuteService mutes, Reload reload)
     [
         new ApiOperation("POST", "/-/reload", "reload", "Reload the configuration.")
             .Requires(Permission.Approve)
-            .Fails(422, 503)
+            .Fails(422)
             .Responds((ReloadRoutes routes, ApiRequest request) => routes.ReloadAsync(request)),
     ];
 

@@ -22,10 +22,7 @@ internal sealed class RepairControlRoutes(
             $"{Path}/readiness",
             "getRepairReadiness",
             "Check whether each member could be repaired if it lost a split."
-        )
-            .Takes(ApiParameter.Cluster)
-            .Fails(404)
-            .Returns((RepairControlRoutes routes, ApiRequest request) => routes.CheckAsync(request)),
+        ).Returns((RepairControlRoutes routes, ApiRequest request) => routes.CheckAsync(request)),
         .. RepairControl.All.Select(OperationOf),
     ];
 
@@ -36,8 +33,6 @@ internal sealed class RepairControlRoutes(
     static ApiOperation OperationOf(RepairControl control) =>
         new ApiOperation("POST", $"{Path}/{control.Name}", $"{control.Name}Repair", control.Description)
             .Requires(PermissionFor(control), isLeaderOnly: true)
-            .Takes(ApiParameter.Cluster)
-            .Fails(404, 422, 503)
             .Returns(
                 (RepairControlRoutes routes, ApiRequest request, RepairControlBody body) =>
                     routes.ApplyAsync(new(control, request.Cluster, body.Instance, body.Reason, request.Actor))

@@ -8,8 +8,6 @@ internal sealed class SilenceRoutes(MuteService mutes, TimeProvider time)
 {
     const string Path = "/api/v1/silences";
 
-    static readonly ApiParameter s_id = new("id", "path", "string", "The silence's id.");
-
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
         new ApiOperation("GET", Path, "listSilences", "List silences, newest first.")
@@ -18,16 +16,13 @@ internal sealed class SilenceRoutes(MuteService mutes, TimeProvider time)
             .Returns((SilenceRoutes routes, ApiRequest request) => routes.List(request)),
         new ApiOperation("POST", Path, "addSilence", "Mute notifications of matching incidents.")
             .Requires(Permission.Mute)
-            .Fails(422, 503)
             .Returns((SilenceRoutes routes, ApiRequest request, SilenceBody body) => routes.Add(body, request.Actor)),
-        new ApiOperation("GET", $"{Path}/{{id}}", "getSilence", "Get a silence.")
-            .Takes(s_id)
-            .Fails(404)
-            .Returns((SilenceRoutes routes, ApiRequest request) => routes.Get(request.Id)),
+        new ApiOperation("GET", $"{Path}/{{id}}", "getSilence", "Get a silence.").Returns(
+            (SilenceRoutes routes, ApiRequest request) => routes.Get(request.Id)
+        ),
         new ApiOperation("DELETE", $"{Path}/{{id}}", "expireSilence", "End a silence now.")
             .Requires(Permission.Mute)
-            .Takes(s_id, ApiParameter.Reason)
-            .Fails(404, 503)
+            .Takes(ApiParameter.Reason)
             .Returns((SilenceRoutes routes, ApiRequest request) => routes.Expire(request)),
     ];
 
