@@ -65,7 +65,6 @@ internal enum Permission
 /// </summary>
 /// <param name="Name">The owner.</param>
 /// <param name="Digest">The SHA-256 in hexadecimal digits.</param>
-/// <param name="Permission">The permission of the owner.</param>
 internal sealed record AccessToken(string Name, string Digest, Permission Permission)
 {
     public const int LengthMin = 20;

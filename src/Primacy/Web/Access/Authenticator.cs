@@ -51,5 +51,4 @@ internal abstract record AuthenticationResult
 /// <summary>An authenticated user.</summary>
 /// <param name="Name">The name, as in the audit log.</param>
 /// <param name="Method">The authentication method: "token", "basic", "certificate" or "proxy".</param>
-/// <param name="Permission">The user's permission.</param>
 internal sealed record AuthenticatedUser(string Name, string Method, Permission Permission);

@@ -24,20 +24,24 @@ internal sealed class BasicTokenAuthentication : IAuthenticationMethod
         var header = context.Request.Headers.Authorization.ToString();
         if (options.Tokens.Count == 0 || !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return AuthenticationResult.None;
-        var (name, password) = Credentials(header[Scheme.Length..].Trim());
+        var (name, password) = Credentials(header) ?? ("", "");
         return options.FindToken(password) is { } found && found.Name == name
             ? new AuthenticationResult.Succeeded(new AuthenticatedUser(found.Name, "basic", found.Permission))
             : new AuthenticationResult.Failed("Unknown name or wrong token.");
     }
 
-    static (string Name, string Password) Credentials(string encoded)
+    /// <summary>Returns the credentials in an Authorization header; null if it has none of this scheme.</summary>
+    public static (string Name, string Password)? Credentials(string header)
     {
-        var bytes = new byte[encoded.Length];
-        if (!Convert.TryFromBase64String(encoded, bytes, out var length))
-            return ("", "");
-        var text = Encoding.UTF8.GetString(bytes, 0, length);
-        var colon = text.IndexOf(':', StringComparison.Ordinal);
-        return colon < 0 ? ("", "") : (text[..colon], text[(colon + 1)..]);
+        var bytes = new byte[header.Length];
+        if (
+            !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
+            || !Convert.TryFromBase64String(header[Scheme.Length..].Trim(), bytes, out var length)
+        )
+            return null;
+        return Encoding.UTF8.GetString(bytes, 0, length).Split(':', 2) is [var name, var password]
+            ? (name, password)
+            : null;
     }
 }
 

@@ -51,13 +51,10 @@ internal sealed class PasswordVerifier : IDisposable
 
     async Task<bool?> AskAsync(string hash, string password, CancellationToken cancellation)
     {
-        if (Interlocked.Increment(ref _waiting) > WaitingMax)
-        {
-            Interlocked.Decrement(ref _waiting);
-            return null;
-        }
         try
         {
+            if (Interlocked.Increment(ref _waiting) > WaitingMax)
+                return null;
             await _one.WaitAsync(cancellation);
             try
             {

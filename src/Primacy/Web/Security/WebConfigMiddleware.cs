@@ -1,4 +1,3 @@
-using System.Text;
 using System.Threading.RateLimiting;
 using Primacy.Web.Access;
 
@@ -8,34 +7,15 @@ namespace Primacy.Web.Security;
 /// Applies the web configuration file to requests: extra headers, rate limit and passwords. There are no exceptions,
 /// not even for <c>/healthz</c>: it contains cluster names, and in other exporters this file protects every path.
 /// </summary>
-internal sealed class WebConfigMiddleware : IDisposable
+internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier passwords) : IDisposable
 {
-    const string Scheme = "Basic ";
-
-    readonly WebConfigFile _rules;
-    readonly PasswordVerifier _passwords;
-    readonly TokenBucketRateLimiter? _limit;
-
-    public WebConfigMiddleware(WebConfigFile rules, PasswordVerifier passwords)
-    {
-        (_rules, _passwords) = (rules, passwords);
-        // As in other exporters, changes of the rate limit need a restart.
-        if (rules.GetOptions().Rate is { } rate)
-            _limit = new TokenBucketRateLimiter(
-                new TokenBucketRateLimiterOptions
-                {
-                    TokenLimit = rate.Burst,
-                    TokensPerPeriod = 1,
-                    ReplenishmentPeriod = rate.Interval,
-                    QueueLimit = 0,
-                }
-            );
-    }
+    /// <summary>As in other exporters, changes of the rate limit need a restart.</summary>
+    readonly TokenBucketRateLimiter? _limit = rules.GetOptions().Rate is { } rate ? CreateLimiter(rate) : null;
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         SecurityHeaders.Write(context);
-        var options = _rules.GetOptions();
+        var options = rules.GetOptions();
         if (options.Headers.Count > 0)
             context.Response.OnStarting(() => AddHeaders(context.Response, options.Headers));
         using var lease = _limit?.AttemptAcquire();
@@ -71,9 +51,10 @@ internal sealed class WebConfigMiddleware : IDisposable
     {
         if (options.Users.Count == 0)
             return true;
-        if (Credentials(context.Request.Headers.Authorization.ToString()) is not var (name, password))
+        var header = context.Request.Headers.Authorization.ToString();
+        if (BasicTokenAuthentication.Credentials(header) is not var (name, password))
             return BearerTokenAuthentication.IsAuthenticated(context);
-        var isRight = await _passwords.VerifyAsync(options.Users, name, password, context.RequestAborted);
+        var isRight = await passwords.VerifyAsync(options.Users, name, password, context.RequestAborted);
         if (isRight is true)
             context.Features.Set(new ListenerIdentity(name, "basic"));
         return isRight;
@@ -87,17 +68,14 @@ internal sealed class WebConfigMiddleware : IDisposable
         return Task.CompletedTask;
     }
 
-    /// <summary>See https://www.rfc-editor.org/rfc/rfc7617.</summary>
-    static (string Name, string Password)? Credentials(string header)
-    {
-        var encoded = new byte[header.Length];
-        if (
-            !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
-            || !Convert.TryFromBase64String(header[Scheme.Length..].Trim(), encoded, out var length)
-        )
-            return null;
-        var text = Encoding.UTF8.GetString(encoded, 0, length);
-        var colon = text.IndexOf(':', StringComparison.Ordinal);
-        return colon < 0 ? null : (text[..colon], text[(colon + 1)..]);
-    }
+    static TokenBucketRateLimiter CreateLimiter(RateLimit rate) =>
+        new(
+            new TokenBucketRateLimiterOptions
+            {
+                TokenLimit = rate.Burst,
+                TokensPerPeriod = 1,
+                ReplenishmentPeriod = rate.Interval,
+                QueueLimit = 0,
+            }
+        );
 }

@@ -107,7 +107,6 @@ internal sealed record WebHeader(string Name, string Value);
 internal sealed class WebOptionsException(string message, Exception cause) : Exception(message, cause);
 
 /// <summary>A user who may connect.</summary>
-/// <param name="Name">The user name.</param>
 /// <param name="Hash">The bcrypt hash of the password.</param>
 internal sealed record WebUser(string Name, string Hash)
 {
