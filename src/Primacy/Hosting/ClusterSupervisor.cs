@@ -70,9 +70,21 @@ internal sealed partial class ClusterSupervisor(
         }
         foreach (var cluster in clusters.Where(c => !_running.ContainsKey(c.Name)))
         {
-            _running[cluster.Name] = new RunningWatcher(cluster, create(cluster), logger, stoppingToken);
+            _running[cluster.Name] = Start(cluster, stoppingToken);
             LogStarted(cluster.Name, cluster.Instances.Count, cluster.Interval.TotalMilliseconds);
         }
+    }
+
+    RunningWatcher Start(ClusterOptions cluster, CancellationToken stoppingToken)
+    {
+        var (watcher, stop) = (create(cluster), CancellationTokenSource.CreateLinkedTokenSource(stoppingToken));
+        var run = Supervision.RunAsync(
+            $"{cluster.Name}: monitoring",
+            () => watcher.RunAsync(stop.Token),
+            logger,
+            stop.Token
+        );
+        return new RunningWatcher(cluster, run, stop);
     }
 
     [LoggerMessage(
@@ -88,28 +100,12 @@ internal sealed partial class ClusterSupervisor(
     partial void LogStopped(string cluster);
 }
 
-internal sealed class RunningWatcher
+internal sealed record RunningWatcher(ClusterOptions Options, Task Run, CancellationTokenSource Stop)
 {
-    readonly CancellationTokenSource _stop;
-    readonly Task _run;
-
-    public RunningWatcher(ClusterOptions options, ClusterWatcher watcher, ILogger logger, CancellationToken stop)
-    {
-        (Options, _stop) = (options, CancellationTokenSource.CreateLinkedTokenSource(stop));
-        _run = Supervision.RunAsync(
-            $"{options.Name}: monitoring",
-            () => watcher.RunAsync(_stop.Token),
-            logger,
-            _stop.Token
-        );
-    }
-
-    public ClusterOptions Options { get; }
-
     public async Task StopAsync()
     {
-        await _stop.CancelAsync();
-        await _run;
-        _stop.Dispose();
+        await Stop.CancelAsync();
+        await Run;
+        Stop.Dispose();
     }
 }

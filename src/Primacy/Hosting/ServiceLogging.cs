@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
 using Primacy.Notifications.Messages;
@@ -28,11 +27,7 @@ internal static class ServiceLogging
 
     /// <summary>Prints a message before the log exists or after it has ended, with a priority for systemd.</summary>
     public static void Print(LogLevel level, string message) =>
-        Console.Error.WriteLine(
-            IsForSystemd
-                ? string.Create(CultureInfo.InvariantCulture, $"<{LogLineFormatter.PriorityOf(level)}>{message}")
-                : message
-        );
+        Console.Error.WriteLine(IsForSystemd ? $"<{LogLineFormatter.PriorityOf(level)}>{message}" : message);
 
     /// <summary>
     /// True if standard error is the systemd journal. Programs that redirect it to a file inherit the variable, so the
@@ -73,15 +68,10 @@ internal sealed class LogLineFormatter(TimeProvider time, bool isForSystemd, boo
     )
     {
         var (level, colour, priority) = Describe(logEntry.LogLevel);
-        if (isForSystemd)
-            textWriter.Write(string.Create(CultureInfo.InvariantCulture, $"<{priority}>"));
-        else
-            textWriter.Write(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{time.GetUtcNow().UtcDateTime:yyyy-MM-dd'T'HH:mm:ss.fff'Z'} {(isColoured ? colour : "")}{level, -7}{(isColoured ? Plain : "")} "
-                )
-            );
+        var word = isColoured ? $"{colour}{level, -7}{Plain}" : level.PadRight(7);
+        textWriter.Write(
+            isForSystemd ? $"<{priority}>" : $"{time.GetUtcNow().UtcDateTime:yyyy-MM-dd'T'HH:mm:ss.fff'Z'} {word} "
+        );
         textWriter.Write(ToOneLine(logEntry.Formatter(logEntry.State, logEntry.Exception)));
         if (logEntry.Exception is { } exception)
             textWriter.Write($" {exception}");

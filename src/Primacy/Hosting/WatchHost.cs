@@ -8,6 +8,7 @@ using Microsoft.Extensions.Hosting.Systemd;
 using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Kubernetes.Discovery;
+using Primacy.Kubernetes.Events;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
@@ -47,6 +48,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
 
     public Task Stopped => _app.WaitForShutdownAsync();
 
+    DiscoveryService Discovery => Services.GetRequiredService<DiscoveryService>();
+
     /// <exception cref="JournalException">Another process uses the state directory.</exception>
     /// <exception cref="IOException">The listen address cannot be bound.</exception>
     public static async Task<WatchHost> StartAsync(
@@ -74,9 +77,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             await host.ListenAsync(options.Listen, cancellation);
             host.Address = options.Listen is null ? null : host.GetUrl();
             lock (host._lock)
-                host.ApplyReceivers(
-                    WithDiscovered(host._configured!, app.Services.GetRequiredService<DiscoveryService>())
-                );
+                host.ApplyReceivers(host.WithDiscovered());
             return host;
         }
         catch
@@ -94,33 +95,31 @@ internal sealed partial class WatchHost : IAsyncDisposable
     /// </summary>
     public void Apply(WatchOptions options)
     {
-        var discovery = Services.GetRequiredService<DiscoveryService>();
         lock (_lock)
         {
             _configured = options;
             Services.GetRequiredService<Authenticator>().Use(options.Access);
             Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
-            discovery.Changed = ApplyDiscovered;
-            ApplyClusters(discovery, areReceiversNew: true);
+            Discovery.Changed = ApplyDiscovered;
+            ApplyClusters(areReceiversNew: true);
         }
-        discovery.Use(options.Kubernetes);
+        Discovery.Use(options.Kubernetes);
     }
 
     /// <summary>Discovered clusters are added and removed in the same way as by a configuration reload.</summary>
     void ApplyDiscovered()
     {
-        var discovery = Services.GetRequiredService<DiscoveryService>();
         lock (_lock)
         {
-            var isNewName = !_discovered.Select(c => c.Key).SequenceEqual(discovery.Clusters.Select(c => c.Key));
-            ApplyClusters(discovery, areReceiversNew: isNewName);
+            var isNewName = !_discovered.Select(c => c.Key).SequenceEqual(Discovery.Clusters.Select(c => c.Key));
+            ApplyClusters(areReceiversNew: isNewName);
         }
     }
 
-    void ApplyClusters(DiscoveryService discovery, bool areReceiversNew)
+    void ApplyClusters(bool areReceiversNew)
     {
-        _discovered = discovery.Clusters;
-        var options = WithDiscovered(_configured!, discovery);
+        _discovered = Discovery.Clusters;
+        var options = WithDiscovered();
         if (areReceiversNew)
         {
             ApplyReceivers(options);
@@ -131,8 +130,9 @@ internal sealed partial class WatchHost : IAsyncDisposable
         Services.GetRequiredService<ClusterSupervisor>().SetClusters(options.Clusters);
     }
 
-    static WatchOptions WithDiscovered(WatchOptions options, DiscoveryService discovery)
+    WatchOptions WithDiscovered()
     {
+        var (options, discovery) = (_configured!, Discovery);
         if (options is not { Kubernetes: { }, Discovered: { } defaults })
             return options;
         var named = DiscoveredClusterOptions.AssignNames(
@@ -207,10 +207,19 @@ internal sealed partial class WatchHost : IAsyncDisposable
     {
         var outbox = Services.GetRequiredService<Outbox>();
         var clusters = options.Clusters.ToDictionary(cluster => cluster.Name, cluster => cluster.Labels);
-        outbox.Configure(BuiltInReceivers.With(options, Services), options.Webhooks, clusters, Address);
+        outbox.Configure(WithPodEvents(options), options.Webhooks, clusters, Address);
         _journal.Routing = outbox.Routing;
         var page = options.Notifications.ExternalUrl ?? Address;
         Services.GetRequiredService<ReceiverTester>().Use(outbox.Receivers, page);
+    }
+
+    NotificationOptions WithPodEvents(WatchOptions options)
+    {
+        if (options.Kubernetes is not { WritesEvents: true })
+            return options.Notifications;
+        var discovery = Discovery;
+        var events = new PodEventOptions(discovery.FindPod, () => discovery.Connection);
+        return options.Notifications with { BuiltIn = [events.ToReceiver()] };
     }
 
     async Task ListenAsync(IPEndPoint? endpoint, CancellationToken cancellation)

@@ -37,7 +37,11 @@ internal static class WatchService
                 return ExitCannotStart;
             await using var host = started;
             reload?.Use(host);
-            return await WaitAsync(host, cancellation);
+            if (host.Address is { } address)
+                ServiceLogging.Print(LogLevel.Information, $"primacy: page, API and metrics at {address}");
+            await using var stop = cancellation.Register(() => _ = host.StopAsync());
+            await host.Stopped;
+            return ExitStopped;
         }
         catch (OperationCanceledException)
         {
@@ -67,15 +71,6 @@ internal static class WatchService
             ServiceLogging.Print(LogLevel.Error, $"primacy: cannot start: {exception.Message}");
             return null;
         }
-    }
-
-    static async Task<int> WaitAsync(WatchHost host, CancellationToken cancellation)
-    {
-        if (host.Address is { } address)
-            ServiceLogging.Print(LogLevel.Information, $"primacy: page, API and metrics at {address}");
-        await using var stop = cancellation.Register(() => _ = host.StopAsync());
-        await host.Stopped;
-        return ExitStopped;
     }
 
     static Reload ReloaderFor(ConfigurationSource source, WatchHost host, WatchOptions started)

@@ -50,17 +50,16 @@ internal static class ClusterViewRows
         )[0];
     }
 
-    /// <summary>Returns the roles of all instances since a point in time, newest first.</summary>
-    public static IReadOnlyList<ClusterRoles> Roles(
-        SqliteConnection connection,
-        string cluster,
-        DateTimeOffset from,
-        int limit
-    ) =>
-        connection.Query(
+    /// <summary>Returns the roles of all instances since a point in time, limited to the newest views.</summary>
+    public static RecordedRoles Roles(SqliteConnection connection, string cluster, DateTimeOffset from)
+    {
+        var limit = RecordedRoles.ObservationsMax;
+        var newestFirst = connection.Query(
             $"SELECT at, body FROM look WHERE cluster = {cluster} AND at >= {from} ORDER BY at DESC LIMIT {limit}",
             row => ClusterRoles.FromView(StoredClusterView.Read(cluster, row.Time(0), row.GetString(1)))
         );
+        return new RecordedRoles([.. newestFirst.Reverse()], newestFirst.Count >= limit);
+    }
 
     /// <summary>
     /// Returns the times of the views between two points in time, starting with the last one before them.

@@ -20,13 +20,8 @@ internal sealed class SqliteIncidentHistory(JournalFile file) : IIncidentHistory
     /// </summary>
     const int ViewsAtEachEnd = 1000;
 
-    /// <summary>Returns the roles of all instances since a point in time, limited by the number of views.</summary>
     public RecordedRoles Roles(string cluster, DateTimeOffset from) =>
-        Read(connection =>
-        {
-            var observations = ClusterViewRows.Roles(connection, cluster, from, RecordedRoles.ObservationsMax);
-            return new RecordedRoles([.. observations.Reverse()], observations.Count >= RecordedRoles.ObservationsMax);
-        });
+        Read(connection => ClusterViewRows.Roles(connection, cluster, from));
 
     public IncidentRecord? FindIncident(string incident) =>
         Read(connection =>

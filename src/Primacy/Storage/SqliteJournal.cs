@@ -7,43 +7,26 @@ using Primacy.Topology;
 namespace Primacy.Storage;
 
 /// <summary>The journal in a SQLite file of the state directory. Thread-safe.</summary>
-internal sealed class SqliteJournal : IJournal, IDisposable
+internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJournal, IDisposable
 {
-    readonly JournalFile _file;
-    readonly TimeProvider _time;
     Routing _routing = Routing.None;
     long _prunedAt = long.MinValue;
     long _appends;
 
-    SqliteJournal(JournalFile file, TimeProvider time)
-    {
-        _file = file;
-        _time = time;
-        Deliveries = new SqliteDeliveries(file, time);
-        Mutes = new SqliteMutes(file, time);
-        History = new SqliteIncidentHistory(file);
-        ExpectedMembership = new SqliteExpectedMembership(file);
-        Repairs = new SqliteRepairs(file);
-        Divergences = new SqliteDivergences(file);
-    }
-
-    public SqliteDeliveries Deliveries { get; }
+    public SqliteDeliveries Deliveries { get; } = new(file, time);
 
     /// <summary>Silences, acknowledgements, maintenance windows and the audit log.</summary>
-    public SqliteMutes Mutes { get; }
+    public SqliteMutes Mutes { get; } = new(file, time);
 
-    public SqliteIncidentHistory History { get; }
+    public SqliteIncidentHistory History { get; } = new(file);
 
-    /// <summary>The expected members of clusters that were discovered in Kubernetes.</summary>
-    public SqliteExpectedMembership ExpectedMembership { get; }
+    public SqliteExpectedMembership ExpectedMembership { get; } = new(file);
 
-    public SqliteRepairs Repairs { get; }
+    public SqliteRepairs Repairs { get; } = new(file);
 
-    public SqliteDivergences Divergences { get; }
+    public SqliteDivergences Divergences { get; } = new(file);
 
-    public string Path => _file.Path;
-
-    public JournalFile File => _file;
+    public JournalFile File => file;
 
     /// <summary>
     /// Selects the receivers of each event. Must be set before the first append and after each reload.
@@ -55,14 +38,10 @@ internal sealed class SqliteJournal : IJournal, IDisposable
     }
 
     /// <inheritdoc cref="JournalFile.Open"/>
-    public static SqliteJournal Open(string directory, TimeProvider time)
-    {
-        var file = JournalFile.Open(directory);
-        return new SqliteJournal(file, time);
-    }
+    public static SqliteJournal Open(string directory, TimeProvider time) => new(JournalFile.Open(directory), time);
 
     public ClusterState Load(string cluster) =>
-        _file.Read(connection => new ClusterState(
+        file.Read(connection => new ClusterState(
             LastKnownClusterRows.Read(connection, cluster),
             IncidentRows.Open(connection, cluster)
         ));
@@ -75,16 +54,16 @@ internal sealed class SqliteJournal : IJournal, IDisposable
         ClusterView? view = null
     )
     {
-        var now = _time.GetUtcNow();
+        var now = time.GetUtcNow();
         var routing = Routing;
         var isPruning = IsPruningDue();
-        _file.Write(connection =>
+        file.Write(connection =>
         {
             LastKnownClusterRows.Write(connection, cluster, lastKnown, now);
             IncidentRows.Write(connection, cluster, open, events);
             if (view is not null)
                 ClusterViewRows.Insert(connection, view);
-            foreach (var incidentEvent in events.Where(one => !_file.HasHung || !EventRows.Contains(connection, one)))
+            foreach (var incidentEvent in events.Where(one => !file.HasHung || !EventRows.Contains(connection, one)))
             {
                 var id = EventRows.Insert(connection, incidentEvent);
                 if (incidentEvent.IsNotified)
@@ -102,38 +81,34 @@ internal sealed class SqliteJournal : IJournal, IDisposable
     /// <summary>Writes an event that does not change the state of its incident, with its deliveries.</summary>
     public void Append(IncidentEvent incidentEvent)
     {
-        var now = _time.GetUtcNow();
+        var now = time.GetUtcNow();
         var routing = Routing;
-        _file.Write(connection =>
-            SqliteDeliveries.Insert(
-                connection,
-                EventRows.Insert(connection, incidentEvent),
-                incidentEvent,
-                routing,
-                now
-            )
-        );
+        file.Write(connection =>
+        {
+            var id = EventRows.Insert(connection, incidentEvent);
+            SqliteDeliveries.Insert(connection, id, incidentEvent, routing, now);
+        });
         if (routing.Receivers.Count > 0)
             Deliveries.Announce();
     }
 
     /// <summary>Returns the incidents that match a filter, newest first.</summary>
     public IReadOnlyList<Incident> Incidents(IncidentFilter filter, int limit, string? after = null) =>
-        _file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));
+        file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));
 
-    public Incident? Incident(string key) => _file.Read(connection => IncidentRows.Find(connection, key));
+    public Incident? Incident(string key) => file.Read(connection => IncidentRows.Find(connection, key));
 
     /// <summary>Returns the state of a cluster at a point in time.</summary>
     public HistoricalView ViewAt(string cluster, DateTimeOffset at) =>
-        _file.Read(connection => ClusterViewRows.At(connection, cluster, at));
+        file.Read(connection => ClusterViewRows.At(connection, cluster, at));
 
-    public void Dispose() => _file.Dispose();
+    public void Dispose() => file.Dispose();
 
     bool IsPruningDue()
     {
-        var now = _time.GetTimestamp();
+        var now = time.GetTimestamp();
         var last = Volatile.Read(ref _prunedAt);
-        return (last == long.MinValue || _time.GetElapsedTime(last, now) >= JournalRetention.Interval)
+        return (last == long.MinValue || time.GetElapsedTime(last, now) >= JournalRetention.Interval)
             && Interlocked.CompareExchange(ref _prunedAt, now, last) == last;
     }
 }

@@ -20,15 +20,10 @@ internal sealed class StateDirectory : IDisposable
 
     const int WouldBlockOnBsd = 35;
 
+    readonly string _path;
     readonly FileStream _lock;
 
-    StateDirectory(string path, FileStream held)
-    {
-        Path = path;
-        _lock = held;
-    }
-
-    public string Path { get; }
+    StateDirectory(string path, FileStream held) => (_path, _lock) = (path, held);
 
     /// <summary>Creates the directory if it does not exist, accessible to its owner only, and locks it.</summary>
     /// <exception cref="JournalException">
@@ -36,7 +31,7 @@ internal sealed class StateDirectory : IDisposable
     /// </exception>
     public static StateDirectory Take(string directory)
     {
-        var path = System.IO.Path.GetFullPath(directory);
+        var path = Path.GetFullPath(directory);
         try
         {
             PrivateDirectory.Create(path);
@@ -55,7 +50,7 @@ internal sealed class StateDirectory : IDisposable
     /// <summary>Renames the journal and the files that belong to it, and returns its new path.</summary>
     public string SetJournalAside()
     {
-        var journal = System.IO.Path.Combine(Path, JournalName);
+        var journal = Path.Combine(_path, JournalName);
         var kept = string.Create(
             CultureInfo.InvariantCulture,
             $"{journal}.damaged-{TimeProvider.System.GetUtcNow():yyyyMMdd'T'HHmmss.fff'Z'}"
@@ -63,7 +58,7 @@ internal sealed class StateDirectory : IDisposable
         foreach (var suffix in ((string[])["-wal", "-shm", ""]).Where(suffix => File.Exists(journal + suffix)))
             File.Move(journal + suffix, kept + suffix);
         if (!OperatingSystem.IsWindows())
-            RestrictAccess(Path);
+            RestrictAccess(_path);
         return kept;
     }
 
@@ -76,7 +71,7 @@ internal sealed class StateDirectory : IDisposable
     [UnsupportedOSPlatform("windows")]
     static void RestrictAccess(string path)
     {
-        var journal = System.IO.Path.Combine(path, JournalName);
+        var journal = Path.Combine(path, JournalName);
         // SQLite gives the files beside the journal the same mode.
         if (!File.Exists(journal))
             new FileStream(
@@ -103,14 +98,14 @@ internal sealed class StateDirectory : IDisposable
 
     static bool IsOurs(string path)
     {
-        var name = System.IO.Path.GetFileName(path);
+        var name = Path.GetFileName(path);
         return name is "branches" or "splits" or "rows" or "lost+found"
             || name.StartsWith("primacy.", StringComparison.Ordinal);
     }
 
     static FileStream Lock(string path)
     {
-        var file = System.IO.Path.Combine(path, "primacy.lock");
+        var file = Path.Combine(path, "primacy.lock");
         try
         {
             return new FileStream(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
@@ -164,5 +159,5 @@ internal sealed class StateDirectory : IDisposable
         }
     }
 
-    static string PidFile(string path) => System.IO.Path.Combine(path, "primacy.pid");
+    static string PidFile(string path) => Path.Combine(path, "primacy.pid");
 }

@@ -56,7 +56,7 @@ public sealed partial class PlanPageTests : IAsyncLifetime
     [Fact]
     public async Task PlanPage_JournalUnreadable_IsUnavailable()
     {
-        await using var file = new SqliteConnection($"Data Source={_server.Journal.Path};Pooling=False");
+        await using var file = new SqliteConnection($"Data Source={_server.Journal.File.Path};Pooling=False");
         await file.OpenAsync(TestContext.Current.CancellationToken);
         file.Execute("DROP TABLE repair");
 
