@@ -62,7 +62,6 @@ internal sealed class RequestException(int status, params IReadOnlyList<string> 
 
 /// <summary>An error response. See https://www.rfc-editor.org/rfc/rfc9457.</summary>
 /// <param name="Title">The meaning of the status.</param>
-/// <param name="Status">The HTTP status.</param>
 /// <param name="Detail">All reasons in one text.</param>
 /// <param name="Errors">The reasons, one sentence each.</param>
 internal sealed record ErrorReport(string Title, int Status, string Detail, IReadOnlyList<string> Errors)

@@ -150,12 +150,9 @@ internal static partial class Manual
 }
 
 /// <summary>A rendered page of the manual.</summary>
-/// <param name="Title">The heading of the page.</param>
 /// <param name="Sections">The sections, for the table of contents.</param>
-/// <param name="Body">The text, as HTML.</param>
 internal sealed record ManualPage(string Title, IReadOnlyList<ManualSection> Sections, HtmlString Body);
 
 /// <summary>An entry of a page's table of contents.</summary>
 /// <param name="Id">The anchor.</param>
-/// <param name="Title">The heading.</param>
 internal sealed record ManualSection(string Id, string Title);

@@ -89,7 +89,6 @@ internal sealed class LiveStream(PageRenderer show, TimeProvider time)
 /// <summary>An event with the changed parts of a page.</summary>
 /// <param name="Now">The server's clock in milliseconds since 1970, from which the page calculates ages.</param>
 /// <param name="Title">The title of the browser tab.</param>
-/// <param name="Regions">The regions that have changed.</param>
 internal sealed record ChangeMessage(long Now, string Title, IReadOnlyList<RegionChange> Regions);
 
 /// <summary>JSON of the events that the page's script receives.</summary>
@@ -112,7 +111,6 @@ internal sealed partial class LiveJson : JsonSerializerContext
 }
 
 /// <summary>A changed region.</summary>
-/// <param name="Name">The region.</param>
 /// <param name="Order">The keys of all fragments in the region; null if they are the same as before.</param>
 /// <param name="Html">The changed fragments by key.</param>
 internal sealed record RegionChange(

@@ -39,9 +39,7 @@ internal sealed record EvidenceSection(string Verdict, IReadOnlyList<EvidenceGro
 
 /// <summary>A statement with its supporting statements, which can be expanded.</summary>
 /// <param name="Key">The position in the tree; the page's script restores the expanded state by it.</param>
-/// <param name="Text">The statement.</param>
 /// <param name="Tone">plain, good, doubtful or grave.</param>
-/// <param name="Below">The supporting statements.</param>
 internal sealed record EvidenceNode(string Key, string Text, string Tone, IReadOnlyList<EvidenceNode> Below)
 {
     /// <summary>Critical conclusions are expanded at first: they are what the reader looks for.</summary>

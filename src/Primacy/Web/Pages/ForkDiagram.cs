@@ -83,7 +83,6 @@ internal sealed record ForkDiagram(string Cluster, IReadOnlyList<ForkBranch> Sid
 /// <param name="Path">Its line, as the d attribute of an SVG path.</param>
 /// <param name="TextX">The start of its text.</param>
 /// <param name="EndX">The end of its line.</param>
-/// <param name="Y">The vertical position.</param>
 internal sealed record DrawnBranch(ForkBranch Branch, string Path, int TextX, int EndX, int Y);
 
 /// <summary>One primary's branch in the diagram.</summary>

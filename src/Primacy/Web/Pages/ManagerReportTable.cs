@@ -59,13 +59,10 @@ internal sealed record ManagerReportTable(IReadOnlyList<ManagerReportGroup> Grou
 /// <summary>The reports of one HA manager.</summary>
 /// <param name="Manager">The manager and the queried endpoint.</param>
 /// <param name="Reliability">The reliability of the report, or why there is none.</param>
-/// <param name="Rows">One row for each reported server.</param>
 internal sealed record ManagerReportGroup(string Manager, string Reliability, IReadOnlyList<ManagerReportRow> Rows);
 
 /// <summary>A server's state as the HA manager reports it, beside the observed state.</summary>
 /// <param name="Server">The manager's name for the server.</param>
-/// <param name="Reported">The reported state.</param>
-/// <param name="Observed">The observed state.</param>
 /// <param name="Tone">agrees, contradicts or unknown.</param>
 internal sealed record ManagerReportRow(string Server, string Reported, string Observed, string Tone)
 {

@@ -1,4 +1,3 @@
-using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;

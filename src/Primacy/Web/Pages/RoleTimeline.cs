@@ -112,7 +112,7 @@ internal sealed record RoleTimeline
             EmptyText = all.Count == 0 ? $"No observation of this cluster is stored for the last {hours} h." : null,
         };
 
-        RoleTimelineRow RowOf(InstanceId instance, IReadOnlyList<RoleSpan> spans, int top)
+        RoleTimelineRow RowOf(InstanceId instance, List<RoleSpan> spans, int top)
         {
             RoleBar[] bars = [.. scale.Bars(spans, grain).Select(bar => isTitled ? bar : bar with { Title = null })];
             var switches = scale.Switches(spans, SwitchesMax / shown.Length);
@@ -162,7 +162,6 @@ internal sealed record RoleTimeline
 }
 
 /// <summary>The row of one instance.</summary>
-/// <param name="Name">The instance.</param>
 /// <param name="Y">The vertical position of the name; the bars are below it.</param>
 /// <param name="Bars">The roles over time.</param>
 /// <param name="TimelineChanges">The points at which its PostgreSQL timeline changed.</param>
@@ -179,7 +178,6 @@ internal sealed record RoleTimelineRow(
 }
 
 /// <summary>A bar in an instance's row, in per cent of the width.</summary>
-/// <param name="Width">The length.</param>
 /// <param name="Tone">The CSS class, which sets the colour.</param>
 /// <param name="Label">The label inside the bar, if there is room.</param>
 /// <param name="Title">The role with its start and end; null if there are too many bars for titles.</param>
@@ -193,8 +191,6 @@ internal sealed record RoleBar(double Start, double Width, string Tone, string L
 }
 
 /// <summary>A change of an instance's role.</summary>
-/// <param name="Utc">The time.</param>
-/// <param name="Text">The change.</param>
 /// <param name="HistoryUrl">The page that shows the cluster at that time.</param>
 internal sealed record RoleChange(string Utc, string Text, string HistoryUrl);
 

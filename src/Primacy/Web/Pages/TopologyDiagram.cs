@@ -85,7 +85,7 @@ internal sealed record TopologyDiagram(
                 nodes.TryGetValue(placement.Member.Id, out var node)
                 && nodes.TryGetValue(placement.Upstream!.Id, out var from)
             )
-                edges.Add(Bracket(from, node, placement.Description));
+                edges.Add(Bracket(from, node, placement.Describe()));
         }
     }
 
@@ -102,7 +102,7 @@ internal sealed record TopologyDiagram(
         return new TopologyEdge(
             path,
             placement.Link,
-            placement.Description,
+            placement.Describe(),
             (x + endX) / 2,
             y == endY ? y : (y + endY) / 2
         );
@@ -128,20 +128,17 @@ internal sealed record TopologyDiagram(
 /// <param name="Link">The link to the upstream: streams, doubtful, cut or parted.</param>
 internal sealed record NodePlacement(Member Member, Member? Upstream = null, string Link = "")
 {
-    /// <summary>The link as a sentence; only for an instance with an upstream.</summary>
-    public string Description
+    /// <summary>Returns the link as a sentence. The instance must have an upstream.</summary>
+    public string Describe()
     {
-        get
+        var (name, upstream) = (PageText.Name(Member.Id.Name), PageText.Name(Upstream!.Id.Name));
+        return Link switch
         {
-            var (name, upstream) = (PageText.Name(Member.Id.Name), PageText.Name(Upstream!.Id.Name));
-            return Link switch
-            {
-                "streams" => $"{name} streams from {upstream}.",
-                "doubtful" => $"{name} does not answer, but {upstream} reports that it is streaming.",
-                "parted" => $"{name} streamed from {upstream} until it was promoted.",
-                _ => $"{name} used to stream from {upstream}, but no longer does.",
-            };
-        }
+            "streams" => $"{name} streams from {upstream}.",
+            "doubtful" => $"{name} does not answer, but {upstream} reports that it is streaming.",
+            "parted" => $"{name} streamed from {upstream} until it was promoted.",
+            _ => $"{name} used to stream from {upstream}, but no longer does.",
+        };
     }
 
     /// <summary>Finds the upstream of an instance: the current one, the reported one, or the last known one.</summary>
