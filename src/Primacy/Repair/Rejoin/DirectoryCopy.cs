@@ -8,21 +8,21 @@ namespace Primacy.Repair.Rejoin;
 /// Copies a stopped server with its tablespaces. File systems that support it share the blocks of both copies, which
 /// takes neither time nor space.
 /// </summary>
-internal sealed class DirectoryCopy(CopyProgress progress)
+internal sealed class DirectoryCopy(CopyProgress? progress)
 {
     /// <summary>
     /// Copies a data directory. Directories outside of it, which are linked from it, are copied to new ones beside
     /// them, so that neither copy changes the other.
     /// </summary>
     /// <param name="to">The new directory, which must not exist.</param>
-    /// <param name="nameCopy">Returns the name of the copy of a linked directory.</param>
-    public void CopyServer(string from, string to, Func<string, string> nameCopy, CancellationToken cancellation)
+    /// <param name="suffix">The ending of the names of the copies of linked directories.</param>
+    public void CopyServer(string from, string to, string suffix, CancellationToken cancellation)
     {
-        progress.Start(GetSize(from) + LinkedDirectories(from).Sum(link => GetSize(link.Target)));
+        progress?.Start(GetSize(from) + LinkTargets(from).Sum(GetSize));
         Copy(from, to, cancellation);
         foreach (var (path, target) in LinkedDirectories(from))
         {
-            var copy = nameCopy(target);
+            var copy = RejoinDirectories.NameBeside(target, suffix);
             Copy(target, copy, cancellation);
             var link = Path.Combine(to, Path.GetRelativePath(from, path));
             File.Delete(link);
@@ -31,17 +31,17 @@ internal sealed class DirectoryCopy(CopyProgress progress)
     }
 
     /// <summary>Copies what a server needs besides its data, and not its logs.</summary>
-    public static void CopyConfiguration(string from, string to) =>
-        new DirectoryCopy(new CopyProgress(_ => { }, TimeProvider.System)).Copy(
-            List(from)
-                .Where(entry => !DataFiles.Contains(entry.Name))
-                .Where(entry => entry.Name is not ("PG_VERSION" or "log" or "pg_log")),
-            to,
-            CancellationToken.None
-        );
+    public static void CopyConfiguration(string from, string to)
+    {
+        var others = List(from).Where(entry => !DataFiles.Contains(entry.Name));
+        var needed = others.Where(entry => entry.Name is not ("PG_VERSION" or "log" or "pg_log"));
+        new DirectoryCopy(progress: null).Copy(needed, to, CancellationToken.None);
+    }
+
+    public static IEnumerable<string> LinkTargets(string data) => LinkedDirectories(data).Select(link => link.Target);
 
     /// <summary>Returns the links to tablespaces and to WAL on another volume, with their targets.</summary>
-    public static IEnumerable<(string Path, string Target)> LinkedDirectories(string dataDirectory) =>
+    static IEnumerable<(string Path, string Target)> LinkedDirectories(string dataDirectory) =>
         from path in DataFiles.ListTablespaces(dataDirectory).Select(link => link.Path).Prepend(DataFiles.Wal)
         let link = new DirectoryInfo(Path.Combine(dataDirectory, path))
         where link.LinkTarget is not null
@@ -80,14 +80,14 @@ internal sealed class DirectoryCopy(CopyProgress progress)
             else
             {
                 File.Copy(entry.FullName, target);
-                progress.Add(((FileInfo)entry).Length);
+                progress?.Add(((FileInfo)entry).Length);
             }
         }
     }
 }
 
 /// <summary>Reports the progress of a long copy with its rate and the time left.</summary>
-internal sealed class CopyProgress(Action<string> report, TimeProvider time)
+internal sealed partial class CopyProgress(Action<string> report, TimeProvider time)
 {
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -104,7 +104,7 @@ internal sealed class CopyProgress(Action<string> report, TimeProvider time)
 
     public void Add(long bytes) => Set(_copied + bytes, _total);
 
-    public void Set(long copied, long total)
+    void Set(long copied, long total)
     {
         (_copied, _total) = (copied, total);
         if (time.GetElapsedTime(_reportedAt) < Interval)
@@ -112,22 +112,15 @@ internal sealed class CopyProgress(Action<string> report, TimeProvider time)
         _reportedAt = time.GetTimestamp();
         var rate = copied / time.GetElapsedTime(_startedAt).TotalSeconds;
         var left = rate > 0 ? $", {HumanReadable.Elapsed(TimeSpan.FromSeconds((total - copied) / rate))} left" : "";
-        report(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"Copied {HumanReadable.Bytes((ulong)copied)} of {HumanReadable.Bytes((ulong)total)}, "
-            ) + $"{HumanReadable.Bytes((ulong)rate)}/s{left}"
-        );
+        var sizes = $"{HumanReadable.Bytes((ulong)copied)} of {HumanReadable.Bytes((ulong)total)}";
+        report($"Copied {sizes}, {HumanReadable.Bytes((ulong)rate)}/s{left}");
     }
-}
 
-/// <summary>Reads the progress that pg_basebackup prints: "123/456 kB (26%), 0/1 tablespace".</summary>
-internal sealed partial class BackupProgress(CopyProgress progress)
-{
+    /// <summary>Reads the progress that pg_basebackup prints: "123/456 kB (26%), 0/1 tablespace".</summary>
     public void Read(string line)
     {
         if (Sizes().Match(line) is { Success: true } match)
-            progress.Set(Kilobytes(match.Groups[1]), Kilobytes(match.Groups[2]));
+            Set(Kilobytes(match.Groups[1]), Kilobytes(match.Groups[2]));
     }
 
     static long Kilobytes(Group digits) => long.Parse(digits.ValueSpan, CultureInfo.InvariantCulture) * 1024;

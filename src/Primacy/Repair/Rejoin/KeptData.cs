@@ -75,8 +75,7 @@ internal sealed class KeptData(LocalServer local, RejoinWorkspace work, Action<s
                     + "To read rows from that WAL, replay old/pg_wal on a backup: see docs/design/rows.md."
             );
         var linked = DirectoryCopy
-            .LinkedDirectories(Copy)
-            .Select(link => link.Target)
+            .LinkTargets(Copy)
             .Select(path => Path.GetFileName(path) is "old" ? Path.GetDirectoryName(path)! : path);
         if (work.ListDirectories().Append(Copy).Union(linked).Where(Directory.Exists).ToArray() is [_, ..] kept)
             report(

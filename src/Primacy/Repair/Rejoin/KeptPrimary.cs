@@ -32,6 +32,15 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
          WHERE NOT isdir AND (SELECT pg_read_binary_file('PG_VERSION', 0, 1, true)) IS NOT NULL GROUP BY area
         """;
 
+    static readonly string[] LimitNames =
+    [
+        "max_connections",
+        "max_worker_processes",
+        "max_wal_senders",
+        "max_prepared_transactions",
+        "max_locks_per_transaction",
+    ];
+
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>For a checkpoint, which takes minutes on a slow disk, and for listing all files.</summary>
@@ -86,15 +95,7 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
         var row = await connection.QueryRowAsync("IDENTIFY_SYSTEM");
         (System, Timeline, FlushedLsn) = (row[0]!, new((uint)Number(row[1])), Lsn.Parse(row[2]));
         Switches = await WalServerInfo.ReadSwitchesAsync(connection, Timeline);
-        string[] limits =
-        [
-            "connections",
-            "worker_processes",
-            "wal_senders",
-            "prepared_transactions",
-            "locks_per_transaction",
-        ];
-        foreach (var name in limits.Select(limit => $"max_{limit}"))
+        foreach (var name in LimitNames)
             Limits[name] = (int)Number((await connection.QueryRowAsync($"SHOW {name}"))[0]);
     }
 
@@ -209,16 +210,12 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
     }
 
     /// <summary>Returns the links of the tablespaces with their targets; null if the user may not query them.</summary>
-    public async Task<(string Path, string Target)[]?> ReadTablespacesAsync(CancellationToken cancellation) =>
-        (
-            await TryQueryAsync(
-                "SELECT 'pg_tblspc/' || oid, pg_tablespace_location(oid) FROM pg_tablespace",
-                cancellation
-            )
-        )
-            ?.Where(row => row[1] is ['/', ..])
-            .Select(row => (row[0]!, row[1]!))
-            .ToArray();
+    public async Task<(string Path, string Target)[]?> ReadTablespacesAsync(CancellationToken cancellation)
+    {
+        const string Sql = "SELECT 'pg_tblspc/' || oid, pg_tablespace_location(oid) FROM pg_tablespace";
+        var rows = await TryQueryAsync(Sql, cancellation);
+        return rows?.Where(row => row[1] is ['/', ..]).Select(row => (row[0]!, row[1]!)).ToArray();
+    }
 
     /// <summary>
     /// Returns the size of each tablespace and of each entry at the top of the data directory; null if the user may not
@@ -231,14 +228,12 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
         );
 
     /// <summary>Returns the names of the WAL files of other timelines than the current one.</summary>
-    public async Task<string[]> ListFormerWalAsync(CancellationToken cancellation) =>
-        await TryQueryAsync(
-            $"SELECT string_agg(f, ' ') FROM pg_ls_dir('pg_wal', true, false) f WHERE f NOT LIKE '{Timeline.Value:X8}%'",
-            cancellation
-        )
-            is [[{ } names]]
-            ? names.Split(' ')
-            : [];
+    public async Task<string[]> ListFormerWalAsync(CancellationToken cancellation)
+    {
+        var sql =
+            $"SELECT string_agg(f, ' ') FROM pg_ls_dir('pg_wal', true, false) f WHERE f NOT LIKE '{Timeline.Value:X8}%'";
+        return await TryQueryAsync(sql, cancellation) is [[{ } names]] ? names.Split(' ') : [];
+    }
 
     /// <summary>
     /// Returns whether the standby has replayed the WAL up to <see cref="FlushedLsn"/>; null if the user may not see
@@ -300,14 +295,10 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
             var lacksLine =
                 fault is ConnectionFailureException { Failure: ProbeFailure.Authentication }
                 && (settings.Password ?? PassFile.Find(AsStandby)) is null;
+            var line = $"{settings.ServerName}:{settings.Port}:replication:{settings.User}:PASSWORD";
+            var advice = lacksLine ? $". A standby needs the line {line} in {PassFile.PathOf(settings)}" : "";
             throw new RejoinException(
-                $"cannot connect to the primary {settings.Host}:{settings.Port}: {ConnectionErrors.Describe(fault)}"
-                    + (
-                        lacksLine
-                            ? $". A standby needs the line {settings.ServerName}:{settings.Port}:replication:{settings.User}:PASSWORD "
-                                + $"in {PassFile.PathOf(settings)}"
-                            : ""
-                    ),
+                $"cannot connect to the primary {settings.Host}:{settings.Port}: {ConnectionErrors.Describe(fault)}{advice}",
                 fault
             );
         }

@@ -6,21 +6,18 @@ using Primacy.Wal;
 namespace Primacy.Repair.Rejoin;
 
 /// <summary>The server on this host that is made a standby, as its files describe it.</summary>
-internal sealed partial class LocalServer
+internal sealed partial class LocalServer(string dataDirectory, string programs, EquatableArray<string> options)
 {
-    LocalServer(string dataDirectory, string programs, EquatableArray<string> options) =>
-        (DataDirectory, Programs, Options) = (dataDirectory, new(programs, dataDirectory), options);
-
-    public string DataDirectory { get; }
+    public string DataDirectory { get; } = dataDirectory;
 
     /// <summary>PostgreSQL's programs of the server's version.</summary>
-    public PostgresPrograms Programs { get; }
+    public PostgresPrograms Programs { get; } = new(programs, dataDirectory);
 
     /// <summary>
     /// Command-line options of the server besides its data directory, such as the path of a configuration file outside
     /// of it.
     /// </summary>
-    public EquatableArray<string> Options { get; }
+    public EquatableArray<string> Options { get; } = options;
 
     /// <summary>The options that set a parameter by its name. Single-user mode does not accept all others.</summary>
     public IEnumerable<string> Settings =>
@@ -136,7 +133,7 @@ internal sealed partial class LocalServer
             dataDirectory,
             Path.GetFullPath(found),
             configFile is null
-                ? [.. WithoutDirectory(words.Skip(1))]
+                ? [.. WithoutDirectory([.. words.Skip(1)])]
                 : ["-c", $"config_file={Path.GetFullPath(configFile)}"]
         );
     }
@@ -154,6 +151,9 @@ internal sealed partial class LocalServer
         var result = await Programs.RunAsync("pg_controldata", ["-D", directory ?? DataDirectory], cancellation);
         return ControlData.Parse(result.Check().Output);
     }
+
+    public Task ReloadAsync(CancellationToken cancellation) =>
+        Programs.RunAsync("pg_ctl", ["reload", "-D", DataDirectory], cancellation);
 
     /// <summary>Returns the value of a setting as the server would read it from its files.</summary>
     public async Task<string> ReadSettingAsync(string name, CancellationToken cancellation)
@@ -178,20 +178,11 @@ internal sealed partial class LocalServer
             return null;
         // Where the server puts such a file itself, and under a name that a running one does not use.
         var path = $"{DataFiles.Wal}/{DataFiles.Temporary}.{Environment.ProcessId}";
+        var values = new Dictionary<string, string> { ["%f"] = name, ["%p"] = path };
+        var filled = Placeholder().Replace(command, match => values.GetValueOrDefault(match.Value, "%"));
         try
         {
-            command = Placeholder()
-                .Replace(
-                    command,
-                    match =>
-                        match.Value switch
-                        {
-                            "%f" => name,
-                            "%p" => path,
-                            _ => "%",
-                        }
-                );
-            var result = await PostgresPrograms.RunShellAsync(command, cancellation, DataDirectory);
+            var result = await PostgresPrograms.RunShellAsync(filled, cancellation, DataDirectory);
             return result.IsSuccess ? ReadPart(Path.Combine(DataDirectory, path), offset, count) : null;
         }
         finally
@@ -227,16 +218,8 @@ internal sealed partial class LocalServer
     }
 
     /// <summary>Removes the data directory from the options, which changes while the server is rebuilt.</summary>
-    static IEnumerable<string> WithoutDirectory(IEnumerable<string> words)
-    {
-        var isDirectory = false;
-        foreach (var word in words)
-        {
-            if (!isDirectory && word != "-D")
-                yield return word;
-            isDirectory = word == "-D";
-        }
-    }
+    static IEnumerable<string> WithoutDirectory(string[] words) =>
+        words.Where((word, at) => word != "-D" && (at == 0 || words[at - 1] != "-D"));
 
     [GeneratedRegex(@"(postgresql|patroni|repmgr)[^/\n]*\.service")]
     private static partial Regex Unit();

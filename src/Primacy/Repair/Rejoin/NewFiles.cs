@@ -32,18 +32,14 @@ internal sealed partial class NewFiles(
         {
             var isTables = area is "base" or "global" || area.StartsWith("pg_tblspc/", StringComparison.Ordinal);
             var directory = own.ContainsKey(area) && (isTables || area is DataFiles.Wal) ? area : "base";
-            needed.Add(
-                (
-                    Path.Combine(local.DataDirectory, directory),
-                    method.Kind switch
-                    {
-                        RejoinKind.Copy when area is DataFiles.Wal => (long)control.SegmentBytes,
-                        // What a table has grown by is fetched, and then appended to its file.
-                        RejoinKind.Rewind when isTables => 2 * Math.Max(0, bytes - own.GetValueOrDefault(area)),
-                        _ => bytes,
-                    }
-                )
-            );
+            var room = method.Kind switch
+            {
+                RejoinKind.Copy when area is DataFiles.Wal => (long)control.SegmentBytes,
+                // What a table has grown by is fetched, and then appended to its file.
+                RejoinKind.Rewind when isTables => 2 * Math.Max(0, bytes - own.GetValueOrDefault(area)),
+                _ => bytes,
+            };
+            needed.Add((Path.Combine(local.DataDirectory, directory), room));
         }
         // Each changed block is in the WAL, and is stored in both versions.
         if (method.Kind is RejoinKind.Rewind)
@@ -72,16 +68,14 @@ internal sealed partial class NewFiles(
                 File.Copy(Path.Combine(local.DataDirectory, path), Path.Combine(work.New, path));
         }
         await ProvideWalAsync(control, fork, cancellation);
-        var (plan, progress) = (new RewindPlan(), new BackupProgress(new CopyProgress(report, time)));
+        var (plan, progress) = (new RewindPlan(), new CopyProgress(report, time));
         report("Running pg_rewind.");
+        // As the server does, it gives restore_command a relative path.
+        var target = Path.GetRelativePath(local.DataDirectory, work.New);
+        string[] flags = ["--no-ensure-shutdown", "--no-sync", "--restore-target-wal", "--progress", "--debug"];
         var result = await local.Programs.RunAsync(
             "pg_rewind",
-            [
-                // As the server does, it gives restore_command a relative path.
-                .. (string[])["-D", Path.GetRelativePath(local.DataDirectory, work.New)],
-                $"--source-server={primary.Conninfo}",
-                .. (string[])["--no-ensure-shutdown", "--no-sync", "--restore-target-wal", "--progress", "--debug"],
-            ],
+            ["-D", target, $"--source-server={primary.Conninfo}", .. flags],
             cancellation,
             primary.Login.Password,
             line =>
@@ -124,10 +118,8 @@ internal sealed partial class NewFiles(
     {
         var own = DataFiles.ListTablespaces(local.DataDirectory).ToDictionary();
         List<string> places = work.FindWalVolume() is { } wal ? [$"--waldir={work.PartIn(wal, work.New)}"] : [];
-        foreach (
-            var (path, target) in await primary.ReadTablespacesAsync(cancellation)
-                ?? own.Select(one => (one.Key, one.Value))
-        )
+        var theirs = await primary.ReadTablespacesAsync(cancellation);
+        foreach (var (path, target) in theirs ?? own.Select(one => (one.Key, one.Value)))
         {
             // The primary's path may hold other data on this host.
             var isTaken = Directory.Exists(target) && Directory.GetDirectories(target, "PG_*") is not [];
@@ -145,7 +137,7 @@ internal sealed partial class NewFiles(
             ["-D", work.New, "-d", primary.Conninfo, "-w", "-X", "stream", "-c", "fast", "-P", .. places],
             cancellation,
             primary.Login.Password,
-            new BackupProgress(new CopyProgress(report, time)).Read
+            new CopyProgress(report, time).Read
         );
         result.Check();
 

@@ -11,7 +11,6 @@ internal sealed class PostgresPrograms(string directory, string dataDirectory)
     /// <summary>A server that a program has started goes on, and may hold the output open.</summary>
     static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs a program of PostgreSQL.</summary>
     /// <param name="name">The program, such as pg_rewind.</param>
     /// <param name="cancellation">Ends the program.</param>
     /// <param name="password">The password of a program that connects. A server must not inherit one.</param>

@@ -9,28 +9,20 @@ namespace Primacy.Repair.Rejoin;
 /// <summary>
 /// The data directory of a rejoin, its lock, and the directories beside it. Only incomplete copies are ever deleted.
 /// </summary>
-internal sealed partial class RejoinDirectories : IDisposable
+internal sealed partial class RejoinDirectories(string dataDirectory, Action<string> report, TimeProvider time)
+    : IDisposable
 {
     const string PartialEnding = ".partial";
 
     static readonly TimeSpan ProcessTimeout = TimeSpan.FromSeconds(10);
 
-    readonly Action<string> _report;
-    readonly TimeProvider _time;
     FileStream? _lock;
 
-    public RejoinDirectories(string dataDirectory, Action<string> report, TimeProvider time)
-    {
-        Data = ResolveLinks(Path.GetFullPath(dataDirectory));
-        Suffix = time.GetUtcNow().ToString("'.rejoin-'yyyyMMdd-HHmmss", CultureInfo.InvariantCulture);
-        (_report, _time) = (report, time);
-    }
-
-    /// <summary>The data directory.</summary>
-    public string Data { get; }
+    public string Data { get; } = ResolveLinks(Path.GetFullPath(dataDirectory));
 
     /// <summary>The ending of all new names of this run.</summary>
-    public string Suffix { get; }
+    public string Suffix { get; } =
+        time.GetUtcNow().ToString("'.rejoin-'yyyyMMdd-HHmmss", CultureInfo.InvariantCulture);
 
     /// <summary>A complete new data directory of an earlier release, which built it beside the old one.</summary>
     public string Ready => $"{Data}.rejoin-ready";
@@ -46,7 +38,7 @@ internal sealed partial class RejoinDirectories : IDisposable
     {
         if (!Directory.Exists(Data) && Directory.Exists(Ready))
         {
-            _report("Completing an interrupted run: the new data directory takes its name.");
+            report("Completing an interrupted run: the new data directory takes its name.");
             Directory.Move(Ready, Data);
             DurableFile.SyncDirectory(Parent);
         }
@@ -66,7 +58,7 @@ internal sealed partial class RejoinDirectories : IDisposable
         {
             if (!FormerSuffix().IsMatch(partial[..^PartialEnding.Length]))
                 continue;
-            _report($"Deleting {partial}, the incomplete copy of an interrupted run.");
+            report($"Deleting {partial}, the incomplete copy of an interrupted run.");
             EndProcesses(partial);
             DeletePartial(partial);
         }
@@ -78,15 +70,11 @@ internal sealed partial class RejoinDirectories : IDisposable
         var partial = Data + suffix + PartialEnding;
         if (Directory.Exists(Data + suffix))
             return;
-        _report($"Copying the old directory to {Data + suffix}. --no-copy leaves that out.");
+        report($"Copying the old directory to {Data + suffix}. --no-copy leaves that out.");
         try
         {
-            new DirectoryCopy(new CopyProgress(_report, _time)).CopyServer(
-                Data,
-                partial,
-                directory => NameBeside(directory, suffix),
-                cancellation
-            );
+            var copy = new DirectoryCopy(new CopyProgress(report, time));
+            copy.CopyServer(Data, partial, suffix, cancellation);
             (await programs.RunAsync("initdb", ["--sync-only", "-D", partial], cancellation)).Check();
         }
         catch
@@ -103,10 +91,10 @@ internal sealed partial class RejoinDirectories : IDisposable
     void DeletePartial(string partial)
     {
         var suffix = partial[Data.Length..^PartialEnding.Length];
-        var inUse = DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).ToHashSet();
+        var inUse = DirectoryCopy.LinkTargets(Data).ToHashSet();
         var outside = inUse
             .Select(path => NameBeside(path, suffix))
-            .Concat(DirectoryCopy.LinkedDirectories(partial).Select(link => link.Target))
+            .Concat(DirectoryCopy.LinkTargets(partial))
             .Where(path => path.EndsWith(suffix, StringComparison.Ordinal) && !inUse.Contains(path))
             .Distinct()
             .ToList();
@@ -118,7 +106,7 @@ internal sealed partial class RejoinDirectories : IDisposable
     /// <summary>Checks that a whole copy can be made beside the data directory and the linked ones.</summary>
     public void CheckCopy()
     {
-        foreach (var directory in DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).Prepend(Data))
+        foreach (var directory in DirectoryCopy.LinkTargets(Data).Prepend(Data))
         {
             try
             {
@@ -187,27 +175,22 @@ internal sealed partial class RejoinDirectories : IDisposable
     /// <summary>Ends programs that an interrupted run has left, which still write to its directory.</summary>
     public static void EndProcesses(string directory)
     {
-        foreach (var process in Process.GetProcesses())
+        foreach (var found in Process.GetProcesses())
         {
-            using (process)
+            using var process = found;
+            try
             {
-                try
-                {
-                    var current = new FileInfo($"/proc/{process.Id}/cwd").LinkTarget ?? "";
-                    var words = File.ReadAllText($"/proc/{process.Id}/cmdline").Split('\0');
-                    if (
-                        !words
-                            .Zip(words.Skip(1))
-                            .Any(two => two.First is "-D" && Path.Combine(current, two.Second) == directory)
-                    )
-                        continue;
-                    process.Kill(entireProcessTree: true);
-                    process.WaitForExit(ProcessTimeout);
-                }
-                catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidOperationException)
-                {
-                    // It has ended, or belongs to another user.
-                }
+                var current = new FileInfo($"/proc/{process.Id}/cwd").LinkTarget ?? "";
+                var words = File.ReadAllText($"/proc/{process.Id}/cmdline").Split('\0');
+                var named = words.Where((_, at) => at > 0 && words[at - 1] is "-D");
+                if (!named.Any(path => Path.Combine(current, path) == directory))
+                    continue;
+                process.Kill(entireProcessTree: true);
+                process.WaitForExit(ProcessTimeout);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidOperationException)
+            {
+                // It has ended, or belongs to another user.
             }
         }
     }

@@ -32,6 +32,10 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     /// <summary>The whole copy of the old directory.</summary>
     string Copy => Data + _work.Suffix;
 
+    NewFiles Files => new(_local, _primary, _work, report, time);
+
+    KeptData Kept => new(_local, _work, report);
+
     string Source => $"{_primary.Settings.Host}:{_primary.Settings.Port} on timeline {_primary.Timeline}";
 
     /// <exception cref="RejoinException">It is not possible, or not finished yet.</exception>
@@ -89,7 +93,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         _work.Clean();
         StandbyConfiguration.EndStop(_local);
         if (_local.IsRunning)
-            await _local.Programs.RunAsync("pg_ctl", ["reload", "-D", Data], cancellation);
+            await _local.ReloadAsync(cancellation);
         StartGuard.Remove(Data);
         _work.Close();
         report("The server has its own data again. It can run in its former role, possibly as a second primary.");
@@ -127,7 +131,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         _work.Clean();
         if (_work.IsReversible || (!_work.IsInstalled && StartGuard.IsSet(Data)))
             return;
-        new KeptData(_local, _work, report).Finish(options.IsNoCopy);
+        Kept.Finish(options.IsNoCopy);
         _work = new(Data, _directories.Suffix);
     }
 
@@ -254,13 +258,13 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     async Task<RejoinMethod> ChooseMethodAsync(RejoinMethod? expected, CancellationToken cancellation)
     {
         var control = await _local.ReadControlDataAsync(cancellation);
-        var method = await RejoinMethod.ChooseAsync(_local, control, _primary, cancellation);
+        var method = await new RejoinMethodChooser(_local, control, _primary).ChooseAsync(cancellation);
         if (options.IsNewCopy)
             method = method with { Kind = RejoinKind.Copy, Reason = "A new copy was requested." };
         if (method.Kind != expected?.Kind)
             await AnnounceAsync(method, control, cancellation);
         if (expected is null)
-            new KeptData(_local, _work, report).ReportUnarchived(method, control.SegmentBytes);
+            Kept.ReportUnarchived(method, control.SegmentBytes);
         return method;
     }
 
@@ -271,11 +275,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             report($"{method.Reason} Only its configuration has to change.");
             return;
         }
-        var needed = await new NewFiles(_local, _primary, _work, report, time).EstimateAsync(
-            method,
-            control,
-            cancellation
-        );
+        var needed = await Files.EstimateAsync(method, control, cancellation);
         var size = HumanReadable.Bytes((ulong)needed.Sum(one => one.Bytes));
         var isRewind = method.Kind is RejoinKind.Rewind;
         report(
@@ -288,7 +288,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             _directories.CheckCopy();
         if (!options.IsNoCopy && isRewind && !Directory.Exists(Copy))
         {
-            foreach (var directory in DirectoryCopy.LinkedDirectories(Data).Select(link => link.Target).Prepend(Data))
+            foreach (var directory in DirectoryCopy.LinkTargets(Data).Prepend(Data))
                 needed.Add((Path.GetDirectoryName(directory)!, DirectoryCopy.GetSize(directory)));
             advice =
                 $"That includes a whole copy of the old directory: with --no-copy, only its changes are kept and {size} suffice. "
@@ -321,7 +321,6 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
 
     async Task<RejoinJournal> FetchAsync(RejoinMethod method, CancellationToken cancellation)
     {
-        var files = new NewFiles(_local, _primary, _work, report, time);
         if (method.Kind is RejoinKind.Rewind)
         {
             // A new copy replaces every file, so that the old ones are a whole copy by themselves.
@@ -331,14 +330,14 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
                 await _stop.RecoverAsync(_work, cancellation);
             await _primary.WriteCheckpointAsync(cancellation);
             var control = await _local.ReadControlDataAsync(cancellation);
-            if (await files.RewindAsync(control, method.Fork, cancellation) is { } journal)
+            if (await Files.RewindAsync(control, method.Fork, cancellation) is { } journal)
                 return journal with { BlockBytes = control.BlockBytes };
             _work.Clean();
             await AnnounceAsync(new(RejoinKind.Copy, "The server cannot be rewound."), control, cancellation);
         }
         // pg_basebackup streams the WAL itself, which would fill the primary's disk if it were held for hours.
         await _primary.DisposeAsync();
-        await files.CopyAsync(cancellation);
+        await Files.CopyAsync(cancellation);
         await _primary.HoldWalAsync(NewFiles.ReadStart(_work.New), cancellation);
         return new();
     }
@@ -347,11 +346,10 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     {
         _hasChanged = true;
         StandbyConfiguration.Write(Data, settings);
-        var kept = new KeptData(_local, _work, report);
         if (options.IsStartSkipped)
         {
             report("The server starts as a standby of the primary.");
-            kept.Report();
+            Kept.Report();
             return;
         }
         await _start.StartAsync(options.StartCommand, cancellation);
@@ -364,11 +362,10 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
                 $"The server still has the replication slots {string.Join(", ", slots)}, which keep WAL. Drop those that no standby "
                     + "uses: SELECT pg_drop_replication_slot('NAME')"
             );
-        kept.Finish(options.IsNoCopy);
+        Kept.Finish(options.IsNoCopy);
     }
 }
 
-/// <summary>Options of a rejoin.</summary>
 internal sealed record RejoinOptions
 {
     public required string DataDirectory { get; init; }

@@ -41,7 +41,7 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
         if (local.IsRunning)
         {
             StandbyConfiguration.PrepareStop(local);
-            await local.Programs.RunAsync("pg_ctl", ["reload", "-D", Data], cancellation);
+            await local.ReloadAsync(cancellation);
             // The server answers a login only after it has handled the signal.
             var own = await FindLoginAsync(primary, cancellation);
             if (primary is not null)
@@ -89,9 +89,8 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
     {
         report("The server has crashed. Replaying its WAL in single-user mode.");
         // The recovery would empty them.
-        foreach (
-            var (path, _, _) in DataFiles.ListRelations(Data).Where(file => file is { IsUnlogged: true, Bytes: > 0 })
-        )
+        var unlogged = DataFiles.ListRelations(Data).Where(file => file is { IsUnlogged: true, Bytes: > 0 });
+        foreach (var (path, _, _) in unlogged)
         {
             if (!Path.Exists(Path.Combine(work.Unlogged, Path.GetDirectoryName(path)!)))
                 work.CreateTree(work.Unlogged);
@@ -104,17 +103,9 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
             if (entry.Name is not (StartGuard.FileName or "postmaster.pid") && entry.Extension is not ".signal")
                 File.CreateSymbolicLink(Path.Combine(work.Recovery, entry.Name), entry.FullName);
         }
-        var result = await local.Programs.RunAsync(
-            "postgres",
-            [
-                .. (string[])["--single", "-D", work.Recovery],
-                .. local.Settings,
-                .. (string[])
-                    ["-c", $"data_directory={work.Recovery}", "-c", $"wal_keep_size={StandbyConfiguration.AllWal}"],
-                "template1",
-            ],
-            cancellation
-        );
+        string[] own = ["-c", $"data_directory={work.Recovery}", "-c", $"wal_keep_size={StandbyConfiguration.AllWal}"];
+        string[] arguments = ["--single", "-D", work.Recovery, .. local.Settings, .. own, "template1"];
+        var result = await local.Programs.RunAsync("postgres", arguments, cancellation);
         work.DeleteTree(work.Recovery);
         if (!result.IsSuccess)
             throw new RejoinException(
@@ -145,11 +136,8 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
             || !int.TryParse(digits, out var port)
         )
             return null;
-        foreach (
-            var host in ((string[])[socket, address is "*" or "0.0.0.0" or "::" ? "localhost" : address]).Where(one =>
-                one is not ""
-            )
-        )
+        string[] hosts = [socket, address is "*" or "0.0.0.0" or "::" ? "localhost" : address];
+        foreach (var host in hosts.Where(one => one is not ""))
         {
             var settings = (primary ?? new() { Host = host, User = Environment.UserName }) with
             {
@@ -203,12 +191,9 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
                     cancellation
                 );
                 // A transaction that was open, or a client that overrides the setting, can still commit.
-                return (await connection.QueryRowAsync(Ended))[0] == before
-                    ? read
-                    : read with
-                    {
-                        Gaps = [.. read.Gaps, "Transactions that ended during the export may be missing."],
-                    };
+                if ((await connection.QueryRowAsync(Ended))[0] == before)
+                    return read;
+                return read with { Gaps = [.. read.Gaps, "Transactions that ended during the export may be missing."] };
             }
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(fault))

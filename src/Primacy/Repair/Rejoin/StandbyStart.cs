@@ -96,12 +96,8 @@ internal sealed partial class StandbyStart(
     /// <returns>Why it does not follow; null if it does.</returns>
     public async Task<string?> WaitAsync(CancellationToken cancellation)
     {
-        var (runningAt, progressAt, reportedAt, receiverAt) = (
-            time.GetTimestamp(),
-            time.GetTimestamp(),
-            time.GetTimestamp(),
-            0L
-        );
+        var started = time.GetTimestamp();
+        var (runningAt, progressAt, reportedAt, receiverAt) = (started, started, started, 0L);
         string? receiver = null;
         var seen = new HashSet<string>();
         // Most standbys follow within a moment.

@@ -34,17 +34,10 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
         var all = await Task.WhenAll(members.Select(one => AskAsync(one.Name, one.Connection, cancellation)));
         var answers = all.OfType<MemberAnswer>().ToArray();
         // The standby of a primary that has lost shows no successor.
-        return Array.ConvertAll(
-            answers,
-            one =>
-                one.Role is MemberRole.FollowsSuccessor
-                && answers.Any(other => other.Role is MemberRole.Fenced && other.Timeline == one.Timeline)
-                    ? one with
-                    {
-                        Role = MemberRole.Standby,
-                    }
-                    : one
-        );
+        var lost = answers.Where(one => one.Role is MemberRole.Fenced).Select(one => one.Timeline).ToArray();
+        return Array.ConvertAll(answers, one => FollowsLoser(one) ? one with { Role = MemberRole.Standby } : one);
+
+        bool FollowsLoser(MemberAnswer one) => one.Role is MemberRole.FollowsSuccessor && lost.Contains(one.Timeline);
     }
 
     /// <summary>
@@ -70,24 +63,15 @@ internal sealed class SuccessorSearch(ControlData control, string port, TimeSpan
             var row = await connection.QueryRowAsync(Sql);
             var timeline = uint.Parse(row[3] ?? "", CultureInfo.InvariantCulture);
             var isLater = timeline > control.Timeline.Value;
-            var answer = (row[0] == control.System, row[1] is "true") switch
+            var (role, text) = (row[0] == control.System, row[1] is "true") switch
             {
-                (false, _) => Answer(MemberRole.Unknown, "belongs to another cluster"),
-                (_, true) when isLater => Answer(
-                    MemberRole.FollowsSuccessor,
-                    $"follows a primary on timeline {timeline}"
-                ),
-                (_, true) => Answer(MemberRole.Standby, "is a standby"),
-                _ when FenceSettings.Parse(row[2] ?? "") is not null => Answer(
-                    MemberRole.Fenced,
-                    "is a fenced primary"
-                ),
-                _ => Answer(
-                    isLater ? MemberRole.Successor : MemberRole.OtherPrimary,
-                    $"is a primary on timeline {timeline}"
-                ),
+                (false, _) => (MemberRole.Unknown, "belongs to another cluster"),
+                (_, true) when isLater => (MemberRole.FollowsSuccessor, $"follows a primary on timeline {timeline}"),
+                (_, true) => (MemberRole.Standby, "is a standby"),
+                _ when FenceSettings.Parse(row[2] ?? "") is not null => (MemberRole.Fenced, "is a fenced primary"),
+                _ => (isLater ? MemberRole.Successor : MemberRole.OtherPrimary, $"is a primary on timeline {timeline}"),
             };
-            return answer with { Timeline = timeline, HasFollowers = row[4] is "true" };
+            return Answer(role, text) with { Timeline = timeline, HasFollowers = row[4] is "true" };
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
