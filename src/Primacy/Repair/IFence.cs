@@ -45,7 +45,6 @@ internal sealed record FenceRequest(RepairTarget Loser, ActionAvailability.Possi
     public EquatableArray<RepairTarget> Companions { get; init; }
 }
 
-/// <summary>Result of fencing.</summary>
 internal abstract record FenceResult
 {
     FenceResult() { }
@@ -56,11 +55,8 @@ internal abstract record FenceResult
     public sealed record Fenced(string Evidence, Lsn? StoppedAt = null) : FenceResult;
 
     /// <summary>Nothing was changed, or all of it was undone.</summary>
-    public sealed record Refused(string Reason) : FenceResult
-    {
-        /// <summary>True if another attempt is useless until an operator has changed something.</summary>
-        public bool IsUnavailable { get; init; }
-    }
+    /// <param name="IsUnavailable">True if another attempt is useless until an operator has changed something.</param>
+    public sealed record Refused(string Reason, bool IsUnavailable = false) : FenceResult;
 
     /// <summary>Something may have been changed, and it is unknown whether the server has stopped.</summary>
     public sealed record Unknown(string Reason) : FenceResult;

@@ -16,8 +16,6 @@ internal sealed class CloudNativePgFence(ServerLookup lookup, TimeProvider time)
 
     static readonly TimeSpan StopTimeout = TimeSpan.FromMinutes(5);
 
-    readonly ServerStopCheck _server = new(lookup, time);
-
     public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.EndsServer;
@@ -37,19 +35,21 @@ internal sealed class CloudNativePgFence(ServerLookup lookup, TimeProvider time)
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
-    ) => await _server.ConfirmAsync(await CheckReadinessAsync(loser, cancellation), loser, cancellation);
+    )
+    {
+        var action = await CheckReadinessAsync(loser, cancellation);
+        return await new ServerStopCheck(loser, lookup, time).ConfirmAsync(action, cancellation);
+    }
 
     public async Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation)
     {
-        var (loser, settings) = (request.Loser, lookup.FindConnection(request.Loser));
-        if (
-            await CloudNativePgInstance.FindAsync(lookup, loser, cancellation) is not { } instance
-            || Describe(instance) != request.Approved
-        )
+        var (loser, server) = (request.Loser, new ServerStopCheck(request.Loser, lookup, time));
+        var instance = await CloudNativePgInstance.FindAsync(lookup, loser, cancellation);
+        if (instance is null || Describe(instance) != request.Approved)
             return new FenceResult.Refused(
                 $"The approved plan is out of date: the pod of {loser.Instance} has changed."
             );
-        if (await _server.FindObstacleAsync(request, settings, cancellation) is { } obstacle)
+        if (await server.FindObstacleAsync(request, cancellation) is { } obstacle)
             return obstacle;
         if (await instance.SetFencedAsync(true, cancellation) is { } refusal)
             return new FenceResult.Refused(refusal);
@@ -57,7 +57,7 @@ internal sealed class CloudNativePgFence(ServerLookup lookup, TimeProvider time)
             "To keep its data, take a snapshot of its volumes now. It is rewound when its container restarts, and after: "
             + $"kubectl cnpg fencing off -n {instance.Pod.Namespace} {instance.Cluster} {instance.Pod.Name}";
         // The annotation has no effect on a pod that is cut off from the API server, so silence proves nothing.
-        return await _server.WaitForEndAsync(loser, settings, StopTimeout, mayBeSilent: false, cancellation)
+        return await server.WaitForEndAsync(StopTimeout, mayBeSilent: false, cancellation)
             ? new FenceResult.Fenced($"{loser.Instance} is fenced, and its server has ended. {warning}")
             : new FenceResult.Unknown(
                 $"{loser.Instance} is annotated as fenced, but its server has not ended. {warning}"

@@ -7,8 +7,6 @@ internal sealed class CommandFence(ServerLookup lookup, TimeProvider time) : IFe
 
     public static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(5);
 
-    readonly ServerStopCheck _server = new(lookup, time);
-
     public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.EndsServer;
@@ -20,20 +18,20 @@ internal sealed class CommandFence(ServerLookup lookup, TimeProvider time) : IFe
         new(CommandFor(member).Availability);
 
     public ValueTask<ActionAvailability> CheckAvailabilityAsync(RepairTarget loser, CancellationToken cancellation) =>
-        _server.ConfirmAsync(CommandFor(loser).Availability, loser, cancellation);
+        new ServerStopCheck(loser, lookup, time).ConfirmAsync(CommandFor(loser).Availability, cancellation);
 
     public async Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation)
     {
         var loser = request.Loser;
-        var (command, settings) = (CommandFor(loser), lookup.FindConnection(loser));
+        var (command, server) = (CommandFor(loser), new ServerStopCheck(loser, lookup, time));
         if (command.Availability != request.Approved)
             return new FenceResult.Refused("The approved plan is out of date: 'stopCommand' has changed.");
-        if (await _server.FindObstacleAsync(request, settings, cancellation) is { } obstacle)
+        if (await server.FindObstacleAsync(request, cancellation) is { } obstacle)
             return obstacle;
         var result = await command.RunAsync(CommandTimeout, time, cancellation);
         if (!result.IsDone)
             return new FenceResult.Unknown(result.Outcome);
-        return await _server.WaitForEndAsync(loser, settings, StopTimeout, mayBeSilent: true, cancellation)
+        return await server.WaitForEndAsync(StopTimeout, mayBeSilent: true, cancellation)
             ? new FenceResult.Fenced($"{result.Outcome} The server no longer answers.")
             : new FenceResult.Unknown($"{result.Outcome} But {loser.Instance} still answers.");
     }

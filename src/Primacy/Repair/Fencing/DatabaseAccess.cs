@@ -101,10 +101,8 @@ internal sealed record DatabaseAccess
                 $"{server} has no database that could be closed.",
                 RemedyBySettings(grantOn) ?? "Stop the server by other means."
             );
-        if (
-            !IsSuperuser
-            && Databases.Select(database => database.Superusers).OfType<string>().FirstOrDefault() is { } theirs
-        )
+        var theirs = Databases.Select(database => database.Superusers).OfType<string>().FirstOrDefault();
+        if (!IsSuperuser && theirs is not null)
             return new(
                 $"Superusers ({theirs}) have open sessions on {server}, which only a superuser can terminate.",
                 RemedyBySettings(grantOn) ?? "Let Primacy connect as a superuser, or these clients as ordinary roles."
@@ -114,17 +112,12 @@ internal sealed record DatabaseAccess
             .. Databases.Where(database => !database.IsOwned).Select(database => database.Owner).Distinct(),
             .. CanTerminateSessions ? [] : new[] { "pg_signal_backend" },
         ];
-        return missing.Length == 0
-            ? null
-            : new(
-                $"The role {Role} may not fence {server}. Run on {grantOn}:",
-                string.Join(
-                    " ",
-                    SettingsGrants is { Count: > 0 } grants
-                        ? grants
-                        : [.. missing.Select(role => $"GRANT {role} TO {Role};")]
-                )
-            );
+        if (missing.Length == 0)
+            return null;
+        var grants = SettingsGrants is { Count: > 0 } own
+            ? own
+            : [.. missing.Select(role => $"GRANT {role} TO {Role};")];
+        return new($"The role {Role} may not fence {server}. Run on {grantOn}:", string.Join(" ", grants));
     }
 
     /// <summary>Returns how to allow the fence by settings; null if that is not possible.</summary>
@@ -151,7 +144,6 @@ internal sealed record DatabaseAccess
     static bool IsTrue(string? text) => text == "true";
 }
 
-/// <summary>A database of a server.</summary>
 /// <param name="Quoted">The name as a quoted identifier.</param>
 /// <param name="IsOwned">Whether the role has the privileges of the owner.</param>
 /// <param name="Owner">The owner as a quoted identifier.</param>

@@ -1,6 +1,5 @@
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
-using Primacy.Postgres;
 
 namespace Primacy.Repair.Fencing;
 
@@ -12,18 +11,7 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     const string Remedy = "Grant list and delete on pods in its namespace: the chart does with repair.enabled=true.";
 
-    const string CheckCluster = "Check the current state of the cluster.";
-
-    static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>Time that a kubelet may need in addition to the grace period.</summary>
-    static readonly TimeSpan Slack = TimeSpan.FromSeconds(30);
-
-    static readonly TimeSpan GraceDefault = TimeSpan.FromSeconds(30);
-
     public const string Slug = "pod";
-
-    readonly ServerStopCheck _server = new(lookup, time);
 
     public string Name => Slug;
 
@@ -32,7 +20,11 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         CancellationToken cancellation
-    ) => await _server.ConfirmAsync(await CheckReadinessAsync(loser, cancellation), loser, cancellation);
+    )
+    {
+        var action = await CheckReadinessAsync(loser, cancellation);
+        return await new ServerStopCheck(loser, lookup, time).ConfirmAsync(action, cancellation);
+    }
 
     public async ValueTask<ActionAvailability> CheckReadinessAsync(RepairTarget member, CancellationToken cancellation)
     {
@@ -49,7 +41,7 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
             if (DescribeDeletion(member, pod, await api.FindAsync(cancellation)) is not { } availability)
                 return new ActionAvailability.Impossible(
                     $"The pod {pod} at {member.Host} no longer exists.",
-                    CheckCluster
+                    ServerStopCheck.CheckCluster
                 );
             if (!await api.MayDeleteAsync(cancellation))
                 return new ActionAvailability.Impossible(
@@ -74,47 +66,40 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
             return new FenceResult.Refused($"No pod was discovered for {loser.Instance}.");
         if (lookup.Kubernetes is not { } connection)
             return new FenceResult.Refused("The Kubernetes API cannot be reached.");
-        var settings = lookup.FindConnection(loser);
+        var server = new ServerStopCheck(loser, lookup, time);
         var isRequested = false;
         try
         {
-            var api = new PodClient(connection, pod);
-            var found = await api.FindAsync(cancellation);
+            var found = await new PodClient(connection, pod).FindAsync(cancellation);
             if (DescribeDeletion(loser, pod, found) != request.Approved)
                 return new FenceResult.Refused($"The approved plan is out of date: the pod {pod} {Describe(found)}.");
-            List<(PodName Name, string Uid)> companions = [];
+            List<PodDeletion> companions = [];
             foreach (var member in request.Companions)
             {
                 var name = pod with { Name = member.Instance.Name };
                 var other = await new PodClient(connection, name).FindAsync(cancellation);
                 if (DescribeDeletion(member, name, other) is null || other!.Metadata.OwnerReferences is null)
                     return new FenceResult.Refused($"The pod {name} cannot be replaced with it: it {Describe(other)}.");
-                companions.Add((name, other.Metadata.Uid!));
+                companions.Add(new(connection, name, other, time));
             }
-            if (await _server.FindObstacleAsync(request, settings, cancellation) is { } obstacle)
+            if (await server.FindObstacleAsync(request, cancellation) is { } obstacle)
                 return obstacle;
             isRequested = true;
             // The loser is last, because a standby that outlived it would promote itself.
-            List<PodName> deleted = [];
-            foreach (var (name, uid) in companions.Append((pod, found!.Metadata.Uid!)))
-            {
-                if (await RequestDeletionAsync(new(connection, name), uid, cancellation) is { } rejection)
-                    return deleted.Count == 0
-                        ? new FenceResult.Refused(rejection)
-                        : new FenceResult.Unknown($"{rejection} Already deleted: {string.Join(", ", deleted)}.");
-                if (name != pod && !await IsEndingAsync(new(connection, name), uid, cancellation))
-                    return new FenceResult.Unknown(
-                        $"The deletion of the pod {name} is not confirmed, so {pod} was not deleted."
-                    );
-                deleted.Add(name);
-            }
-            var result = await VerifyStoppedAsync(loser, settings, pod, api, found, cancellation);
-            return result is FenceResult.Fenced fenced && companions.Count > 0
-                ? fenced with
-                {
-                    Evidence = $"{fenced.Evidence} Deleted with it: {string.Join(", ", deleted[..^1])}.",
-                }
-                : result;
+            var own = new PodDeletion(connection, pod, found!, time);
+            if (await RequestInOrderAsync([.. companions, own], pod, cancellation) is { } failure)
+                return failure;
+            if (await own.WaitAsync(cancellation) is { } state)
+                return new FenceResult.Unknown(state);
+            // After a forced deletion the pod is gone from the API, but may still run on a node that is cut off.
+            var check = await server.CheckAsync(cancellation);
+            if (check is ServerCheck.Match)
+                return new FenceResult.Unknown($"The pod {pod} is gone, but its server still answers at {loser.Host}.");
+            var which = check is ServerCheck.Mismatch ? "another" : "no";
+            var others = companions.Count > 0 ? $" Deleted with it: {NamesOf(companions)}." : "";
+            return new FenceResult.Fenced(
+                $"The pod {pod} with UID {own.Uid} is gone, and {which} server answers at {loser.Host}.{others}"
+            );
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
         {
@@ -128,101 +113,24 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
         }
     }
 
-    /// <summary>
-    /// Requests the deletion. Returns why it was refused, as a sentence, and null if it is in progress. If the response
-    /// is lost, the state of the pod shows the result.
-    /// </summary>
-    static async Task<string?> RequestDeletionAsync(PodClient api, string uid, CancellationToken cancellation)
+    /// <summary>Confirms each deletion before the next. Returns the result of the fence if it ends early.</summary>
+    static async Task<FenceResult?> RequestInOrderAsync(PodDeletion[] all, PodName loser, CancellationToken stop)
     {
-        try
+        foreach (var (done, deletion) in all.Index())
         {
-            return await api.DeleteAsync(uid, cancellation);
+            if (await deletion.RequestAsync(stop) is { } rejection)
+                return done == 0
+                    ? new FenceResult.Refused(rejection)
+                    : new FenceResult.Unknown($"{rejection} Already deleted: {NamesOf(all[..done])}.");
+            if (deletion.Pod != loser && !await deletion.HasBegunAsync(stop))
+                return new FenceResult.Unknown(
+                    $"The deletion of the pod {deletion.Pod} is not confirmed, so {loser} was not deleted."
+                );
         }
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
-        {
-            return null;
-        }
+        return null;
     }
 
-    static async Task<bool> IsEndingAsync(PodClient api, string uid, CancellationToken cancellation)
-    {
-        try
-        {
-            return await api.FindAsync(cancellation) is not { Metadata: { DeletionTimestamp: null } found }
-                || found.Uid != uid;
-        }
-        catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
-        {
-            return false;
-        }
-    }
-
-    /// <summary>
-    /// Waits for the end of the pod, and checks that its server has stopped: after a forced deletion the pod is gone
-    /// from the API, but may still run on a node that is cut off.
-    /// </summary>
-    async Task<FenceResult> VerifyStoppedAsync(
-        RepairTarget loser,
-        ConnectionSettings? settings,
-        PodName pod,
-        PodClient api,
-        PodResource deleted,
-        CancellationToken cancellation
-    )
-    {
-        if (await WaitForDeletionAsync(pod, api, deleted, cancellation) is { } state)
-            return new FenceResult.Unknown(state);
-        // Checks the address in the plan, since discovery may already have found the next pod.
-        var check = await _server.CheckAsync(loser, settings, cancellation);
-        if (check is ServerCheck.Match)
-            return new FenceResult.Unknown($"The pod {pod} is gone, but its server still answers at {loser.Host}.");
-        var which = check is ServerCheck.Mismatch ? "another" : "no";
-        return new FenceResult.Fenced(
-            $"The pod {pod} with UID {deleted.Metadata.Uid} is gone, and {which} server answers at {loser.Host}."
-        );
-    }
-
-    /// <summary>
-    /// Waits until the pod is gone; returns null then, and otherwise its last known state as a sentence. The pod also
-    /// ends while the API server does not respond, and its WAL is recorded for as long as this method waits.
-    /// </summary>
-    async Task<string?> WaitForDeletionAsync(
-        PodName pod,
-        PodClient api,
-        PodResource deleted,
-        CancellationToken cancellation
-    )
-    {
-        var deadline = Slack + GracePeriodOf(deleted);
-        var startTimestamp = time.GetTimestamp();
-        while (true)
-        {
-            var unavailable = "";
-            try
-            {
-                if (
-                    await api.FindAsync(cancellation) is not { } current
-                    || current.Metadata.Uid != deleted.Metadata.Uid
-                )
-                    return null;
-                if (current.Metadata.DeletionTimestamp is null)
-                    return $"The deletion of the pod {pod} was requested, but the pod is not terminating.";
-            }
-            catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))
-            {
-                unavailable = $"The Kubernetes API does not respond: {fault.Message}.";
-            }
-            if (time.GetElapsedTime(startTimestamp) > deadline)
-                return unavailable.Length > 0
-                    ? $"The deletion of the pod {pod} was requested, but its state is unknown. {unavailable}"
-                    : $"The pod {pod} is still terminating after {deadline.TotalSeconds:0} s. If its node is cut off, "
-                        + "the server may still be running: do not force the deletion before the node is down.";
-            await Task.Delay(Pause, time, cancellation);
-        }
-    }
-
-    static TimeSpan GracePeriodOf(PodResource pod) =>
-        pod.Spec.TerminationGracePeriodSeconds is { } seconds ? TimeSpan.FromSeconds(seconds) : GraceDefault;
+    static string NamesOf(IEnumerable<PodDeletion> deletions) => string.Join(", ", deletions.Select(one => one.Pod));
 
     /// <summary>Describes the deletion of a pod; null if the pod does not exist or has another address.</summary>
     static ActionAvailability.Possible? DescribeDeletion(RepairTarget loser, PodName pod, PodResource? found) =>
@@ -244,4 +152,81 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
     public static bool IsExpected(Exception fault) =>
         ApiServerFaults.Include(fault)
         || fault is ApiStatusException or TimeoutException or OperationCanceledException or ObjectDisposedException;
+}
+
+/// <summary>The deletion of a pod as it was found, and not of a successor with the same name.</summary>
+internal sealed class PodDeletion(KubernetesConnection connection, PodName pod, PodResource found, TimeProvider time)
+{
+    static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Time that a kubelet may need in addition to the grace period.</summary>
+    static readonly TimeSpan Slack = TimeSpan.FromSeconds(30);
+
+    const int GraceSecondsDefault = 30;
+
+    public PodName Pod => pod;
+
+    public string Uid => found.Metadata.Uid!;
+
+    PodClient Api => new(connection, pod);
+
+    /// <summary>
+    /// Requests the deletion. Returns why it was refused, as a sentence, and null if it is in progress. If the response
+    /// is lost, the state of the pod shows the result.
+    /// </summary>
+    public async Task<string?> RequestAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return await Api.DeleteAsync(Uid, cancellation);
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && PodFence.IsExpected(fault))
+        {
+            return null;
+        }
+    }
+
+    public async Task<bool> HasBegunAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return await Api.FindAsync(cancellation) is not { Metadata: { DeletionTimestamp: null } current }
+                || current.Uid != Uid;
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && PodFence.IsExpected(fault))
+        {
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Waits until the pod is gone; returns null then, and otherwise its last known state as a sentence. The pod also
+    /// ends while the API server does not respond, and its WAL is recorded for as long as this method waits.
+    /// </summary>
+    public async Task<string?> WaitAsync(CancellationToken cancellation)
+    {
+        var deadline = Slack + TimeSpan.FromSeconds(found.Spec.TerminationGracePeriodSeconds ?? GraceSecondsDefault);
+        var startTimestamp = time.GetTimestamp();
+        while (true)
+        {
+            var unavailable = "";
+            try
+            {
+                if (await Api.FindAsync(cancellation) is not { } current || current.Metadata.Uid != Uid)
+                    return null;
+                if (current.Metadata.DeletionTimestamp is null)
+                    return $"The deletion of the pod {pod} was requested, but the pod is not terminating.";
+            }
+            catch (Exception fault) when (!cancellation.IsCancellationRequested && PodFence.IsExpected(fault))
+            {
+                unavailable = $"The Kubernetes API does not respond: {fault.Message}.";
+            }
+            if (time.GetElapsedTime(startTimestamp) > deadline)
+                return unavailable.Length > 0
+                    ? $"The deletion of the pod {pod} was requested, but its state is unknown. {unavailable}"
+                    : $"The pod {pod} is still terminating after {deadline.TotalSeconds:0} s. If its node is cut off, "
+                        + "the server may still be running: do not force the deletion before the node is down.";
+            await Task.Delay(Pause, time, cancellation);
+        }
+    }
 }

@@ -4,19 +4,20 @@ using Primacy.Topology;
 namespace Primacy.Repair.Fencing;
 
 /// <summary>Identifies a server before and after a fence that stops it from the outside.</summary>
-internal sealed class ServerStopCheck(ServerLookup lookup, TimeProvider time)
+internal sealed class ServerStopCheck(RepairTarget loser, ServerLookup lookup, TimeProvider time)
 {
+    public const string CheckCluster = "Check the current state of the cluster.";
+
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
-    public async Task<ServerCheck> CheckAsync(
-        RepairTarget loser,
-        ConnectionSettings? settings,
-        CancellationToken cancellation
-    )
+    /// <summary>Read once, before the action: afterwards, discovery may already have found the next pod.</summary>
+    readonly ConnectionSettings? _settings = lookup.FindConnection(loser);
+
+    public async Task<ServerCheck> CheckAsync(CancellationToken cancellation)
     {
-        if (settings is null)
+        if (_settings is not { } settings)
             return new ServerCheck.Unavailable($"Primacy has no connection settings for {loser.Instance}.", null);
         using var deadline = new Deadline(Timeout, time, cancellation);
         try
@@ -36,32 +37,21 @@ internal sealed class ServerStopCheck(ServerLookup lookup, TimeProvider time)
     }
 
     /// <summary>Makes a possible action impossible unless the server is the one in the plan.</summary>
-    public async ValueTask<ActionAvailability> ConfirmAsync(
-        ActionAvailability availability,
-        RepairTarget loser,
-        CancellationToken cancellation
-    )
+    public async ValueTask<ActionAvailability> ConfirmAsync(ActionAvailability action, CancellationToken cancellation)
     {
-        if (availability is not ActionAvailability.Possible)
-            return availability;
-        return await CheckAsync(loser, lookup.FindConnection(loser), cancellation) switch
+        if (action is not ActionAvailability.Possible)
+            return action;
+        return await CheckAsync(cancellation) switch
         {
-            ServerCheck.Mismatch other => new ActionAvailability.Impossible(
-                other.Why,
-                "Check the current state of the cluster."
-            ),
+            ServerCheck.Mismatch other => new ActionAvailability.Impossible(other.Why, CheckCluster),
             ServerCheck.Unavailable silent => new ActionAvailability.Impossible(silent.Why, "Check its log."),
-            _ => availability,
+            _ => action,
         };
     }
 
     /// <summary>Makes the last check before the action. Returns the result of the fence if it must not act.</summary>
-    public async Task<FenceResult?> FindObstacleAsync(
-        FenceRequest request,
-        ConnectionSettings? settings,
-        CancellationToken cancellation
-    ) =>
-        await CheckAsync(request.Loser, settings, cancellation) switch
+    public async Task<FenceResult?> FindObstacleAsync(FenceRequest request, CancellationToken cancellation) =>
+        await CheckAsync(cancellation) switch
         {
             ServerCheck.Mismatch other => new FenceResult.Refused(other.Why),
             ServerCheck.Unavailable silent => new FenceResult.Unknown($"Nothing was done. {silent.Why}"),
@@ -70,17 +60,11 @@ internal sealed class ServerStopCheck(ServerLookup lookup, TimeProvider time)
 
     /// <summary>Waits until the server has ended. One that is shutting down has not: its sessions can commit.</summary>
     /// <param name="mayBeSilent">True if the fence may have switched off the host, which then refuses nothing.</param>
-    public async Task<bool> WaitForEndAsync(
-        RepairTarget loser,
-        ConnectionSettings? settings,
-        TimeSpan timeout,
-        bool mayBeSilent,
-        CancellationToken cancellation
-    )
+    public async Task<bool> WaitForEndAsync(TimeSpan timeout, bool mayBeSilent, CancellationToken cancellation)
     {
         for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < timeout; )
         {
-            switch (await CheckAsync(loser, settings, cancellation))
+            switch (await CheckAsync(cancellation))
             {
                 case ServerCheck.Mismatch or ServerCheck.Unavailable { Failure: ProbeFailure.Refused }:
                 case ServerCheck.Unavailable { Failure: ProbeFailure.TimedOut or ProbeFailure.Unreachable }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Fencing;
@@ -24,10 +23,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
     string SessionsSql =>
         $"""
             FROM pg_stat_activity
-            WHERE datid IN ({string.Join(
-                ", ",
-                access.Databases.Select(d => d.Oid.ToString(CultureInfo.InvariantCulture))
-            )})
+            WHERE datid IN ({string.Join(", ", access.Databases.Select(database => database.Oid))})
               AND backend_type IS DISTINCT FROM 'autovacuum worker' AND backend_type IS DISTINCT FROM 'walsender'
                   AND pid <> ALL ('{"{"}{string.Join(',', Spared)}{"}"}'::int4[])
             """;
@@ -68,14 +64,8 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
         {
             try
             {
-                await using var session = await FencingSession.OpenAsync(
-                    settings with
-                    {
-                        Database = database.Name,
-                    },
-                    Timeout,
-                    cancellation
-                );
+                var own = settings with { Database = database.Name };
+                await using var session = await FencingSession.OpenAsync(own, Timeout, cancellation);
                 return $"The database {database.Quoted} still accepts connections.";
             }
             catch (ServerErrorException refused) when (IsConnectionRefused(refused)) { }

@@ -7,7 +7,7 @@ namespace Primacy.Repair.Fencing;
 /// Makes a server read-only by default, and lets the commits of clients that override that wait for a standby that does
 /// not exist. This is not in the WAL, covers every database, and leaves managers and readers connected.
 /// </summary>
-internal static class SettingsFence
+internal sealed class SettingsFence(PostgresConnection session, TimeProvider time, CancellationToken cancellation)
 {
     static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan ReloadPause = TimeSpan.FromMilliseconds(2);
@@ -32,35 +32,24 @@ internal static class SettingsFence
               AND (current_setting('is_superuser')::bool OR usesysid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
         """;
 
-    /// <summary>
-    /// Sets the fence unless it is there. Returns the values that it has replaced; null if it has no effect.
-    /// </summary>
+    /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>
     /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
-    public static async Task<FenceSettings?> SetAsync(
-        PostgresConnection session,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    public async Task<bool> SetAsync()
     {
         await session.QueryAsync("BEGIN");
         var row = await session.QueryRowAsync(FormerSql);
         await session.QueryAsync("ROLLBACK");
         var former = FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, row[1]);
-        if (await ApplyAsync(session, former.SetStatements, isSet: true, time, cancellation))
-            return former;
+        if (await ApplyAsync(former.SetStatements, isSet: true))
+            return true;
         // It would otherwise take effect with a later reload.
-        await ApplyAsync(session, former.LiftStatements, isSet: false, time, cancellation);
-        return null;
+        await ApplyAsync(former.LiftStatements, isSet: false);
+        return false;
     }
 
     /// <summary>Lifts the fence if there is one. Returns false if it is still in effect.</summary>
-    public static async Task<bool> LiftAsync(
-        PostgresConnection session,
-        TimeProvider time,
-        CancellationToken cancellation
-    ) =>
-        await ReadAsync(session) is not { } former
-        || await ApplyAsync(session, former.LiftStatements, isSet: false, time, cancellation);
+    public async Task<bool> LiftAsync() =>
+        await ReadAsync(session) is not { } former || await ApplyAsync(former.LiftStatements, isSet: false);
 
     /// <summary>Returns the fence that is in effect; null if there is none.</summary>
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
@@ -74,13 +63,7 @@ internal static class SettingsFence
     public static Task TerminateClientsAsync(PostgresConnection session) => session.QueryAsync(TerminateSql);
 
     /// <summary>A reload is only a signal, and changes nothing if a configuration file has an error.</summary>
-    static async Task<bool> ApplyAsync(
-        PostgresConnection session,
-        IEnumerable<string> statements,
-        bool isSet,
-        TimeProvider time,
-        CancellationToken cancellation
-    )
+    async Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet)
     {
         foreach (var statement in statements)
             await session.QueryAsync(statement);

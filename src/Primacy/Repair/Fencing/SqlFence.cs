@@ -22,8 +22,6 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan FenceTimeout = TimeSpan.FromSeconds(30);
 
-    readonly WriteQuiescenceCheck _quiescence = new(time);
-
     public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.BlocksWrites;
@@ -38,14 +36,12 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                 loser,
                 CheckTimeout,
                 async (session, within) =>
-                    await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
-                        ? new ActionAvailability.Impossible(difference, "Check the current state of the cluster.")
-                        : await DescribeAsync(
-                            loser,
-                            await ReadAccessAsync(session, loser),
-                            loser.Instance.Name,
-                            within
-                        ),
+                {
+                    if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)
+                        return new ActionAvailability.Impossible(difference, ServerStopCheck.CheckCluster);
+                    var access = await ReadAccessAsync(session, loser);
+                    return await DescribeAsync(loser, access, loser.Instance.Name, within);
+                },
                 error => new ActionAvailability.Impossible(error, "Stop the server by other means."),
                 cancellation
             );
@@ -59,14 +55,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     }
 
     public Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation) =>
-        FenceAsync(request.Loser, request.Approved, request.Objection, cancellation);
-
-    /// <summary>Fences a server in the way that is available now.</summary>
-    public Task<FenceResult> FenceNowAsync(
-        RepairTarget loser,
-        ObjectionCheck objection,
-        CancellationToken cancellation
-    ) => FenceAsync(loser, null, objection, cancellation);
+        FenceNowAsync(request.Loser, request.Objection, cancellation, request.Approved);
 
     /// <summary>
     /// Closes the databases of a server on which clients override the settings. The result is only unavailable if that
@@ -83,14 +72,11 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             {
                 if (await MayCloseAsync(loser, access, within))
                     return await CloseAsync(session, loser, access, objection, within);
-                return await SettingsFence.IsHoldingAsync(session)
-                    ? new FenceResult.Refused(
-                        "Its databases cannot be closed. The commits wait, and are only acknowledged if a client cancels them."
-                    )
-                    : new FenceResult.Refused("Its databases cannot be closed, and the commits go through.")
-                    {
-                        IsUnavailable = true,
-                    };
+                var isHolding = await SettingsFence.IsHoldingAsync(session);
+                var reason = isHolding
+                    ? "Its databases cannot be closed. The commits wait, and are only acknowledged if a client cancels them."
+                    : "Its databases cannot be closed, and the commits go through.";
+                return new FenceResult.Refused(reason, IsUnavailable: !isHolding);
             },
             cancellation
         );
@@ -112,7 +98,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                 if ((await ServerIdentityCheck.FindRestartAsync(session, server) ?? objection()) is { } reason)
                     return reason;
                 await DatabaseClosure.OpenAsync(session, opensAll);
-                return await SettingsFence.LiftAsync(session, time, within)
+                return await new SettingsFence(session, time, within).LiftAsync()
                     ? null
                     : $"{server.Instance} did not reload its configuration: see its log.";
             },
@@ -206,11 +192,13 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         return null;
     }
 
-    Task<FenceResult> FenceAsync(
+    /// <summary>Fences a server in the way that is available now.</summary>
+    /// <param name="approved">The only action that may be taken; null for any.</param>
+    public Task<FenceResult> FenceNowAsync(
         RepairTarget loser,
-        ActionAvailability.Possible? approved,
         ObjectionCheck objection,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        ActionAvailability.Possible? approved = null
     ) =>
         ChangeAsync(
             loser,
@@ -218,7 +206,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             {
                 var availability = await DescribeAsync(loser, access, loser.Instance.Name, within);
                 if (availability is ActionAvailability.Impossible no)
-                    return new FenceResult.Refused($"{no.Reason} {no.Remedy}") { IsUnavailable = true };
+                    return new FenceResult.Refused($"{no.Reason} {no.Remedy}", IsUnavailable: true);
                 if (approved is not null && availability != approved)
                     return new FenceResult.Refused(
                         $"The approved plan is out of date: {((ActionAvailability.Possible)availability).Description}"
@@ -243,7 +231,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         var error = "it did not reload its configuration";
         try
         {
-            if (await SettingsFence.SetAsync(session, time, cancellation) is not null)
+            if (await new SettingsFence(session, time, cancellation).SetAsync())
                 error = null;
         }
         // Operators make postgresql.auto.conf read-only.
@@ -254,19 +242,12 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         if (error is null)
         {
             await SettingsFence.TerminateClientsAsync(session);
-            return await VerifyAsync(
-                session,
-                $"{loser.Instance} is read-only, the sessions of clients were terminated",
-                Undo(loser),
-                cancellation
-            );
+            var effect = $"{loser.Instance} is read-only, the sessions of clients were terminated";
+            return await VerifyAsync(session, effect, Undo(loser), cancellation);
         }
         return await MayCloseAsync(loser, access, cancellation)
             ? await CloseAsync(session, loser, access, objection, cancellation)
-            : new FenceResult.Refused($"ALTER SYSTEM has no effect on {loser.Instance}: {error}.")
-            {
-                IsUnavailable = true,
-            };
+            : new FenceResult.Refused($"ALTER SYSTEM has no effect on {loser.Instance}: {error}.", IsUnavailable: true);
     }
 
     async Task<FenceResult> CloseAsync(
@@ -290,14 +271,10 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         var leak =
             await terminator.TerminateAsync(session, objection, cancellation)
             ?? await terminator.VerifyClosedAsync(cancellation);
-        return leak is null
-            ? await VerifyAsync(
-                session,
-                $"Connections to {access.Names} are rejected, no sessions are left",
-                undo,
-                cancellation
-            )
-            : new FenceResult.Unknown($"{leak} {undo}");
+        if (leak is not null)
+            return new FenceResult.Unknown($"{leak} {undo}");
+        var effect = $"Connections to {access.Names} are rejected, no sessions are left";
+        return await VerifyAsync(session, effect, undo, cancellation);
     }
 
     async Task<FenceResult> VerifyAsync(
@@ -308,7 +285,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     )
     {
         await session.QueryAsync(FlushSql);
-        return await _quiescence.WaitAsync(session, cancellation) is { } position
+        return await new WriteQuiescenceCheck(time).WaitAsync(session, cancellation) is { } position
             ? new FenceResult.Fenced(
                 $"{effect}, no transaction started to write within {WriteQuiescenceCheck.Window.TotalSeconds:0} s, and WAL has "
                     + $"stopped at {position}. {undo}",

@@ -99,12 +99,8 @@ internal sealed class PatroniRejoiner(ServerLookup lookup, TimeProvider time) : 
         {
             try
             {
-                var (_, own) = await api.GetAsync(
-                    url,
-                    "patroni",
-                    PatroniServerJson.Default.PatroniServer,
-                    deadline.Token
-                );
+                var type = PatroniServerJson.Default.PatroniServer;
+                var (_, own) = await api.GetAsync(url, "patroni", type, deadline.Token);
                 return own.Is(server, wasFound: known == (server.StartedAt, url)) ? url : null;
             }
             catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)

@@ -60,10 +60,8 @@ internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRej
         {
             try
             {
-                if (
-                    await new PodClient(connection, pod).FindAsync(cancellation) is
-                    { Metadata.DeletionTimestamp: null } found
-                )
+                var found = await new PodClient(connection, pod).FindAsync(cancellation);
+                if (found is { Metadata.DeletionTimestamp: null })
                     return StepResult.Done($"The pod {pod} was created again, with the UID {found.Metadata.Uid}.");
             }
             catch (Exception fault) when (PodFence.IsExpected(fault))

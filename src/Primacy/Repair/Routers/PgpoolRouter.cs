@@ -70,11 +70,13 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             null => Change.Done($"has no backend for {standby}"),
             { State.IsAttached: true } => Change.Done($"has {standby} attached"),
             // pgpool would search for a primary, and handle no other request meanwhile.
-            _ when !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true }) => Change.Failed(
+            _ when !HasPrimary(backends) => Change.Failed(
                 $"has no primary, so {standby} was not attached: attach the primary first with pcp_attach_node"
             ),
             var backend => Change.Of(PcpRequest.Attach, backend),
         };
+
+    static bool HasPrimary(Backend[] all) => all.Any(one => one.State is { IsAttached: true, IsPrimary: true });
 
     /// <summary>Changes one pgpool after the other, since a watchdog passes each change on to the others.</summary>
     async Task<StepResult> ChangeAllAsync(
@@ -164,15 +166,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         {
             var password = CredentialFiles.ReadPassword(pcp.PasswordFile);
             var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
-            var socket = await ServerSocket.ConnectAsync(
-                pgpool with
-                {
-                    Port = pcp.Port,
-                },
-                session,
-                time,
-                deadline.Token
-            );
+            var address = pgpool with { Port = pcp.Port };
+            var socket = await ServerSocket.ConnectAsync(address, session, time, deadline.Token);
             using var connection = new PcpConnection(socket);
             await connection.LogInAsync(pcp.User, password, deadline.Token);
             remedy = "See its log";
@@ -230,11 +225,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
                 return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
-            if (
-                _isAttachRequested
-                && !awaitsSearch
-                && !backends.Any(one => one.State is { IsAttached: true, IsPrimary: true })
-            )
+            if (_isAttachRequested && !awaitsSearch && !HasPrimary(backends))
                 return Change.Done(
                     "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
                 );
@@ -249,13 +240,9 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             // Other primaries come first: after each attachment, pgpool chooses again among the attached primaries.
             if (backends.FirstOrDefault(one => one != keep && IsAttachedPrimary(one)) is { } other)
                 return Change.Of(PcpRequest.Detach, other) with { IsOptional = true };
-            return
-                backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member)) is { } standby
-                ? Change.Of(PcpRequest.Attach, standby) with
-                {
-                    IsOptional = true,
-                }
-                : Change.Done($"sends writes to {primary}");
+            if (backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member)) is { } standby)
+                return Change.Of(PcpRequest.Attach, standby) with { IsOptional = true };
+            return Change.Done($"sends writes to {primary}");
         }
 
         bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);
