@@ -6,7 +6,7 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>Decides whether a split may be repaired without an operator, and how far.</summary>
-internal static class AutomationPolicy
+internal sealed class AutomationPolicy(AutomationContext context, ClusterView view, Assessment assessment)
 {
     /// <summary>Repeated splits have a cause that repairs do not remove.</summary>
     static readonly TimeSpan BlockTime = TimeSpan.FromHours(1);
@@ -25,27 +25,20 @@ internal static class AutomationPolicy
         Func<RepairCase, AvailableActions?> findActions
     )
     {
-        if (
-            context.Mode is not RepairMode.Protect
-            || ProtectionPolicy.Decide(context, view, assessment) is not { } fencing
-        )
-            return DecidePlan(context, view, assessment, incidents, findActions);
+        var policy = new AutomationPolicy(context, view, assessment);
+        var fencing = context.Mode is RepairMode.Protect ? ProtectionPolicy.Decide(context, view, assessment) : null;
+        if (fencing is null)
+            return policy.DecidePlan(incidents, findActions);
         if (!context.Managers.InPods || !fencing.IsOnlyAboutRouter)
             return fencing;
         // A pgpool in a pod leaves the loser only when that is replaced, so the fence has to be part of such a plan.
-        var whole = DecidePlan(context, view, assessment, incidents, findActions);
+        var whole = policy.DecidePlan(incidents, findActions);
         return whole is { Plan.Rejoins: true } or { IsWaiting: true }
             ? whole
             : new(null, [.. fencing.Objections, .. whole.Objections]);
     }
 
-    static AutomationDecision DecidePlan(
-        AutomationContext context,
-        ClusterView view,
-        Assessment assessment,
-        EquatableArray<Incident> incidents,
-        Func<RepairCase, AvailableActions?> findActions
-    )
+    AutomationDecision DecidePlan(EquatableArray<Incident> incidents, Func<RepairCase, AvailableActions?> findActions)
     {
         var found = RepairCaseFinder.Find(view, assessment, incidents, inPods: context.Managers.InPods);
         if (found is not RepairCaseResult.Open { Case: var repairCase })
@@ -54,14 +47,14 @@ internal static class AutomationPolicy
         [
             .. context.Objections,
             .. CheckHistory(context.LastRun, repairCase.Incident, view.At),
-            .. CheckEvidence(context, view, assessment.Split!, repairCase),
-            .. CheckManagers(context, view, assessment),
-            .. CheckLoss(context, view, repairCase),
+            .. CheckEvidence(assessment.Split!, repairCase),
+            .. CheckManagers(),
+            .. CheckLoss(repairCase),
         ];
         if (objections.Count > 0)
             return new(null, objections);
         return findActions(repairCase) is { } actions
-            ? Plan(context, repairCase, actions)
+            ? Plan(repairCase, actions)
             : new(null, [Objection.Waiting(ObjectionCodes.Checking, "The available fences are being checked.")]);
     }
 
@@ -85,11 +78,7 @@ internal static class AutomationPolicy
             );
     }
 
-    public static IEnumerable<Objection> CheckManagers(
-        AutomationContext context,
-        ClusterView view,
-        Assessment assessment
-    )
+    public IEnumerable<Objection> CheckManagers()
     {
         if (context.Managers.Check(view, context.Mode) is { } unknown)
             yield return unknown;
@@ -120,28 +109,18 @@ internal static class AutomationPolicy
             $"No HA manager with a quorum decides, and {loser} may hold client transactions."
         );
 
-    static IEnumerable<Objection> CheckEvidence(
-        AutomationContext context,
-        ClusterView view,
-        Verdict split,
-        RepairCase repairCase
-    )
+    IEnumerable<Objection> CheckEvidence(Verdict split, RepairCase repairCase)
     {
         var objections =
             context.Mode is RepairMode.Protect
-                ? ProtectionPolicy.CheckEvidence(context, view, split, repairCase.Loser.Instance)
-                : CheckMajority(context, view, split, repairCase);
+                ? new ProtectionPolicy(context, view, split, repairCase.Loser.Instance).CheckEvidence()
+                : CheckMajority(split, repairCase);
         return repairCase.Others.Count + view.PossiblyWritablePrimaries.Count > 0
             ? objections.Append(new(ObjectionCodes.MorePrimaries, "There may be more than two primaries."))
             : objections;
     }
 
-    static IEnumerable<Objection> CheckMajority(
-        AutomationContext context,
-        ClusterView view,
-        Verdict split,
-        RepairCase repairCase
-    )
+    IEnumerable<Objection> CheckMajority(Verdict split, RepairCase repairCase)
     {
         var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
         if (!HasQuorum(split, keep))
@@ -161,7 +140,7 @@ internal static class AutomationPolicy
             yield return new(ObjectionCodes.TooFewMembers, $"Only {seen} of {view.Members.Count} members answer.");
     }
 
-    static IEnumerable<Objection> CheckLoss(AutomationContext context, ClusterView view, RepairCase repairCase)
+    IEnumerable<Objection> CheckLoss(RepairCase repairCase)
     {
         var (options, loser) = (context.Options, repairCase.Loser.Instance);
         var comparison = view.WalComparisonOf(view[loser]!, view[repairCase.Keep.Instance]!);
@@ -184,7 +163,7 @@ internal static class AutomationPolicy
             yield return missing;
     }
 
-    static AutomationDecision Plan(AutomationContext context, RepairCase repairCase, AvailableActions actions)
+    AutomationDecision Plan(RepairCase repairCase, AvailableActions actions)
     {
         var (lost, limit) = (repairCase.LoserSide.ClientCommits, context.Options.MaxLostTransactions);
         var protects = context.Mode is RepairMode.Protect;

@@ -31,26 +31,20 @@ internal sealed record KeepDecision(InstanceId Keep, string Reason, bool IsOpera
 
     static Refusal Undecidable(ClusterView view, PrimaryRecommendation.Undecidable undecidable)
     {
+        if (undecidable.IsPending)
+        {
+            var reason = SplitDescription.Recommendation(undecidable);
+            return new(RefusalCode.Undecidable, reason, "Try again in a few seconds.", IsTransient: true);
+        }
         var tentativeChoice = undecidable.TentativeChoice is { } one
             ? $" The transactions counted so far favour {one}."
             : "";
-        if (undecidable.IsPending)
-            return new(
-                RefusalCode.Undecidable,
-                SplitDescription.Recommendation(undecidable),
-                "Try again in a few seconds."
-            )
-            {
-                IsTransient = true,
-            };
         return new(
             RefusalCode.Undecidable,
             $"No primary can be recommended: {undecidable.Reason}.{tentativeChoice}",
-            $"Check the data that would be lost on each side and choose: primacy plan {view.Cluster} --keep NAME."
-        )
-        {
-            IsTransient = undecidable.TentativeChoice is not null,
-        };
+            $"Check the data that would be lost on each side and choose: primacy plan {view.Cluster} --keep NAME.",
+            IsTransient: undecidable.TentativeChoice is not null
+        );
     }
 
     static Refusal Unknown(Verdict split, string name) =>

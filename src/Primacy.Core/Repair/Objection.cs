@@ -3,15 +3,12 @@ namespace Primacy.Repair;
 /// <summary>A reason why automation does not act.</summary>
 /// <param name="Code">The name in JSON and metrics: "manager-paused".</param>
 /// <param name="Reason">The reason, in sentences.</param>
-internal sealed record Objection(string Code, string Reason)
+/// <param name="IsTransient">True if it is expected to pass by itself, so that no refusal is announced.</param>
+internal sealed record Objection(string Code, string Reason, bool IsTransient = false)
 {
-    /// <summary>True if it is expected to pass without an operator, so that it is not announced as a refusal.</summary>
-    public bool IsTransient { get; init; }
+    public static Objection Of(Refusal refusal) => new(refusal.Slug, refusal.Reason, refusal.IsTransient);
 
-    public static Objection Of(Refusal refusal) =>
-        new(refusal.Slug, refusal.Reason) { IsTransient = refusal.IsTransient };
-
-    public static Objection Waiting(string code, string reason) => new(code, reason) { IsTransient = true };
+    public static Objection Waiting(string code, string reason) => new(code, reason, IsTransient: true);
 }
 
 /// <summary>The codes of objections. Those of <see cref="Refusal"/> occur, too.</summary>

@@ -9,7 +9,8 @@ internal static class Planner
 {
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
-        var (fences, rejoin) = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
+        var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
+        var (fences, rejoin) = selected;
         List<Refusal> refusals = [];
         if (repairCase.Pods is { Objections: var dissent } && rejoin is not { ReplacesPods: true })
         {
@@ -19,17 +20,9 @@ internal static class Planner
                 Warnings = [.. repairCase.Warnings, .. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
             };
             var deletion = actions.Fences.FirstOrDefault(one => one.Effect is FenceEffect.RestartsServer)?.Availability;
+            var remedy = deletion is ActionAvailability.Impossible no ? $"{no.Reason} {no.Remedy}" : null;
             if (!repairCase.IsOperatorDecision)
-                refusals.AddRange(
-                    dissent.Select(one =>
-                        deletion is ActionAvailability.Impossible no
-                            ? one with
-                            {
-                                Remedy = $"{no.Reason} {no.Remedy}",
-                            }
-                            : one
-                    )
-                );
+                refusals.AddRange(dissent.Select(one => one with { Remedy = remedy ?? one.Remedy }));
         }
         if (actions.BranchRecording is not ActionAvailability.Possible)
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
@@ -46,18 +39,19 @@ internal static class Planner
                     stuck.Remedy
                 )
             );
-        if (actions.BranchRecording is not ActionAvailability.Possible recording || refusals.Count > 0)
+        if (refusals.Count > 0)
             return new PlanResult.Refused([.. refusals]);
-        EquatableArray<PlanStep> steps = [.. PlanStepBuilder.Of(repairCase, recording, fences, rejoin, actions.Router)];
+        var description = new PlanDescription(repairCase);
+        EquatableArray<PlanStep> steps = [.. new PlanStepBuilder(repairCase).Build(actions, selected)];
         return new PlanResult.Ready(
             new RepairPlan
             {
                 Case = repairCase,
                 Steps = steps,
-                Loss = [.. PlanDescription.Loss(repairCase), .. PlanDescription.Replaced(repairCase)],
-                RemainingWork = [.. PlanDescription.RemainingWork(repairCase, fences, rejoin, actions.LastFailure)],
+                Loss = [.. description.Loss(), .. description.Replaced()],
+                RemainingWork = [.. description.RemainingWork(selected, actions.LastFailure)],
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
-                Basis = [.. PlanDescription.Basis(repairCase, steps)],
+                Basis = [.. description.Basis(steps)],
             }
         );
     }
@@ -88,22 +82,21 @@ internal static class Planner
     }
 }
 
-/// <summary>Creates the steps of a plan.</summary>
-internal static class PlanStepBuilder
+internal sealed class PlanStepBuilder(RepairCase repairCase)
 {
-    public static IEnumerable<PlanStep> Of(
-        RepairCase repairCase,
-        ActionAvailability.Possible branch,
-        EquatableArray<AvailableFence> fences,
-        AvailableRejoin? rejoin,
-        ActionAvailability router
-    )
+    string LoserIdentity =>
+        $"{repairCase.Loser.Instance} is the primary on timeline {repairCase.Loser.Timeline} that was started at "
+        + $"{PlanDescription.Time(repairCase.Loser.StartedAt)}.";
+
+    public IEnumerable<PlanStep> Build(AvailableActions actions, SelectedActions selected)
     {
         var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
+        var (fences, rejoin) = selected;
+        var branch = (ActionAvailability.Possible)actions.BranchRecording;
         yield return new(
             PlanStepKind.KeepBranch,
             null,
-            Sentences($"{PlanDescription.DescribeLoser(repairCase)}", branch.Precondition),
+            Sentences(LoserIdentity, branch.Precondition),
             branch.Description,
             $"The WAL that {loser} has written since the fork at {repairCase.Fork} is stored durably, and recording continues."
         )
@@ -112,8 +105,8 @@ internal static class PlanStepBuilder
         };
         var blocking = fences.TakeWhile(fence => fence.Effect is FenceEffect.BlocksWrites).ToArray();
         foreach (var fence in blocking)
-            yield return Fence(repairCase, fence);
-        if (router is ActionAvailability.Possible move)
+            yield return Fence(fence);
+        if (actions.Router is ActionAvailability.Possible move)
             yield return new(
                 PlanStepKind.MoveRouter,
                 null,
@@ -123,7 +116,7 @@ internal static class PlanStepBuilder
             );
         yield return CountRows(loser, isBlocked: blocking.Length > 0);
         foreach (var fence in fences.Skip(blocking.Length))
-            yield return Fence(repairCase, fence);
+            yield return Fence(fence);
         yield return new(
             PlanStepKind.CompleteBranch,
             null,
@@ -144,23 +137,21 @@ internal static class PlanStepBuilder
                 Availability = possible,
             };
         }
+        var routers = repairCase.Pods is null
+            ? ""
+            : " Deletes the pod of each pgpool that still does not send writes there.";
         yield return new(
             PlanStepKind.Verify,
             null,
             "The recording is complete.",
-            $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it."
-                + (
-                    repairCase.Pods is null
-                        ? ""
-                        : " Deletes the pod of each pgpool that still does not send writes there."
-                ),
+            $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it.{routers}",
             !repairCase.Remaining.Any()
                 ? $"{keep} is the only primary, and {loser} streams from it."
                 : $"{loser} streams from {keep}; the other primaries require separate plans."
         );
     }
 
-    static PlanStep Fence(RepairCase repairCase, AvailableFence fence)
+    PlanStep Fence(AvailableFence fence)
     {
         var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
         var availability = (ActionAvailability.Possible)fence.Availability;
@@ -168,7 +159,7 @@ internal static class PlanStepBuilder
             PlanStepKind.Fence,
             fence.Name,
             Sentences(
-                PlanDescription.DescribeLoser(repairCase),
+                LoserIdentity,
                 repairCase.Warnings.Count == 0
                     ? $"{keep} accepts writes, and no member or HA manager favours another primary."
                     : $"{keep} accepts writes.",
@@ -201,15 +192,10 @@ internal static class PlanStepBuilder
         string.Join(" ", sentences.Where(sentence => sentence.Length > 0));
 }
 
-/// <summary>Creates the descriptions of a plan.</summary>
-internal static class PlanDescription
+internal sealed class PlanDescription(RepairCase repairCase)
 {
-    public static string DescribeLoser(RepairCase repairCase) =>
-        $"{repairCase.Loser.Instance} is the primary on timeline {repairCase.Loser.Timeline} that was started at "
-        + $"{Time(repairCase.Loser.StartedAt)}.";
-
     /// <summary>Starts with a warning if the operator made the decision.</summary>
-    public static IEnumerable<string> Loss(RepairCase repairCase)
+    public IEnumerable<string> Loss()
     {
         var loser = repairCase.Loser.Instance;
         foreach (var warning in repairCase.Warnings)
@@ -226,7 +212,7 @@ internal static class PlanDescription
     }
 
     /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>
-    public static IEnumerable<string> Replaced(RepairCase repairCase) =>
+    public IEnumerable<string> Replaced() =>
         from member in repairCase.Pods?.Members ?? []
         select $"{member.Instance} does not stream from {repairCase.Keep.Instance}, and is replaced too. It has no client transaction of its own.";
 
@@ -234,13 +220,9 @@ internal static class PlanDescription
     /// Lists the manual work in the order in which it has to be done: a rejoin discards the rows that only the loser
     /// has.
     /// </summary>
-    public static IEnumerable<string> RemainingWork(
-        RepairCase repairCase,
-        EquatableArray<AvailableFence> fences,
-        AvailableRejoin? rejoin,
-        ActionAvailability.Impossible? lastFailure
-    )
+    public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? lastFailure)
     {
+        var (fences, rejoin) = selected;
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
         var stops = fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites);
         if (!repairCase.LoserSide.NothingLost)
@@ -269,7 +251,7 @@ internal static class PlanDescription
     }
 
     /// <summary>Lists everything that an approval covers.</summary>
-    public static IEnumerable<string> Basis(RepairCase repairCase, EquatableArray<PlanStep> steps)
+    public IEnumerable<string> Basis(EquatableArray<PlanStep> steps)
     {
         yield return $"incident {repairCase.Incident}";
         yield return $"keep {Target(repairCase.Keep)}";
@@ -301,6 +283,6 @@ internal static class PlanDescription
             $"{target.Instance} at {target.Host}:{target.Port}, system {target.System}, timeline {target.Timeline}, "
         ) + $"started at {Time(target.StartedAt)}";
 
-    static string Time(DateTimeOffset at) =>
+    public static string Time(DateTimeOffset at) =>
         at.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 }

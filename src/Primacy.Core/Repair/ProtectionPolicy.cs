@@ -8,8 +8,12 @@ namespace Primacy.Repair;
 /// Decides which primary <c>repair: protect</c> fences, and how soon. A fence destroys nothing and every moment without
 /// it loses commits, so it needs neither a count nor a recording.
 /// </summary>
-internal static class ProtectionPolicy
+internal sealed class ProtectionPolicy(AutomationContext context, ClusterView view, Verdict split, InstanceId loser)
 {
+    PrimaryRecommendation.Keep Keep => (PrimaryRecommendation.Keep)split.Recommendation!;
+
+    bool HasClientWork => split.Split!.Sides.Any(side => side.Instance == Keep.Instance && side.ClientCommits > 0);
+
     /// <summary>Returns the decision about a fence by SQL; null if there is nothing to fence in that way.</summary>
     public static AutomationDecision? Decide(AutomationContext context, ClusterView view, Assessment assessment)
     {
@@ -20,32 +24,26 @@ internal static class ProtectionPolicy
             where name != keep.Instance && view[name] is { State.IsFenced: false }
             let target = RepairCaseFinder.Target(view, view[name]!)
             where target is not null && !context.WithoutSqlFence.Contains(target)
-            select Decide(context, view, assessment, target);
+            select new ProtectionPolicy(context, view, split, name).Decide(assessment, target);
         return losers.MaxBy(decision => decision.Fence is { } fence ? (fence.IsUrgent ? 2 : 1) : 0);
     }
 
     /// <summary>Returns why the evidence does not allow a fence yet, or not at all.</summary>
-    public static IEnumerable<Objection> CheckEvidence(
-        AutomationContext context,
-        ClusterView view,
-        Verdict split,
-        InstanceId loser
-    )
+    public IEnumerable<Objection> CheckEvidence()
     {
-        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
-        if (keep.Basis is RecommendationBasis.Fenced || IsUrgent(view, split, loser) || IsStalled(context, view, split))
+        if (Keep.Basis is RecommendationBasis.Fenced || IsUrgent() || IsStalled())
             yield break;
-        if (!keep.LosesNothing)
+        if (!Keep.LosesNothing)
             yield return AutomationPolicy.Inconclusive(loser);
-        else if (!HasWork(split, keep.Instance))
-            yield return AwaitClients(context, view, split);
+        else if (!HasClientWork)
+            yield return AwaitClients();
         // A pgpool in a pod that has gone to a fenced loser stays there until the repair ends.
         else if (
             !context.HasRouterStayed
-            && IsNew(view, keep.Instance, loser)
+            && IsNew(view, Keep.Instance, loser)
             && !(context.Managers.InPods && view[loser]!.State!.IsFenced)
         )
-            yield return AwaitRouter(context, keep.Instance, loser);
+            yield return AwaitRouter(context, Keep.Instance, loser);
     }
 
     /// <summary>Checks that the loser is not the predecessor of the primary to keep.</summary>
@@ -59,107 +57,81 @@ internal static class ProtectionPolicy
                 + $"{HumanReadable.Elapsed(context.Options.RouterTime)} after its promotion."
         );
 
-    static AutomationDecision Decide(
-        AutomationContext context,
-        ClusterView view,
-        Assessment assessment,
-        RepairTarget loser
-    )
+    AutomationDecision Decide(Assessment assessment, RepairTarget target)
     {
-        var split = assessment.Split!;
-        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
-        var isUrgent = IsUrgent(view, split, loser.Instance);
+        var isUrgent = IsUrgent();
+        var failedRun = context.LastRun is { HasFailed: true } ? context.LastRun : null;
         EquatableArray<Objection> objections =
         [
             // An urgent fence is not announced in advance, so a silence does not hold it back.
             .. (isUrgent ? context with { IsMuted = false } : context).Objections,
-            .. AutomationPolicy.CheckHistory(
-                context.LastRun is { HasFailed: true } failed ? failed : null,
-                null,
-                view.At
-            ),
-            .. AutomationPolicy.CheckManagers(context, view, assessment),
-            .. CheckEvidence(context, view, split, loser.Instance),
-            .. CheckKept(view, view[keep.Instance]!, loser.Instance),
+            .. AutomationPolicy.CheckHistory(failedRun, null, view.At),
+            .. new AutomationPolicy(context, view, assessment).CheckManagers(),
+            .. CheckEvidence(),
+            .. CheckKept(view[Keep.Instance]!),
         ];
         var inPods = context.Managers.InPods;
-        EquatableArray<Objection> routers = [.. CheckRouters(view, split, keep.Instance, loser.Instance, inPods)];
+        EquatableArray<Objection> routers = [.. CheckRouters()];
         if (objections.Count > 0)
             return new(null, inPods ? objections : [.. objections, .. routers]);
         // The next commit through pgpool may make the loser the primary to keep.
-        if (inPods && routers.Count > 0 && !HasWork(split, keep.Instance) && !IsStalled(context, view, split))
-            return new(null, [AwaitClients(context, view, split)]);
+        if (inPods && routers.Count > 0 && !HasClientWork && !IsStalled())
+            return new(null, [AwaitClients()]);
         if (routers.Count > 0)
             return new(null, routers);
-        var kept = RepairCaseFinder.Target(view, view[keep.Instance]!)!;
-        return new(null, []) { Fence = new(loser, kept, SplitDescription.Recommendation(keep), isUrgent) };
+        var kept = RepairCaseFinder.Target(view, view[Keep.Instance]!)!;
+        return new(null, []) { Fence = new(target, kept, SplitDescription.Recommendation(Keep), isUrgent) };
     }
 
     /// <summary>
     /// Checks for a split in which no client has committed, and none can, as no pgpool in a pod answers.
     /// </summary>
-    static bool IsStalled(AutomationContext context, ClusterView view, Verdict split) =>
+    bool IsStalled() =>
         context.Managers.InPods
-        && split.Recommendation is PrimaryRecommendation.Keep { LosesNothing: true } keep
-        && !HasWork(split, keep.Instance)
+        && Keep.LosesNothing
+        && !HasClientWork
         && view.Evidence.ManagerReports.Where(report => report.IsRouter).ToArray() is [_, ..] routers
         && routers.All(report => report.Error is not null);
-
-    static bool HasWork(Verdict split, InstanceId primary) =>
-        split.Split!.Sides.Any(side => side.Instance == primary && side.ClientCommits > 0);
 
     /// <summary>
     /// A pgpool in a pod gets little time while clients commit, but may need the usual time to fail over.
     /// </summary>
-    static Objection AwaitClients(AutomationContext context, ClusterView view, Verdict split) =>
-        new(ObjectionCodes.NoClientWork, "No client has committed on either side, so waiting loses nothing.")
-        {
-            IsTransient = !RouterWait.IsOver(
+    Objection AwaitClients() =>
+        new(
+            ObjectionCodes.NoClientWork,
+            "No client has committed on either side, so waiting loses nothing.",
+            IsTransient: !RouterWait.IsOver(
                 view,
                 split,
                 context.Managers.InPods ? RepairOptions.Default : context.Options
-            ),
-        };
+            )
+        );
 
     /// <summary>Checks for a primary that a quorum has passed over, or one that has returned and loses.</summary>
-    static bool IsUrgent(ClusterView view, Verdict split, InstanceId loser)
-    {
-        var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
-        return AutomationPolicy.HasQuorum(split, keep.Instance)
-            || keep.Basis is RecommendationBasis.Returned
-            || (
-                keep.LosesNothing
-                && split.Divergences.Any(pair =>
-                    (pair.Newer, pair.Older) == (keep.Instance, loser) && ReturnedPrimary.HasReturned(view, pair)
-                )
-            );
-    }
+    bool IsUrgent() =>
+        AutomationPolicy.HasQuorum(split, Keep.Instance)
+        || Keep.Basis is RecommendationBasis.Returned
+        || (
+            Keep.LosesNothing
+            && split.Divergences.Any(pair =>
+                (pair.Newer, pair.Older) == (Keep.Instance, loser) && ReturnedPrimary.HasReturned(view, pair)
+            )
+        );
 
-    static IEnumerable<Objection> CheckKept(ClusterView view, Member kept, InstanceId loser)
+    IEnumerable<Objection> CheckKept(Member kept)
     {
+        var reason = $"{kept.Id} does not accept writes, so {loser} may be the last primary.";
         if (kept.State!.Timeline is not { } timeline || !PlanValidator.IsWritablePrimary(view, kept.Id, timeline))
-            yield return Objection.Of(
-                new(
-                    RefusalCode.LastPrimary,
-                    $"{kept.Id} does not accept writes, so {loser} may be the last primary.",
-                    ""
-                )
-            );
+            yield return Objection.Of(new(RefusalCode.LastPrimary, reason, ""));
     }
 
     /// <summary>
     /// A fence on the side that clients are sent to is an outage, unless the router is moved. Services and operators
     /// follow a quorum by themselves. The copies of repmgr's table route nothing.
     /// </summary>
-    static IEnumerable<Objection> CheckRouters(
-        ClusterView view,
-        Verdict split,
-        InstanceId keep,
-        InstanceId loser,
-        bool inPods
-    )
+    IEnumerable<Objection> CheckRouters()
     {
-        var remedy = inPods
+        var remedy = context.Managers.InPods
             ? "It is only moved by a plan that replaces that pod."
             : "To let Primacy move it, set 'pcp' under 'managers'.";
         foreach (
@@ -172,7 +144,7 @@ internal static class ProtectionPolicy
                     ObjectionCodes.Router,
                     $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. {remedy}"
                 );
-            else if (usesLoser && !AutomationPolicy.HasQuorum(split, keep))
+            else if (usesLoser && !AutomationPolicy.HasQuorum(split, Keep.Instance))
                 yield return new(ObjectionCodes.Router, $"{report.DisplayName} names {loser} as the primary.");
         }
     }

@@ -3,11 +3,9 @@ namespace Primacy.Repair;
 /// <summary>A reason why there is no plan.</summary>
 /// <param name="Reason">The problem, as a sentence.</param>
 /// <param name="Remedy">The solution, as a sentence.</param>
-internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy)
+/// <param name="IsTransient">True if it is expected to pass within seconds.</param>
+internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy, bool IsTransient = false)
 {
-    /// <summary>True if it is expected to pass within seconds.</summary>
-    public bool IsTransient { get; init; }
-
     /// <summary>The name in JSON: "partners-disagree".</summary>
     public string Slug =>
         Code switch

@@ -24,13 +24,8 @@ internal static class RepairCaseFinder
             return Refused(NoSplit(view, assessment));
         if (!incidents.Any(i => i.IsFiringSplit))
         {
-            return Refused(
-                new Refusal(
-                    RefusalCode.NoSplit,
-                    $"The split of {view.Cluster} is not confirmed yet.",
-                    "Try again in a moment."
-                )
-            );
+            var reason = $"The split of {view.Cluster} is not confirmed yet.";
+            return Refused(new Refusal(RefusalCode.NoSplit, reason, "Try again in a moment."));
         }
         var (decision, refusal) = KeepDecision.Make(view, split, keep);
         return decision is null ? Refused(refusal!) : Find(view, split, incidents, decision, inPods);
@@ -104,8 +99,18 @@ internal static class RepairCaseFinder
                 $"{kept.Id} is fenced: without {loser.Id}, no server would accept writes.",
                 $"Keep {loser.Id} with --keep {loser.Id}, or lift the fence: primacy plan {view.Cluster} --reopen"
             );
-        else if (!HasRecentAnswer(view, kept) || kept.State.IsReadOnly)
-            yield return LastPrimary(kept, loser);
+        else if (kept.State.IsReadOnly)
+            yield return new(
+                RefusalCode.LastPrimary,
+                $"{kept.Id} is read-only by default: without {loser.Id}, no server would accept writes.",
+                $"Set default_transaction_read_only to off on {kept.Id}, and request a new plan."
+            );
+        else if (!HasRecentAnswer(view, kept))
+            yield return new(
+                RefusalCode.LastPrimary,
+                $"{kept.Id} has not answered for a few seconds: {loser.Id} may be the last primary.",
+                $"Make {kept.Id} reachable, and request a new plan."
+            );
         if (!HasRecentAnswer(view, loser))
         {
             yield return new Refusal(
@@ -167,17 +172,6 @@ internal static class RepairCaseFinder
         );
     }
 
-    static Refusal LastPrimary(Member kept, Member loser) =>
-        new(
-            RefusalCode.LastPrimary,
-            kept.State!.IsReadOnly
-                ? $"{kept.Id} is read-only by default: without {loser.Id}, no server would accept writes."
-                : $"{kept.Id} has not answered for a few seconds: {loser.Id} may be the last primary.",
-            kept.State.IsReadOnly
-                ? $"Set default_transaction_read_only to off on {kept.Id}, and request a new plan."
-                : $"Make {kept.Id} reachable, and request a new plan."
-        );
-
     static Refusal ForkUnknown(ClusterView view, Member kept, Member loser)
     {
         var comparison = view.WalComparisonOf(kept, loser);
@@ -191,11 +185,9 @@ internal static class RepairCaseFinder
                     $"Grant REPLICATION to Primacy's role, so that it can read WAL: {missing.Grant}",
                 { UnknownReason: not null } => $"Copy the data directory of {loser.Id}, and stop it by other means.",
                 _ => "Their WAL is being compared: try again in a few seconds.",
-            }
-        )
-        {
-            IsTransient = comparison is null or { UnknownReason: null, MissingPrivileges.Count: 0 },
-        };
+            },
+            IsTransient: comparison is null or { UnknownReason: null, MissingPrivileges.Count: 0 }
+        );
     }
 
     static RepairCaseResult.Refused Refused(params EquatableArray<Refusal> refusals) => new(refusals);

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Repair.Branches;
 using Primacy.Repair.Routers;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -46,12 +47,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
     /// <summary>Checks all fences and the recorder now, in parallel.</summary>
     public async Task<AvailableActions> QueryAsync(RepairCase repairCase, CancellationToken cancellation)
     {
-        var actions = await CheckAllAsync(
-            (repairCase.Loser, repairCase.Keep),
-            stop => tools.Recorder?.CheckAvailabilityAsync(repairCase.Loser, repairCase.Fork, stop),
-            (fence, stop) => fence.CheckAvailabilityAsync(repairCase.Loser, stop),
-            cancellation
-        );
+        var actions = await CheckAllAsync(repairCase.Loser, repairCase.Keep, repairCase.Fork, cancellation);
         Cache(repairCase, actions, isUpdating: false);
         return actions;
     }
@@ -74,31 +70,20 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         return cached?.Actions;
     }
 
-    /// <summary>Checks what could be done with a member of any role if it lost a split against another one.</summary>
-    public Task<AvailableActions> QueryReadinessAsync(
-        RepairTarget member,
+    /// <summary>Checks what can be done with a server that loses a split against another one.</summary>
+    /// <param name="fork">The fork; null to check the readiness of a member of any role for a future split.</param>
+    public async Task<AvailableActions> CheckAllAsync(
+        RepairTarget loser,
         RepairTarget keep,
-        CancellationToken cancellation
-    ) =>
-        CheckAllAsync(
-            (member, keep),
-            stop => tools.Recorder?.CheckReadinessAsync(member, stop),
-            (fence, stop) => fence.CheckReadinessAsync(member, stop),
-            cancellation
-        );
-
-    async Task<AvailableActions> CheckAllAsync(
-        (RepairTarget Loser, RepairTarget Keep) servers,
-        Func<CancellationToken, ValueTask<ActionAvailability>?> checkRecorder,
-        Func<IFence, CancellationToken, ValueTask<ActionAvailability>> checkFence,
+        Lsn? fork,
         CancellationToken cancellation
     )
     {
-        var recording = CheckAsync(stop => checkRecorder(stop) ?? new(ActionAvailability.NotApplicable), cancellation);
+        var recording = CheckAsync(stop => CheckRecorder(stop) ?? new(ActionAvailability.NotApplicable), cancellation);
         var fencing = Task.WhenAll(tools.Fences.Select(CheckFenceAsync));
         var rejoining = Task.WhenAll(tools.Rejoiners.Select(CheckRejoinerAsync));
         var routing = CheckAsync(
-            stop => tools.Router?.CheckAvailabilityAsync(servers.Keep, stop) ?? new(ActionAvailability.NotApplicable),
+            stop => tools.Router?.CheckAvailabilityAsync(keep, stop) ?? new(ActionAvailability.NotApplicable),
             cancellation
         );
         return new AvailableActions(await recording, [.. await fencing])
@@ -107,17 +92,29 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
             Router = await routing,
         };
 
-        async Task<AvailableFence> CheckFenceAsync(IFence fence) =>
-            new(fence.Name, fence.Effect, await CheckAsync(stop => checkFence(fence, stop), cancellation));
+        ValueTask<ActionAvailability>? CheckRecorder(CancellationToken stop) =>
+            fork is { } at
+                ? tools.Recorder?.CheckAvailabilityAsync(loser, at, stop)
+                : tools.Recorder?.CheckReadinessAsync(loser, stop);
+
+        async Task<AvailableFence> CheckFenceAsync(IFence fence)
+        {
+            var availability = await CheckAsync(
+                stop =>
+                    fork is null ? fence.CheckReadinessAsync(loser, stop) : fence.CheckAvailabilityAsync(loser, stop),
+                cancellation
+            );
+            return new(fence.Name, fence.Effect, availability);
+        }
 
         async Task<AvailableRejoin> CheckRejoinerAsync(IRejoiner way) =>
             new(
                 way.Name,
                 way.Fence,
-                await CheckAsync(stop => way.CheckAvailabilityAsync(servers.Loser, servers.Keep, stop), cancellation)
+                await CheckAsync(stop => way.CheckAvailabilityAsync(loser, keep, stop), cancellation)
             )
             {
-                IsLosslessOnly = way.IsLosslessOnly(servers.Loser.Cluster),
+                IsLosslessOnly = way.IsLosslessOnly(loser.Cluster),
                 IsManagersOwn = way.IsManagersOwn,
                 ReplacesPods = way.ReplacesPods,
             };

@@ -43,15 +43,8 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
         {
             var result = await command.RunAsync(Timeout, time, cancellation);
             var judged = Judge(result, member.Instance, keep.Instance, isPrimary: primary.Id == member.Instance);
-            last = new(
-                line,
-                time.GetTimestamp(),
-                judged with
-                {
-                    Detail = $"At {time.GetUtcNow():HH:mm} UTC: {judged.Detail}",
-                }
-            );
-            _results[(view.Cluster, member.Instance)] = last;
+            var dated = judged with { Detail = $"At {time.GetUtcNow():HH:mm} UTC: {judged.Detail}" };
+            _results[(view.Cluster, member.Instance)] = last = new(line, time.GetTimestamp(), dated);
         }
         return [last.Result];
     }

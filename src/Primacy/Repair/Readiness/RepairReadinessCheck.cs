@@ -22,10 +22,7 @@ internal sealed class RepairReadinessCheck(
     readonly RejoinDryRun _dryRun = new(lookup, time);
 
     /// <summary>The last results of the configured commands.</summary>
-    readonly ConcurrentDictionary<
-        (string Cluster, InstanceId),
-        (RepairRequirement[] DryRun, RepairRequirement[] Host)
-    > _commands = new();
+    readonly ConcurrentDictionary<(string Cluster, InstanceId), CommandResults> _commands = new();
 
     public Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation) =>
         RunAsync(view, runsCommands: true, cancellation);
@@ -43,7 +40,7 @@ internal sealed class RepairReadinessCheck(
         };
         return new(view.Cluster, time.GetUtcNow(), [.. members])
         {
-            Outlook = AutomationOutlook.Of(context, view, [.. members]),
+            Outlook = new AutomationOutlook(context, view, members).Describe(),
         };
     }
 
@@ -64,9 +61,9 @@ internal sealed class RepairReadinessCheck(
         var keep =
             others.Select(one => RepairCaseFinder.Target(view, one)).FirstOrDefault(one => one is not null) ?? target;
         var mode = lookup.ModeOf(view.Cluster);
-        var available = actions.QueryReadinessAsync(target, keep, cancellation);
+        var available = actions.CheckAllAsync(target, keep, fork: null, cancellation);
         var settings = CheckSettingsAsync(target, cancellation);
-        var commands = runsCommands ? RunCommandsAsync(view, target, keep, cancellation) : Task.CompletedTask;
+        var commands = runsCommands ? RunCommandsAsync() : Task.CompletedTask;
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
         var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
@@ -83,34 +80,31 @@ internal sealed class RepairReadinessCheck(
                 .. CheckManager(view, mode),
                 .. await settings,
                 .. host,
-                .. actions.Tools.Saved?.FindShortage() is { } shortage
-                    ? [new("space", false, shortage)]
-                    : (RepairRequirement[])[],
-                .. mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
-                    ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
-                    : (RepairRequirement[])[],
+                .. CheckSpace(),
+                .. CheckMembers(view, mode),
             ]
         );
+
+        async Task RunCommandsAsync()
+        {
+            var check = CheckHostAsync(target, cancellation);
+            var tried = await _dryRun.CheckAsync(view, target, keep, cancellation);
+            _commands[(view.Cluster, target.Instance)] = new(tried, await check);
+        }
     }
 
-    async Task RunCommandsAsync(
-        ClusterView view,
-        RepairTarget member,
-        RepairTarget keep,
-        CancellationToken cancellation
-    )
-    {
-        var host = CheckHostAsync(member, cancellation);
-        _commands[(view.Cluster, member.Instance)] = (
-            await _dryRun.CheckAsync(view, member, keep, cancellation),
-            await host
-        );
-    }
-
-    (RepairRequirement[] DryRun, RepairRequirement[] Host) GetCommandResults(RepairTarget member) =>
+    CommandResults GetCommandResults(RepairTarget member) =>
         _commands.TryGetValue((member.Cluster, member.Instance), out var results) ? results
-        : lookup.OptionsOf(member.Cluster) is { CheckCommand.Count: 0, RejoinCommand.Count: 0 } ? ([], [])
-        : ([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
+        : lookup.OptionsOf(member.Cluster) is { CheckCommand.Count: 0, RejoinCommand.Count: 0 } ? new([], [])
+        : new([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
+
+    RepairRequirement[] CheckSpace() =>
+        actions.Tools.Saved?.FindShortage() is { } shortage ? [new("space", false, shortage)] : [];
+
+    static RepairRequirement[] CheckMembers(ClusterView view, RepairMode mode) =>
+        mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
+            ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
+            : [];
 
     RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>
         mode >= RepairMode.Fence && lookup.ManagersOf(view.Cluster).Check(view, mode) is { } objection
@@ -130,28 +124,20 @@ internal sealed class RepairReadinessCheck(
                 ? [Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.")]
                 : [new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.")];
         var obstacle = await router.FindObstacleAsync(name, cancellation);
-        return
-        [
-            new("router", obstacle is null, obstacle ?? "The pcp login works at every pgpool.")
-            {
-                IsOptional =
-                    cluster.Managers.Pcp is null && cluster.Repair is (RepairMode.Observe or RepairMode.Propose),
-            },
-        ];
+        var isOptional = cluster is { Managers.Pcp: null, Repair: RepairMode.Observe or RepairMode.Propose };
+        var detail = obstacle ?? "The pcp login works at every pgpool.";
+        return [new("router", obstacle is null, detail) { IsOptional = isOptional }];
     }
 
     async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, CancellationToken cancellation)
     {
         if (lookup.FindConnection(member) is not { } settings)
             return [];
-        using var deadline = new Deadline(timeouts.Availability, time, cancellation);
+        var timeout = timeouts.Availability;
+        using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            await using var session = await PostgresConnection.OpenAsync(
-                settings,
-                timeouts.Availability,
-                deadline.Token
-            );
+            await using var session = await PostgresConnection.OpenAsync(settings, timeout, deadline.Token);
             var row = await session.QueryRowAsync(Sql);
             return
             [
@@ -188,4 +174,6 @@ internal sealed class RepairReadinessCheck(
     }
 
     static RepairRequirement Advice(string name, string detail) => new(name, false, detail) { IsOptional = true };
+
+    sealed record CommandResults(RepairRequirement[] DryRun, RepairRequirement[] Host);
 }

@@ -34,17 +34,12 @@ internal sealed class RepairReadinessMonitor(
         {
             // Callers share the check, so that none of them may cancel it. Its parts have timeouts.
             if (IsDue(key, ReuseFor))
-                _checks[key] = Task.Run(
-                    async () =>
-                        _results[key.Cluster] = await check.RunAsync(
-                            snapshot.View,
-                            runsCommands,
-                            CancellationToken.None
-                        ),
-                    CancellationToken.None
-                );
+                _checks[key] = Task.Run(RunAsync, CancellationToken.None);
             return _checks[key].WaitAsync(cancellation);
         }
+
+        async Task<RepairReadiness> RunAsync() =>
+            _results[key.Cluster] = await check.RunAsync(snapshot.View, runsCommands, CancellationToken.None);
     }
 
     /// <summary>Checks the clusters that are due, one at a time. Those in trouble get no additional load.</summary>
@@ -64,11 +59,10 @@ internal sealed class RepairReadinessMonitor(
     bool IsDue((string Cluster, bool IsTrusted) key, TimeSpan age)
     {
         lock (_gate)
-            return _checks.GetValueOrDefault(key) is not { } last
-                || (
-                    last.IsCompletedSuccessfully
-                        ? (time.GetUtcNow() - last.Result.At).Duration() > age
-                        : last.IsCompleted
-                );
+            return _checks.GetValueOrDefault(key) switch
+            {
+                { IsCompletedSuccessfully: true } last => (time.GetUtcNow() - last.Result.At).Duration() > age,
+                var last => last is null || last.IsCompleted,
+            };
     }
 }
