@@ -24,21 +24,10 @@ internal interface IBranchRecorder
     void CloseInterrupted();
 }
 
-/// <summary>Result of a recording.</summary>
-internal abstract record RecordingResult
-{
-    RecordingResult() { }
+/// <summary>The end of a recording.</summary>
+/// <param name="Fault">Why it may be incomplete, as a sentence; null if it has all that the server wrote.</param>
+internal sealed record RecordingResult(Lsn UpTo, string? Fault);
 
-    /// <summary>Everything that the server wrote is recorded.</summary>
-    public sealed record Complete(Lsn UpTo) : RecordingResult;
-
-    /// <summary>
-    /// The recording ends at <paramref name="UpTo"/> and may be incomplete, for a reason that is given as a sentence.
-    /// </summary>
-    public sealed record Incomplete(Lsn UpTo, string Reason) : RecordingResult;
-}
-
-/// <summary>Result of starting a recording.</summary>
 internal abstract record RecordingStart
 {
     RecordingStart() { }

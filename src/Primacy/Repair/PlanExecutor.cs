@@ -59,7 +59,7 @@ internal sealed class PlanExecutor(
             var step = _plan.Steps[number];
             if (await FindObjectionAsync(step, stop) is { } objection)
             {
-                Stop($"Stopped before step {number + 1}, {Run.Steps[number].Title}: {objection}");
+                Stop($"Stopped before {NameOf(number)}: {objection}");
                 return;
             }
             BeginStep(number);
@@ -69,7 +69,7 @@ internal sealed class PlanExecutor(
                 continue;
             if (IsGuarded(step))
             {
-                Stop($"Stopped at step {number + 1}, {Run.Steps[number].Title}: {result.Outcome}");
+                Stop($"Stopped at {NameOf(number)}: {result.Outcome}");
                 return;
             }
             // This prevents a rejoin, but waiting for the result does no harm.
@@ -97,10 +97,9 @@ internal sealed class PlanExecutor(
             return objection;
         var since = time.GetUtcNow();
         if (
-            await WaitForObservationAsync(snapshot => snapshot.View.At >= since, timeouts.Observation, stop)
-            is not { } snapshot
+            await WaitForAsync(one => one.View.At >= since ? one : null, timeouts.Observation, stop) is not { } snapshot
         )
-            return $"{Run.Cluster} was not checked for {timeouts.Observation.TotalSeconds:F0} s.";
+            return NotChecked;
         if ((approved.Veto() ?? FindChange(step, snapshot)) is { } change)
             return change;
         // Clients that got in again may have written more than was recorded and counted.
@@ -129,10 +128,10 @@ internal sealed class PlanExecutor(
         if (FindGeneralObjection(step) is { } objection)
             return objection;
         var snapshot = feed.Newest.GetValueOrDefault(Run.Cluster);
-        return snapshot is null || (time.GetUtcNow() - snapshot.View.At).Duration() > timeouts.Observation
-            ? $"{Run.Cluster} was not checked for {timeouts.Observation.TotalSeconds:F0} s."
-            : FindChange(step, snapshot);
+        return snapshot is null || timeouts.IsOutdated(snapshot.View, time) ? NotChecked : FindChange(step, snapshot);
     }
+
+    string NotChecked => $"{Run.Cluster} was not checked for {timeouts.Observation.TotalSeconds:F0} s.";
 
     string? FindGeneralObjection(PlanStep step) =>
         policy.FindObjection(Run.Cluster)
@@ -199,22 +198,16 @@ internal sealed class PlanExecutor(
     {
         if (tools.Recorder is not { } recorder)
             return StepResult.Failed("No branch recorder is available.");
-        switch (await recorder.StartAsync(_plan.Case.Loser, _plan.Case.Fork, stop))
-        {
-            case RecordingStart.Started { Recording: var recording }:
-                _recording = recording;
-                // A server that is fenced earlier is rewound by its manager, and WAL that is not recorded by then is
-                // lost.
-                if (await recording.CatchUpAsync(stop) is { } reason)
-                    return StepResult.Failed($"The recording has stopped: {reason}");
-                return StepResult.Done(
-                    $"Recorded up to {recording.FlushedLsn} in {recording.Directory}; recording continues."
-                );
-            case RecordingStart.Refused { Reason: var refusal }:
-                return StepResult.Failed(refusal);
-            default:
-                throw new System.Diagnostics.UnreachableException();
-        }
+        var start = await recorder.StartAsync(_plan.Case.Loser, _plan.Case.Fork, stop);
+        if (start is RecordingStart.Refused refused)
+            return StepResult.Failed(refused.Reason);
+        _recording = ((RecordingStart.Started)start).Recording;
+        // A server that is fenced earlier is rewound by its manager, and WAL that is not recorded by then is lost.
+        return await _recording.CatchUpAsync(stop) is { } reason
+            ? StepResult.Failed($"The recording has stopped: {reason}")
+            : StepResult.Done(
+                $"Recorded up to {_recording.FlushedLsn} in {_recording.Directory}; recording continues."
+            );
     }
 
     async Task<StepResult> FenceAsync(PlanStep step, CancellationToken stop)
@@ -289,28 +282,16 @@ internal sealed class PlanExecutor(
                 .WaitAsync(stop);
     }
 
-    async Task<long?> CountLossAsync(Lsn position, TimeSpan timeout, CancellationToken stop)
-    {
-        long? lost = null;
-        await WaitForObservationAsync(
-            snapshot => (lost = PlanValidator.CountLoss(_plan.Case, snapshot.View, position)) is not null,
-            timeout,
-            stop
-        );
-        return lost;
-    }
+    Task<long?> CountLossAsync(Lsn position, TimeSpan timeout, CancellationToken stop) =>
+        WaitForAsync(snapshot => PlanValidator.CountLoss(_plan.Case, snapshot.View, position), timeout, stop);
 
-    async Task<StepResult> CompleteAsync(CancellationToken stop) =>
-        (_recorded ?? await _recording!.CompleteAsync(_stoppedAt, stop)) switch
-        {
-            RecordingResult.Complete { UpTo: var upTo } => StepResult.Done(
-                $"Everything that {Run.Loser} wrote up to {upTo} is in {_recording!.Directory}."
-            ),
-            RecordingResult.Incomplete { UpTo: var upTo, Reason: var reason } => StepResult.Failed(
-                $"Recorded up to {upTo} in {_recording!.Directory}, which may be incomplete: {reason}"
-            ),
-            _ => throw new System.Diagnostics.UnreachableException(),
-        };
+    async Task<StepResult> CompleteAsync(CancellationToken stop)
+    {
+        var (upTo, fault) = _recorded ?? await _recording!.CompleteAsync(_stoppedAt, stop);
+        return fault is null
+            ? StepResult.Done($"Everything that {Run.Loser} wrote up to {upTo} is in {_recording!.Directory}.")
+            : StepResult.Failed($"Recorded up to {upTo} in {_recording!.Directory}, which may be incomplete: {fault}");
+    }
 
     /// <summary>
     /// A rejoin may take hours. It ends if the loser returns as a primary, so that it can be fenced again.
@@ -318,16 +299,12 @@ internal sealed class PlanExecutor(
     async Task<StepResult> RejoinAsync(PlanStep step, CancellationToken stop)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var request = new RejoinRequest(
-            _plan.Case.Loser,
-            _plan.Case.Keep,
-            step.Availability!,
-            () => FindCurrentObjection(step)
-        );
+        var (loser, keep) = (_plan.Case.Loser, _plan.Case.Keep);
+        var request = new RejoinRequest(loser, keep, step.Availability!, () => FindCurrentObjection(step));
         var rejoin = RejoinerOf(step).RejoinAsync(request, end.Token);
         string? relapse = null;
-        Task watch = WaitForObservationAsync(
-            snapshot => (relapse = PlanValidator.FindRelapse(_plan, snapshot.View)) is not null,
+        Task watch = WaitForAsync(
+            snapshot => relapse = PlanValidator.FindRelapse(_plan, snapshot.View),
             Timeout.InfiniteTimeSpan,
             end.Token
         );
@@ -369,24 +346,20 @@ internal sealed class PlanExecutor(
         return objection;
     }
 
-    /// <summary>Waits for the first observation that meets a condition; null if there is none in time.</summary>
-    async Task<ClusterSnapshot?> WaitForObservationAsync(
-        Func<ClusterSnapshot, bool> condition,
-        TimeSpan deadline,
-        CancellationToken stop
-    )
+    /// <summary>Waits for the first observation in which something is found; null if there is none in time.</summary>
+    async Task<T?> WaitForAsync<T>(Func<ClusterSnapshot, T?> find, TimeSpan timeout, CancellationToken stop)
     {
-        using var limit = new Deadline(deadline, time, stop);
+        using var limit = new Deadline(timeout, time, stop);
         try
         {
             await foreach (var all in feed.ReadAllAsync(limit.Token))
             {
-                if (all.GetValueOrDefault(Run.Cluster) is { } snapshot && condition(snapshot))
-                    return snapshot;
+                if (all.GetValueOrDefault(Run.Cluster) is { } snapshot && find(snapshot) is { } found)
+                    return found;
             }
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested) { }
-        return null;
+        return default;
     }
 
     string RecordingSummary =>
@@ -399,11 +372,7 @@ internal sealed class PlanExecutor(
     {
         var now = time.GetUtcNow();
         Run = Run.WithStep(number, step => step with { State = RepairStepState.Begun, BegunAt = now });
-        log.Write(
-            Run,
-            "repair.step",
-            $"step {number + 1}, {Run.Steps[number].Title}, starts: {Run.Steps[number].Action}"
-        );
+        log.Write(Run, "repair.step", $"{NameOf(number)}, starts: {Run.Steps[number].Action}");
     }
 
     void FinishStep(int number, StepResult result)
@@ -412,21 +381,16 @@ internal sealed class PlanExecutor(
         var state = result.IsDone ? RepairStepState.Done : RepairStepState.Failed;
         Run = Run.WithStep(number, step => step with { State = state, EndedAt = now, Outcome = result.Outcome });
         var how = result.IsDone ? "is done" : "has failed";
-        log.Write(Run, "repair.step", $"step {number + 1}, {Run.Steps[number].Title}, {how}: {result.Outcome}");
+        log.Write(Run, "repair.step", $"{NameOf(number)}, {how}: {result.Outcome}");
     }
+
+    string NameOf(int number) => $"step {number + 1}, {Run.Steps[number].Title}";
 
     void Stop(string why) => End(RepairRunState.Stopped, $"{why}{Run.RemainingEffects}{RecordingSummary}");
 
     void End(RepairRunState state, string outcome)
     {
-        Run = Run with
-        {
-            State = state,
-            EndedAt = time.GetUtcNow(),
-            Outcome = outcome,
-            RemainingWork = [],
-            WasFenced = false,
-        };
+        Run = Run.AsEnded(state, time.GetUtcNow(), outcome) with { WasFenced = false };
         TryEnd(outcome);
     }
 
@@ -446,7 +410,6 @@ internal sealed class PlanExecutor(
 /// <param name="Replaced">Ends the wait for the result, because a newer plan is carried out.</param>
 internal sealed record ApprovedRun(RepairPlan Plan, RepairRun Start, ObjectionCheck Veto, CancellationToken Replaced);
 
-/// <summary>Timeouts of repair runs.</summary>
 internal sealed record RepairTimeouts
 {
     /// <summary>For a fence or recorder to report whether it is available.</summary>
@@ -475,9 +438,12 @@ internal sealed record RepairTimeouts
 
     /// <summary>Between two checks whether a fence still holds; each is a query on the stopped server.</summary>
     public TimeSpan BreachCheck { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Checks whether a view is too old to act on, or from before a change of the clock.</summary>
+    public bool IsOutdated(ClusterView view, TimeProvider time) =>
+        (time.GetUtcNow() - view.At).Duration() > Observation;
 }
 
-/// <summary>Result of a step.</summary>
 /// <param name="IsDone">Whether its effect was confirmed.</param>
 /// <param name="Outcome">The result as a sentence.</param>
 internal sealed record StepResult(bool IsDone, string Outcome)

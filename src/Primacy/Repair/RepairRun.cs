@@ -89,32 +89,26 @@ internal sealed record RepairRun
     /// </summary>
     public RepairRun AsInterrupted(DateTimeOffset now)
     {
-        if (IsVerifying)
-        {
-            return this with
-            {
-                State = RepairRunState.Interrupted,
-                EndedAt = now,
-                RemainingWork = [],
-                Outcome =
-                    $"Interrupted while it waited for the result; all steps before were carried out. Check the current state.{RemainingEffects}",
-            };
-        }
         var begun = Steps.Index().Where(one => one.Item.State is RepairStepState.Begun).ToArray();
         var done = Steps.Count(one => one.State is RepairStepState.Done);
         var where = begun is [var (number, step)]
             ? $"at step {number + 1}, {step.Title}: it is unknown whether it was completed. The action was: "
                 + step.Action.TrimEnd('.')
             : $"after step {done} of {Steps.Count}: no step was in progress";
-        return this with
-        {
-            State = RepairRunState.Interrupted,
-            EndedAt = now,
-            RemainingWork = [],
-            Outcome =
-                $"Interrupted {where}. It is not resumed: check the current state and request a new plan.{RemainingEffects}",
-        };
+        var outcome = IsVerifying
+            ? "Interrupted while it waited for the result; all steps before were carried out. Check the current state."
+            : $"Interrupted {where}. It is not resumed: check the current state and request a new plan.";
+        return AsEnded(RepairRunState.Interrupted, now, outcome + RemainingEffects);
     }
+
+    public RepairRun AsEnded(RepairRunState state, DateTimeOffset now, string outcome) =>
+        this with
+        {
+            State = state,
+            EndedAt = now,
+            Outcome = outcome,
+            RemainingWork = [],
+        };
 }
 
 /// <summary>
@@ -142,7 +136,6 @@ internal interface IRepairStore
     IReadOnlyList<RepairRun> GetUnfinished();
 }
 
-/// <summary>State of a repair run.</summary>
 internal enum RepairRunState
 {
     Running,
@@ -180,7 +173,6 @@ internal sealed record RepairRunStep(string Slug, string? Method, string Action)
     public static RepairRunStep FromPlan(PlanStep step) => new(step.Slug, step.Method, step.Action);
 }
 
-/// <summary>Progress of a step.</summary>
 internal enum RepairStepState
 {
     Waiting,

@@ -379,11 +379,7 @@ sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
     public Task<string?> CatchUpAsync(CancellationToken cancellation) => Task.FromResult(CatchUp);
 
     public Task<RecordingResult> CompleteAsync(Lsn? stoppedAt, CancellationToken cancellation) =>
-        Task.FromResult<RecordingResult>(
-            Incomplete is null
-                ? new RecordingResult.Complete(FlushedLsn)
-                : new RecordingResult.Incomplete(FlushedLsn, Incomplete)
-        );
+        Task.FromResult(new RecordingResult(FlushedLsn, Incomplete));
 
     public async ValueTask DisposeAsync()
     {

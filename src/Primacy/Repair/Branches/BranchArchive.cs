@@ -12,26 +12,20 @@ namespace Primacy.Repair.Branches;
 /// <summary>Writes the files of a recorded branch: WAL segments, the history file and the manifest.</summary>
 internal sealed class BranchArchive : IDisposable
 {
-    readonly BranchDirectory _directory;
     readonly WalSegmentWriter _files;
     readonly TimeProvider _time;
     readonly Lock _gate = new();
     BranchManifest _manifest;
     bool _hasEnded;
 
+    /// <param name="root">The directory in which that of the branch is created.</param>
     /// <exception cref="BranchStorageException">The files cannot be written.</exception>
-    public BranchArchive(
-        BranchDirectory directory,
-        RepairTarget loser,
-        Lsn fork,
-        Lsn from,
-        BranchSource source,
-        TimeProvider time
-    )
+    public BranchArchive(string root, BranchSource source, Lsn fork, Lsn from, TimeProvider time)
     {
-        (_directory, _time) = (directory, time);
-        _files = new WalSegmentWriter(directory.Path, source.Server.SegmentBytes);
-        _files.StartAt(from);
+        var loser = source.Target;
+        Directory = BranchStorageException.Wrap(root, () => BranchDirectory.Create(root, loser, fork));
+        _files = new WalSegmentWriter(Directory, source.Server.SegmentBytes, from);
+        _time = time;
         _manifest = new BranchManifest
         {
             Cluster = loser.Cluster,
@@ -48,15 +42,13 @@ internal sealed class BranchArchive : IDisposable
             State = BranchManifest.Recording,
             Why = BranchManifest.RecordingReason,
         };
-        Run(() =>
-        {
-            if (source.History is { } history)
-                directory.WriteHistory(HistoryFile.NameOf(loser.Timeline), history);
-            directory.Write(_manifest);
-        });
+        var historyFile = Path.Combine(Directory, HistoryFile.NameOf(loser.Timeline));
+        if (source.History is { } history)
+            Run(() => DurableFile.Write(historyFile, Encoding.UTF8.GetBytes(history)));
+        Run(() => BranchDirectory.WriteManifest(Directory, _manifest));
     }
 
-    public string Directory => _directory.Path;
+    public string Directory { get; }
 
     /// <summary>The position up to which WAL is durable.</summary>
     public Lsn FlushedLsn => _files.FlushedLsn;
@@ -83,36 +75,30 @@ internal sealed class BranchArchive : IDisposable
     /// </summary>
     /// <param name="why">The reason, as a sentence.</param>
     /// <param name="flushed">A position up to which WAL is durable.</param>
-    public void SetState(string state, string why, Lsn flushed) =>
-        Run(() =>
+    public void SetState(string state, string why, Lsn flushed)
+    {
+        lock (_gate)
         {
-            lock (_gate)
-            {
-                if (_hasEnded)
-                    return;
-                _manifest = _manifest with
-                {
-                    HeldUpTo = flushed.ToString(),
-                    WrittenAt = _time.GetUtcNow(),
-                    State = state,
-                    Why = why,
-                };
-                _directory.Write(_manifest);
-            }
-        });
+            if (_hasEnded)
+                return;
+            var (heldUpTo, now) = (flushed.ToString(), _time.GetUtcNow());
+            _manifest = _manifest with { HeldUpTo = heldUpTo, WrittenAt = now, State = state, Why = why };
+            Run(() => BranchDirectory.WriteManifest(Directory, _manifest));
+        }
+    }
 
-    /// <summary>Deletes the recording.</summary>
+    /// <summary>Deletes the directory of a recording that failed before any WAL was durable.</summary>
     public void Delete()
     {
         Dispose();
-        Run(_directory.Delete);
+        Run(() => System.IO.Directory.Delete(Directory, recursive: true));
     }
 
     public void Dispose() => _files.Dispose();
 
     void Run(Action act) =>
         BranchStorageException.Wrap(
-            _directory.Path,
+            Directory,
             () =>
             {
                 act();
@@ -125,7 +111,7 @@ internal sealed class BranchArchive : IDisposable
 /// The directory of one recorded branch, accessible to its owner only because WAL contains user data. Existing files
 /// are never overwritten: they may be the only copy of a branch.
 /// </summary>
-internal sealed class BranchDirectory
+internal static class BranchDirectory
 {
     const int NameLengthMax = 100;
     const int RecordingsMax = 100;
@@ -134,49 +120,40 @@ internal sealed class BranchDirectory
         new JsonSerializerOptions(BranchJson.Default.Options) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
     );
 
-    BranchDirectory(string path) => Path = path;
-
-    public string Path { get; }
-
     /// <summary>Creates branches/CLUSTER/INSTANCE-timeline-LSN, with -2 appended if that exists, and so on.</summary>
-    public static BranchDirectory Create(string root, RepairTarget loser, Lsn fork)
+    public static string Create(string root, RepairTarget loser, Lsn fork)
     {
-        var cluster = System.IO.Path.Combine(root, Sanitize(loser.Cluster));
+        var cluster = Path.Combine(root, Sanitize(loser.Cluster));
         var position = string.Create(CultureInfo.InvariantCulture, $"{fork.Value >> 32:X}_{(uint)fork.Value:X8}");
         var name = $"{Sanitize(loser.Instance.Name)}-{loser.Timeline}-{position}";
         PrivateDirectory.Create(cluster);
         for (var number = 1; number <= RecordingsMax; number++)
         {
-            var path = System.IO.Path.Combine(cluster, number == 1 ? name : $"{name}-{number}");
+            var path = Path.Combine(cluster, number == 1 ? name : $"{name}-{number}");
             if (Directory.Exists(path))
                 continue;
             PrivateDirectory.Create(path);
             DurableFile.SyncDirectory(cluster);
-            return new BranchDirectory(path);
+            return path;
         }
         throw new IOException(
             $"{cluster} already contains {RecordingsMax} recordings of {name}: delete those no longer needed."
         );
     }
 
-    public void Write(BranchManifest manifest) =>
+    public static void WriteManifest(string directory, BranchManifest manifest) =>
         DurableFile.Write(
-            System.IO.Path.Combine(Path, BranchManifest.FileName),
+            Path.Combine(directory, BranchManifest.FileName),
             JsonSerializer.SerializeToUtf8Bytes(manifest, Json.BranchManifest)
         );
-
-    public void WriteHistory(string name, string content) =>
-        DurableFile.Write(System.IO.Path.Combine(Path, name), Encoding.UTF8.GetBytes(content));
 
     /// <summary>Returns the manifest in a directory; null if it is missing or broken.</summary>
     public static BranchManifest? ReadManifest(string directory)
     {
         try
         {
-            return JsonSerializer.Deserialize(
-                File.ReadAllBytes(System.IO.Path.Combine(directory, BranchManifest.FileName)),
-                Json.BranchManifest
-            );
+            var content = File.ReadAllBytes(Path.Combine(directory, BranchManifest.FileName));
+            return JsonSerializer.Deserialize(content, Json.BranchManifest);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or JsonException)
         {
@@ -194,38 +171,24 @@ internal sealed class BranchDirectory
         {
             try
             {
-                var directory = System.IO.Path.GetDirectoryName(file)!;
-                if (ReadManifest(directory) is { State: BranchManifest.Recording } manifest)
-                {
-                    new BranchDirectory(directory).Write(
-                        manifest with
-                        {
-                            WrittenAt = now,
-                            State = "incomplete",
-                            Why =
-                                "Primacy was stopped during the recording. The files may contain more than is stated here.",
-                        }
-                    );
-                    closed?.Invoke(directory);
-                }
+                var directory = Path.GetDirectoryName(file)!;
+                if (ReadManifest(directory) is not { State: BranchManifest.Recording } manifest)
+                    continue;
+                var why = "Primacy was stopped during the recording. The files may contain more than is stated here.";
+                WriteManifest(directory, manifest with { WrittenAt = now, State = "incomplete", Why = why });
+                closed?.Invoke(directory);
             }
             // The recording itself is intact, and a broken manifest must not prevent the start.
             catch (Exception fault) when (fault is IOException or UnauthorizedAccessException) { }
         }
     }
 
-    /// <summary>Deletes the directory of a recording that failed before any WAL was durable.</summary>
-    public void Delete() => Directory.Delete(Path, recursive: true);
-
     /// <summary>Replaces characters that are not safe in a path.</summary>
     public static string Sanitize(string name)
     {
-        var sanitized = new StringBuilder(name.Length);
-        foreach (var character in name)
-            sanitized.Append(char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '.' ? character : '_');
-        if (sanitized.Length > NameLengthMax)
-            sanitized.Length = NameLengthMax;
-        return sanitized.Length == 0 || sanitized[0] == '.' ? $"_{sanitized}" : sanitized.ToString();
+        var safe = name.Select(one => char.IsAsciiLetterOrDigit(one) || one is '-' or '_' or '.' ? one : '_');
+        var sanitized = string.Concat(safe.Take(NameLengthMax));
+        return sanitized is [] or ['.', ..] ? $"_{sanitized}" : sanitized;
     }
 }
 

@@ -18,8 +18,6 @@ internal sealed class BranchRecorder(
     TimeProvider time
 ) : IBranchRecorder
 {
-    static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(15);
-
     const string NoSettings = "Primacy has no connection settings for this server.";
 
     const string Retry = "Check the server and its log, then request a new plan.";
@@ -32,11 +30,11 @@ internal sealed class BranchRecorder(
     {
         if (findConnection(loser) is not { } settings)
             return new ActionAvailability.Impossible(NoSettings, "Add the instance to the configuration.");
-        using var deadline = new Deadline(ConnectTimeout, time, cancellation);
+        using var deadline = new Deadline(BranchSource.Timeout, time, cancellation);
         try
         {
-            var source = new BranchSource(settings, ConnectTimeout, deadline.Token);
-            await using var connection = await source.OpenAsync(loser);
+            var source = new BranchSource(loser, settings, deadline.Token);
+            await using var connection = await source.OpenAsync();
             if (FindDiskShortage(source, fork) is { } shortage)
                 return new ActionAvailability.Impossible(
                     shortage,
@@ -65,7 +63,7 @@ internal sealed class BranchRecorder(
         {
             await using var connection = await PostgresConnection.OpenForReplicationAsync(
                 settings,
-                ConnectTimeout,
+                BranchSource.Timeout,
                 cancellation
             );
             var server = await WalServerInfo.IdentifyAsync(connection);
@@ -93,12 +91,10 @@ internal sealed class BranchRecorder(
         BranchRecording? recording = null;
         try
         {
-            using var deadline = new CancellationTokenSource(ConnectTimeout, time);
+            using var deadline = new CancellationTokenSource(BranchSource.Timeout, time);
             await using var timedOut = deadline.Token.Register(stop.Cancel);
             await using var cancelled = cancellation.Register(stop.Cancel);
-            var source = new BranchSource(settings, ConnectTimeout, stop.Token);
-            var connection = await source.OpenAsync(loser);
-            recording = await StartRecordingAsync(loser, fork, source, connection, stop);
+            recording = await StartRecordingAsync(new BranchSource(loser, settings, stop.Token), fork, stop);
             await recording.Started;
             return new RecordingStart.Started(recording);
         }
@@ -129,21 +125,15 @@ internal sealed class BranchRecorder(
             await stream.ReportWrittenAsync(range.From);
     }
 
-    async Task<BranchRecording> StartRecordingAsync(
-        RepairTarget loser,
-        Lsn fork,
-        BranchSource source,
-        PostgresConnection connection,
-        CancellationTokenSource stop
-    )
+    async Task<BranchRecording> StartRecordingAsync(BranchSource source, Lsn fork, CancellationTokenSource stop)
     {
+        var connection = await source.OpenAsync();
         try
         {
             if (FindDiskShortage(source, fork) is { } shortage)
                 throw new BranchStorageException(shortage);
-            var directory = BranchStorageException.Wrap(root, () => BranchDirectory.Create(root, loser, fork));
-            var archive = new BranchArchive(directory, loser, fork, source.GetSegmentStart(fork), source, time);
-            return new BranchRecording(loser, source, archive, connection, stop);
+            var archive = new BranchArchive(root, source, fork, source.GetSegmentStart(fork), time);
+            return new BranchRecording(source, archive, connection, stop);
         }
         catch
         {
@@ -183,11 +173,14 @@ internal sealed class BranchRecorder(
 }
 
 /// <summary>The server whose branch is recorded, after checking that it is the one in the plan.</summary>
-internal sealed class BranchSource(ConnectionSettings settings, TimeSpan timeout, CancellationToken cancellation)
+internal sealed class BranchSource(RepairTarget target, ConnectionSettings settings, CancellationToken cancellation)
 {
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
     static readonly Lsn Never = new(ulong.MaxValue);
 
     EquatableArray<TimelineSwitch> _switches = [];
+
+    public RepairTarget Target => target;
 
     public WalServerInfo Server { get; private set; } = null!;
 
@@ -196,21 +189,21 @@ internal sealed class BranchSource(ConnectionSettings settings, TimeSpan timeout
 
     /// <summary>Connects, and checks that the server is the one in the plan.</summary>
     /// <exception cref="InvalidDataException">Another server has answered.</exception>
-    public async Task<PostgresConnection> OpenAsync(RepairTarget loser)
+    public async Task<PostgresConnection> OpenAsync()
     {
-        var connection = await PostgresConnection.OpenForReplicationAsync(settings, timeout, cancellation);
+        var connection = await PostgresConnection.OpenForReplicationAsync(settings, Timeout, cancellation);
         try
         {
             Server = await WalServerInfo.IdentifyAsync(connection);
-            if (Difference(loser) is { } difference)
+            if (Difference(target) is { } difference)
                 throw new InvalidDataException(difference);
-            if (loser.Timeline.Value > 1)
+            if (target.Timeline.Value > 1)
             {
-                var row = await connection.QueryRowAsync($"TIMELINE_HISTORY {loser.Timeline}");
+                var row = await connection.QueryRowAsync($"TIMELINE_HISTORY {target.Timeline}");
                 History = row[1] ?? "";
                 _switches =
                     HistoryFile.Read(History)
-                    ?? throw new InvalidDataException($"the history file of timeline {loser.Timeline} is malformed");
+                    ?? throw new InvalidDataException($"the history file of timeline {target.Timeline} is malformed");
             }
             return connection;
         }

@@ -13,7 +13,6 @@ internal sealed class BranchRecording : IBranchRecording
 
     const string StoppedEarly = "Recording was stopped before the server ended its stream.";
 
-    readonly RepairTarget _loser;
     readonly BranchSource _source;
     readonly BranchArchive _archive;
     readonly CancellationTokenSource _cancellation;
@@ -27,14 +26,13 @@ internal sealed class BranchRecording : IBranchRecording
     Lsn? _blockedAt;
 
     public BranchRecording(
-        RepairTarget loser,
         BranchSource source,
         BranchArchive archive,
         PostgresConnection connection,
         CancellationTokenSource cancellation
     )
     {
-        (_loser, _source, _archive, _cancellation) = (loser, source, archive, cancellation);
+        (_source, _archive, _cancellation) = (source, archive, cancellation);
         _flushedLsn = archive.FlushedLsn.Value;
         _initialLsn = source.Server.FlushedLsn;
         _run = Task.Run(() => RunAsync(connection));
@@ -44,8 +42,7 @@ internal sealed class BranchRecording : IBranchRecording
 
     public Lsn FlushedLsn => new(Volatile.Read(ref _flushedLsn));
 
-    public string? Fault =>
-        _run is { IsCompletedSuccessfully: true, Result: RecordingResult.Incomplete result } ? result.Reason : null;
+    public string? Fault => _run.IsCompletedSuccessfully ? _run.Result.Fault : null;
 
     /// <summary>Completes when the first bytes are durable; fails if recording fails before that.</summary>
     public Task Started => _started.Task;
@@ -53,7 +50,7 @@ internal sealed class BranchRecording : IBranchRecording
     public async Task<string?> CatchUpAsync(CancellationToken cancellation)
     {
         if (!await WaitUntilDurableAsync(_initialLsn, cancellation))
-            return Fault ?? $"{_loser.Instance} stopped before all WAL that it had written was recorded.";
+            return Fault ?? $"{_source.Target.Instance} stopped before all WAL that it had written was recorded.";
         _archive.SetState(BranchManifest.Recording, BranchManifest.RecordingReason, FlushedLsn);
         return null;
     }
@@ -64,7 +61,7 @@ internal sealed class BranchRecording : IBranchRecording
             return await _run.WaitAsync(cancellation);
         _blockedAt = position;
         _archive.SetState(Blocked, DescribeBlocked(position), FlushedLsn);
-        return new RecordingResult.Complete(FlushedLsn);
+        return new RecordingResult(FlushedLsn, null);
     }
 
     /// <summary>Waits until WAL is durable up to a position; false if recording ends before that.</summary>
@@ -115,7 +112,7 @@ internal sealed class BranchRecording : IBranchRecording
         catch (Exception fault)
         {
             _failure = fault;
-            result = new RecordingResult.Incomplete(FlushedLsn, DescribeError(fault));
+            result = new RecordingResult(FlushedLsn, DescribeError(fault));
         }
         result = SaveResult(result);
         if (_failure is { } failure)
@@ -125,9 +122,8 @@ internal sealed class BranchRecording : IBranchRecording
         return result;
     }
 
-    async Task<RecordingResult> RecordAsync(PostgresConnection first)
+    async Task<RecordingResult> RecordAsync(PostgresConnection connection)
     {
-        var connection = first;
         var at = _archive.FlushedLsn;
         while (true)
         {
@@ -136,7 +132,7 @@ internal sealed class BranchRecording : IBranchRecording
             if (await RecordAsync(new WalStream(connection), range) is { } result)
                 return result;
             at = range.To;
-            connection = await _source.OpenAsync(_loser);
+            connection = await _source.OpenAsync();
         }
     }
 
@@ -162,13 +158,10 @@ internal sealed class BranchRecording : IBranchRecording
                     break;
                 case WalStreamMessage.Shutdown:
                     Sync();
-                    return new RecordingResult.Complete(FlushedLsn);
+                    return new RecordingResult(FlushedLsn, null);
                 case WalStreamMessage.TimelineEnd:
                     Sync();
-                    return new RecordingResult.Incomplete(
-                        FlushedLsn,
-                        $"{_loser.Instance} has left timeline {range.Timeline}."
-                    );
+                    return new(FlushedLsn, $"{_source.Target.Instance} has left timeline {range.Timeline}.");
             }
         }
     }
@@ -198,20 +191,18 @@ internal sealed class BranchRecording : IBranchRecording
     {
         try
         {
-            if (result is not RecordingResult.Incomplete incomplete)
+            if (result.Fault is not { } reason)
                 _archive.End("complete", BranchManifest.CompleteReason);
             else if (_blockedAt is { } position)
                 _archive.End(Blocked, DescribeBlocked(position));
             else
-                _archive.End("incomplete", incomplete.Reason);
+                _archive.End("incomplete", reason);
             return result;
         }
         catch (Exception fault)
         {
             _failure ??= fault;
-            return result is RecordingResult.Incomplete
-                ? result
-                : new RecordingResult.Incomplete(FlushedLsn, fault.Message);
+            return result.Fault is null ? new(FlushedLsn, fault.Message) : result;
         }
         finally
         {
@@ -226,5 +217,5 @@ internal sealed class BranchRecording : IBranchRecording
         _cancellation.IsCancellationRequested ? StoppedEarly
         : fault is BranchStorageException ? fault.Message
         : !ReplicationErrors.IsExpected(fault) ? $"Recording failed because of an internal error: {fault.Message}"
-        : $"{_loser.Instance} ended its stream without shutting down: {ConnectionErrors.Describe(fault)}.";
+        : $"{_source.Target.Instance} ended its stream without shutting down: {ConnectionErrors.Describe(fault)}.";
 }

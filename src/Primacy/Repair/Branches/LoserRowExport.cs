@@ -63,12 +63,10 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
         List<string?> replaced = [former is null ? null : (await former).Path];
         using var deadline = new Deadline(Deadline, time, _stop.Token);
         var result = await TryExportAsync(loser, keep, deadline.Token);
-        for (
-            var attempt = 1;
-            attempt < AttemptsMax && !result.IsComplete && !deadline.Token.IsCancellationRequested;
-            attempt++
-        )
+        for (var attempt = 1; attempt < AttemptsMax; attempt++)
         {
+            if (result.IsComplete || deadline.Token.IsCancellationRequested)
+                break;
             await Task.Delay(RetryPause, time, deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var next = await TryExportAsync(loser, keep, deadline.Token);
             if (next.Path is null)
@@ -106,14 +104,8 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
         // Whatever has failed, the rows count as not saved.
         catch (Exception fault)
         {
-            return new(
-                null,
-                [
-                    fault is OperationCanceledException
-                        ? "The export was not finished in time. Run 'primacy divergence --export'."
-                        : fault.Message,
-                ]
-            );
+            const string TimedOut = "The export was not finished in time. Run 'primacy divergence --export'.";
+            return new(null, [fault is OperationCanceledException ? TimedOut : fault.Message]);
         }
     }
 

@@ -51,14 +51,11 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
             );
             if (hasCurrent)
                 await AddAsync(archive, current, "current", cancellation);
+            var cluster = BranchDirectory.Sanitize(snapshot.Cluster);
             foreach (var kind in Kinds)
             {
-                var parent = Path.Combine(stateDirectory, kind, BranchDirectory.Sanitize(snapshot.Cluster));
-                foreach (
-                    var path in SplitStore
-                        .List(parent)
-                        .Where(one => Path.GetExtension(one) != WalSegmentWriter.PartialSuffix)
-                )
+                var saved = SplitStore.List(Path.Combine(stateDirectory, kind, cluster));
+                foreach (var path in saved.Where(one => Path.GetExtension(one) != WalSegmentWriter.PartialSuffix))
                     await AddAsync(archive, path, $"{kind}/{Path.GetFileName(path)}", cancellation);
             }
             await archive.DisposeAsync();
@@ -102,10 +99,8 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
                 files.Add(new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
             foreach (var file in files)
             {
-                var entry = new PaxTarEntry(
-                    TarEntryType.RegularFile,
-                    $"{name}/{Path.GetRelativePath(directory, file.Name)}"
-                )
+                var path = $"{name}/{Path.GetRelativePath(directory, file.Name)}";
+                var entry = new PaxTarEntry(TarEntryType.RegularFile, path)
                 {
                     DataStream = file,
                     ModificationTime = File.GetLastWriteTimeUtc(file.SafeFileHandle),

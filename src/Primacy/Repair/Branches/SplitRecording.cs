@@ -48,11 +48,11 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
         if (AwaitedBytes > 0)
             store.EnsureSpace(AwaitedBytes);
         using var stall = new Deadline(Timeout, time, cancellation);
-        var source = new BranchSource(settings, Timeout, stall.Token);
+        var source = new BranchSource(target, settings, stall.Token);
         Queue<Lsn>? starts = null;
         while (true)
         {
-            await using var connection = await source.OpenAsync(target);
+            await using var connection = await source.OpenAsync();
             var row = await connection.QueryRowAsync(PrepareSql);
             if (!int.TryParse(row[0], CultureInfo.InvariantCulture, out var spare) || spare < SpareSenders)
                 throw new IOException($"fewer than {SpareSenders} of its max_wal_senders would be left");
@@ -144,14 +144,8 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
         void Create()
         {
             (AwaitedBytes, _bytes) = (0, _bytes + segment);
-            (_archive ??= CreateArchive(source)).Append(timeline, _position, data);
+            _archive ??= new BranchArchive(store.Root, source, fork ?? _position, _position, time);
+            _archive.Append(timeline, _position, data);
         }
-    }
-
-    BranchArchive CreateArchive(BranchSource source)
-    {
-        var at = fork ?? _position;
-        var directory = BranchStorageException.Wrap(store.Root, () => BranchDirectory.Create(store.Root, target, at));
-        return new BranchArchive(directory, target, at, _position, source, time);
     }
 }

@@ -8,7 +8,8 @@ namespace Primacy.Repair.Branches;
 /// Writes WAL to segment files that PostgreSQL's own tools can read: each has the name and size of a segment, and the
 /// suffix .partial until it is complete. See https://www.postgresql.org/docs/current/app-pgreceivewal.html.
 /// </summary>
-internal sealed class WalSegmentWriter(string directory, ulong segmentBytes) : IDisposable
+/// <param name="start">The start of the recording, which is the start of a segment.</param>
+internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn start) : IDisposable
 {
     public const string PartialSuffix = ".partial";
 
@@ -20,10 +21,10 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes) : I
 
     FileStream? _open;
     string _name = "";
-    Lsn _written;
+    Lsn _written = start;
 
     /// <summary>The position up to which WAL is durable.</summary>
-    public Lsn FlushedLsn { get; private set; }
+    public Lsn FlushedLsn { get; private set; } = start;
 
     public static string GetFileName(TimelineId timeline, Lsn position, ulong segmentBytes)
     {
@@ -41,9 +42,6 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes) : I
         && ulong.TryParse(name.AsSpan(8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var halves)
             ? new Lsn((halves >> 32 << 32) + (uint)halves * segmentBytes)
             : null;
-
-    /// <summary>Sets where the recording starts, which is the start of a segment.</summary>
-    public void StartAt(Lsn at) => (_written, FlushedLsn) = (at, at);
 
     /// <summary>Appends WAL, which has to follow the data before it.</summary>
     /// <exception cref="IOException">The disk is full or failing.</exception>

@@ -109,7 +109,7 @@ public sealed class BranchRecorderFailureTests
         await fixture.Servers.Lab.StopAsync(1, Cancellation);
         var end = await recording.CompleteAsync(null, Cancellation);
 
-        Assert.Equal("The clock is broken.", Assert.IsType<RecordingResult.Incomplete>(end).Reason);
+        Assert.Equal("The clock is broken.", end.Fault);
         Assert.Equal("The clock is broken.", recording.Fault);
     }
 
@@ -191,7 +191,7 @@ static class BranchRecorderProcess
         }
         Console.WriteLine(recording.Directory);
         var end = recording.CompleteAsync(null, CancellationToken.None).GetAwaiter().GetResult();
-        Console.WriteLine(end is RecordingResult.Incomplete incomplete ? incomplete.Reason : "complete");
+        Console.WriteLine(end.Fault ?? "complete");
         Console.WriteLine(File.ReadAllText(Path.Combine(recording.Directory, BranchManifest.FileName)));
     }
 }

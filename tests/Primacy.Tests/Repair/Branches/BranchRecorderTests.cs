@@ -32,9 +32,9 @@ public sealed class BranchRecorderTests
         await fixture.Servers.Lab.StopAsync(1, Cancellation);
         var end = await recording.CompleteAsync(null, Cancellation);
 
-        var complete = Assert.IsType<RecordingResult.Complete>(end);
+        Assert.Null(end.Fault);
         Assert.Null(recording.Fault);
-        await fixture.AssertSameFilesAsync(recording, complete.UpTo);
+        await fixture.AssertSameFilesAsync(recording, end.UpTo);
         Assert.Equal("complete", State(recording));
         Assert.Equal(OwnerOnly, OperatingSystem.IsWindows() ? default : File.GetUnixFileMode(recording.Directory));
     }
@@ -94,7 +94,7 @@ public sealed class BranchRecorderTests
         var stand = await fixture.PositionAsync();
         var end = await recording.CompleteAsync(stand, Cancellation);
 
-        Assert.IsType<RecordingResult.Complete>(end);
+        Assert.Null(end.Fault);
         Assert.True(recording.FlushedLsn >= stand);
         // A crash after this moment leaves a manifest that states what was recorded.
         Assert.Equal("blocked", State(recording));
@@ -156,7 +156,8 @@ public sealed class BranchRecorderTests
         fixture.Servers.Lab.BeginSmartShutdown(1);
 
         var end = await recording.CompleteAsync(null, Cancellation);
-        await fixture.AssertSameFilesAsync(recording, Assert.IsType<RecordingResult.Complete>(end).UpTo);
+        Assert.Null(end.Fault);
+        await fixture.AssertSameFilesAsync(recording, end.UpTo);
     }
 
     [Theory]
@@ -181,11 +182,11 @@ public sealed class BranchRecorderTests
         await Eventually.Holds(() => recording.FlushedLsn >= written, "the WAL is recorded");
 
         await fixture.Servers.Lab.KillAsync(1, Cancellation);
-        var end = Assert.IsType<RecordingResult.Incomplete>(await recording.CompleteAsync(null, Cancellation));
+        var end = await recording.CompleteAsync(null, Cancellation);
 
         Assert.True(end.UpTo >= written);
-        Assert.Equal((end.Reason, "incomplete"), (recording.Fault, State(recording)));
-        Assert.StartsWith("node-1 ended its stream without shutting down", end.Reason, StringComparison.Ordinal);
+        Assert.Equal((end.Fault, "incomplete"), (recording.Fault, State(recording)));
+        Assert.StartsWith("node-1 ended its stream without shutting down", end.Fault, StringComparison.Ordinal);
         await fixture.AssertSameFilesAsync(recording, written);
     }
 
