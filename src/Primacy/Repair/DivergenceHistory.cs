@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using Primacy.Monitoring;
 
 namespace Primacy.Repair;
@@ -78,12 +77,7 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
     }
 
     static string[] KeysOf(string incident) =>
-        [
-            incident,
-            .. Enumerable
-                .Range(2, ReportsPerIncidentMax - 1)
-                .Select(number => string.Create(CultureInfo.InvariantCulture, $"{incident}/{number}")),
-        ];
+        [incident, .. Enumerable.Range(2, ReportsPerIncidentMax - 1).Select(number => $"{incident}/{number}")];
 
     static bool AddsOnlyGaps(RowComparisonReport report, RowComparisonReport former) =>
         HasNewGaps(report, former)
@@ -118,7 +112,6 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
     partial void LogNotRead(string cluster, string reason);
 }
 
-/// <summary>Stores divergence reports.</summary>
 internal interface IDivergenceStore
 {
     /// <exception cref="JournalException">The journal cannot be written.</exception>

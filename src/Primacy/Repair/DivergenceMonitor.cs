@@ -58,10 +58,7 @@ internal sealed partial class DivergenceMonitor(
         }
     }
 
-    /// <summary>
-    /// Returns the latest result for the current incident of a cluster, without reading any server; null if there is
-    /// none.
-    /// </summary>
+    /// <inheritdoc cref="GetLatest(ClusterSnapshot)"/>
     public RowComparisonReport? GetLatest(string cluster) =>
         feed.Newest.GetValueOrDefault(cluster) is { } snapshot ? GetLatest(snapshot) : null;
 
@@ -205,15 +202,10 @@ internal sealed partial class DivergenceMonitor(
 
     /// <summary>Returns the key of the incident that concerns the diverged servers; null if there is none.</summary>
     static string? FindIncident(ClusterSnapshot snapshot) =>
-        snapshot
-            .Incidents.Where(incident =>
-                incident.Code
-                    is VerdictCode.MultiplePrimaries
-                        or VerdictCode.StandbyOnLosingBranch
-                        or VerdictCode.ReplicationBroken
-            )
-            .MinBy(incident => incident.Code)
-            ?.Key;
+        snapshot.Incidents.Where(incident => IsAboutDivergence(incident.Code)).MinBy(incident => incident.Code)?.Key;
+
+    static bool IsAboutDivergence(VerdictCode code) =>
+        code is VerdictCode.MultiplePrimaries or VerdictCode.StandbyOnLosingBranch or VerdictCode.ReplicationBroken;
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: comparing the rows of the diverged servers failed")]
     partial void LogFailed(string cluster, Exception fault);

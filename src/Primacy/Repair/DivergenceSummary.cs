@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 
 namespace Primacy.Repair;
@@ -21,9 +20,7 @@ internal static class DivergenceSummary
             .Select(Describe)
             .ToList();
         if (report.Tables.Count > TablesMax)
-            lines.Add(
-                Number($"{report.Tables.Count - TablesMax} more tables: run 'primacy divergence {report.Cluster}'.")
-            );
+            lines.Add($"{report.Tables.Count - TablesMax} more tables: run 'primacy divergence {report.Cluster}'.");
         if (report is { Complete: true, Tables.Count: 0 })
             lines.Add("No side had changed any rows by then.");
         foreach (var side in (report.Definitions ?? []).GroupBy(change => change.Instance))
@@ -43,9 +40,9 @@ internal static class DivergenceSummary
         var parts = new[]
         {
             side.Change,
-            side.Inserted > 0 ? Number($"{side.Inserted} inserted") : null,
-            side.Updated > 0 ? Number($"{side.Updated} updated") : null,
-            side.Deleted > 0 ? Number($"{side.Deleted} deleted") : null,
+            side.Inserted > 0 ? $"{side.Inserted} inserted" : null,
+            side.Updated > 0 ? $"{side.Updated} updated" : null,
+            side.Deleted > 0 ? $"{side.Deleted} deleted" : null,
         };
         return string.Join(", ", parts.OfType<string>());
     }
@@ -67,6 +64,4 @@ internal static class DivergenceSummary
             parts.Add(HumanReadable.Count(table.ClashingKeys.Value, "clashing key"));
         return $"{table.Database}, {table.Schema}.{table.Table}: {string.Join("; ", parts)}.";
     }
-
-    static string Number(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

@@ -19,10 +19,7 @@ internal sealed class RepairCoordinator(
 ) : IAsyncDisposable
 {
     readonly CancellationTokenSource _stop = new();
-    readonly ConcurrentDictionary<
-        string,
-        (PlanExecutor Executor, CancellationTokenSource Replaced, Task Task)
-    > _running = new();
+    readonly ConcurrentDictionary<string, ActiveRun> _running = new();
     readonly RecentPlans _recentPlans = new();
     readonly Lock _gate = new();
 
@@ -66,23 +63,17 @@ internal sealed class RepairCoordinator(
         if (!feed.Newest.ContainsKey(approval.Cluster))
             return NotFound(approval);
         if (Objections(approval) is { Count: > 0 } objections)
-            return new OperationResult<RepairRun>.Rejected(objections);
+            return Reject(objections);
         if (await GetStatusAsync(approval.Cluster, approval.Keep, actions.QueryAsync, cancellation) is not { } status)
             return NotFound(approval);
-        if (status is not { Plan: { } plan, Hash: { } hash })
-        {
-            var why = ((PlanResult.Refused)status.Proposal).Refusals.Select(refusal =>
-                $"{refusal.Reason} {refusal.Remedy}"
-            );
-            return new OperationResult<RepairRun>.Rejected(["There is currently no plan.", .. why]);
-        }
+        if (status.Proposal is PlanResult.Refused { Refusals: var refusals })
+            return Reject(["There is currently no plan.", .. refusals.Select(one => $"{one.Reason} {one.Remedy}")]);
+        var (plan, hash) = (status.Plan!, status.Hash);
         if (hash != approval.Hash)
-        {
-            return new OperationResult<RepairRun>.Rejected([
+            return Reject([
                 $"The plan has changed, its hash is now {hash}: review it and approve it again.",
                 .. _recentPlans.DescribeChanges(approval.Hash, plan.Basis),
             ]);
-        }
         return Start(plan, approval);
     }
 
@@ -94,7 +85,7 @@ internal sealed class RepairCoordinator(
         {
             // Checked again, since another run may have started in the meantime.
             if (Objections(approval) is { Count: > 0 } late)
-                return new OperationResult<RepairRun>.Rejected(late);
+                return Reject(late);
             return new OperationResult<RepairRun>.Succeeded(StartRun(plan, approval));
         }
     }
@@ -106,10 +97,10 @@ internal sealed class RepairCoordinator(
         _stop.Dispose();
     }
 
-    static OperationResult<RepairRun> NotFound(PlanApproval approval) =>
-        new OperationResult<RepairRun>.NotFound(
-            $"There is no cluster '{approval.Cluster}', or it has not been checked yet."
-        );
+    static OperationResult<RepairRun>.NotFound NotFound(PlanApproval approval) =>
+        new($"There is no cluster '{approval.Cluster}', or it has not been checked yet.");
+
+    static OperationResult<RepairRun>.Rejected Reject(EquatableArray<string> reasons) => new(reasons);
 
     async Task<RepairStatus?> GetStatusAsync(
         string cluster,
@@ -203,7 +194,7 @@ internal sealed class RepairCoordinator(
         var replaced = new CancellationTokenSource();
         var approved = new ApprovedRun(plan, run, approval.Veto, replaced.Token);
         var executor = new PlanExecutor(approved, feed, actions.Tools, policy, log, timeouts, time);
-        _running[run.Id] = (executor, replaced, RunAsync(executor, started.Task));
+        _running[run.Id] = new(executor, replaced, RunAsync(executor, started.Task));
         started.SetResult();
         return run;
     }
@@ -239,13 +230,14 @@ internal sealed class RepairCoordinator(
             _recentPlans.Add(hash, plan.Basis);
         return status;
     }
+
+    sealed record ActiveRun(PlanExecutor Executor, CancellationTokenSource Replaced, Task Task);
 }
 
 /// <summary>An operator's approval of a plan.</summary>
 /// <param name="Hash">The hash of the plan that the operator has reviewed.</param>
 /// <param name="Keep">The primary to keep, if the operator has chosen it; null if the evidence decides.</param>
 /// <param name="Reason">The reason, for the audit log.</param>
-/// <param name="Actor">The operator.</param>
 internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, string Reason, Actor Actor)
 {
     public const int ReasonMax = 1000;

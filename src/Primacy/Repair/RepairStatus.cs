@@ -17,26 +17,17 @@ internal sealed record RepairStatus(
     RepairRun? Run
 )
 {
+    /// <summary>The prefix of SHA-256: short enough to compare by eye, long enough to avoid collisions.</summary>
+    const int HashBytes = 8;
+
     public RepairPlan? Plan => (Proposal as PlanResult.Ready)?.Plan;
 
     /// <summary>The hash by which the plan is approved; null without a plan.</summary>
-    public string? Hash => Plan is { } plan ? PlanHash.Compute(plan) : null;
-}
+    public string? Hash => Plan is { } plan ? HashOf(plan) : null;
 
-/// <summary>Computes the hash by which a plan is approved. Plans that rest on other facts have another one.</summary>
-internal static class PlanHash
-{
-    /// <summary>
-    /// Length of the SHA-256 prefix: short enough to compare by eye, long enough to avoid collisions.
-    /// </summary>
-    const int BytesShown = 8;
-
-    public static string Compute(RepairPlan plan) => Compute(plan.Basis);
-
-    public static string Compute(EquatableArray<string> basis) =>
-        Convert.ToHexStringLower(
-            SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', basis))).AsSpan(0, BytesShown)
-        );
+    /// <summary>Computes the hash by which a plan is approved. It changes with the facts of the plan.</summary>
+    public static string HashOf(RepairPlan plan) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', plan.Basis))), 0, HashBytes);
 }
 
 /// <summary>

@@ -38,15 +38,14 @@ internal sealed class AutomationContextReader(
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             IsMuted = mutes.FindMute(incident, now) is not null,
             OtherCluster = busy.FirstOrDefault(name => name != cluster),
-            Prohibition =
-                repairs.Policy.FindObjection(cluster)
-                ?? (
-                    repairs.GetLatestRun(cluster) is { IsAutomatic: false } run && run.Incident == incident.Key
-                        ? $"{run.Actor.Name} has approved a repair of this incident."
-                        : null
-                ),
+            Prohibition = repairs.Policy.FindObjection(cluster) ?? FindApproval(incident),
         };
     }
+
+    string? FindApproval(Incident incident) =>
+        repairs.GetLatestRun(incident.Cluster) is { IsAutomatic: false } run && run.Incident == incident.Key
+            ? $"{run.Actor.Name} has approved a repair of this incident."
+            : null;
 
     /// <summary>
     /// A split whose loser was fenced long ago only waits for an operator, and says nothing about the network.

@@ -24,10 +24,8 @@ internal sealed class ClusterStatusReader(
         try
         {
             var run = log.GetLatestRun(snapshot.Cluster);
-            run =
-                time.GetUtcNow() - run?.EndedAt > RunKept || (open is not null && open.Key != run?.Incident)
-                    ? null
-                    : run;
+            if (time.GetUtcNow() - run?.EndedAt > RunKept || (open is not null && open.Key != run?.Incident))
+                run = null;
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
                 return (IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) }), split, run);
         }
@@ -60,11 +58,8 @@ internal sealed class ClusterStatusReader(
             && automation.GetStatus(cluster) is { State: AutomationState.Pending } pending
         )
             return new(pending.Summary, "", RepairPhase.Announced);
-        return run is not null && RepairDescription.Of(run) is { } progress
-            ? progress with
-            {
-                Summary = run.FailedStep?.Outcome ?? progress.Summary,
-            }
-            : null;
+        if (run is null || RepairDescription.Of(run) is not { } progress)
+            return null;
+        return progress with { Summary = run.FailedStep?.Outcome ?? progress.Summary };
     }
 }

@@ -92,19 +92,15 @@ internal sealed class DirectFence(
         var move = routers.Length == 0 ? null : router.PointToAsync(view, request.Keep.Instance, objection, stop);
         var result = await fence.FenceNowAsync(request.Loser, objection, stop);
         var outcome = StepResult.Of(result);
-        return (
-            result,
-            move is null ? outcome : outcome with { Outcome = $"{outcome.Outcome} {(await move).Outcome}" }
-        );
+        if (move is not null)
+            outcome = outcome with { Outcome = $"{outcome.Outcome} {(await move).Outcome}" };
+        return (result, outcome);
     }
 
     string? FindObjection(DirectFenceRequest request)
     {
         var (cluster, keep, loser) = (request.Loser.Cluster, request.Keep, request.Loser.Instance);
-        if (
-            feed.Newest.GetValueOrDefault(cluster)?.View is not { } view
-            || (time.GetUtcNow() - view.At).Duration() > timeouts.Observation
-        )
+        if (feed.Newest.GetValueOrDefault(cluster)?.View is not { } view || timeouts.IsOutdated(view, time))
             return $"{cluster} was not checked recently.";
         return policy.FindObjection(cluster)
             ?? PlanValidator.BeforeDirectFence(view, keep.Instance, keep.Timeline, loser);

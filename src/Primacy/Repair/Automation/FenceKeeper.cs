@@ -58,17 +58,11 @@ internal sealed class FenceKeeper(
 
     /// <summary>Lifts the fence of a member, and moves the router to it if it is the only primary.</summary>
     /// <param name="opensAll">True to open its closed databases even if none has Primacy's mark.</param>
-    /// <param name="objection">Returns why nothing may be done at the moment.</param>
-    public async Task<StepResult> LiftAsync(
-        ClusterView view,
-        Member member,
-        bool opensAll,
-        ObjectionCheck objection,
-        CancellationToken cancellation
-    )
+    public async Task<StepResult> LiftAsync(ClusterView view, Member member, bool opensAll, CancellationToken stop)
     {
+        ObjectionCheck objection = () => policy.FindObjection(view.Cluster);
         var server = RepairCaseFinder.TargetOnAnyTimeline(view, member);
-        if (await fence.LiftAsync(server, opensAll, objection, cancellation) is { } error)
+        if (await fence.LiftAsync(server, opensAll, objection, stop) is { } error)
             return StepResult.Failed(
                 $"The fence of {member.Id} was not lifted: {error} {FenceDescription.ManualRemedy(member.State!)}"
             );
@@ -77,7 +71,7 @@ internal sealed class FenceKeeper(
             && view.Primaries.All(one => one.Id == member.Id || one.State!.IsFenced);
         var moved =
             isOnlyOpen && lookup.FindCluster(view.Cluster) is { Managers.Pcp: not null }
-                ? $" {(await tools.Router!.PointToAsync(view, member.Id, objection, cancellation, awaitsSearch: false)).Outcome}"
+                ? $" {(await tools.Router!.PointToAsync(view, member.Id, objection, stop, awaitsSearch: false)).Outcome}"
                 : "";
         return StepResult.Done($"The fence of {member.Id} is lifted.{moved}");
     }
@@ -128,13 +122,7 @@ internal sealed class FenceKeeper(
 
     async Task LiftAsync(ClusterSnapshot snapshot, Member member, string reason, bool isRetry, CancellationToken stop)
     {
-        var result = await LiftAsync(
-            snapshot.View,
-            member,
-            opensAll: false,
-            () => policy.FindObjection(snapshot.Cluster),
-            stop
-        );
+        var result = await LiftAsync(snapshot.View, member, opensAll: false, stop);
         var isNotified = !result.IsDone || member.State!.Role is ServerRole.Primary;
         var next = result.IsDone ? "Check that clients can commit." : "Lift it by hand.";
         if (result.IsDone || !isRetry)
@@ -148,27 +136,17 @@ internal sealed class FenceKeeper(
     {
         ObjectionCheck objection = () => FindObjection(snapshot, loser);
         var result = await fence.TightenAsync(loser, objection, stop);
-        if (
-            result is FenceResult.Refused { IsUnavailable: true }
-            && policy.GetMode(loser.Cluster) is RepairMode.Protect
-        )
+        var isUnavailable = result is FenceResult.Refused { IsUnavailable: true };
+        if (isUnavailable && policy.GetMode(loser.Cluster) is RepairMode.Protect)
             result = await StopAsync(snapshot, loser, objection, stop) ?? result;
         var outcome = result is FenceResult.Refused refused ? refused.Reason : StepResult.Of(result).Outcome;
-        var next =
+        var (next, phase) =
             result is FenceResult.Fenced
-                ? $"Review the plan: primacy plan {loser.Cluster}"
-                : "Stop these clients, or the server.";
+                ? ($"Review the plan: primacy plan {loser.Cluster}", default)
+                : ("Stop these clients, or the server.", RepairPhase.Failed);
+        var text = $"Clients have overridden the fence of {loser.Instance}. {outcome}";
         if (outcome != kept.Outcome)
-            log.Write(
-                feed.NewestOf(snapshot),
-                new(
-                    LeakAction,
-                    $"Clients have overridden the fence of {loser.Instance}. {outcome}",
-                    next,
-                    result is FenceResult.Fenced ? default : RepairPhase.Failed,
-                    "Clients still commit there."
-                )
-            );
+            log.Write(feed.NewestOf(snapshot), new(LeakAction, text, next, phase, "Clients still commit there."));
         kept.Outcome = outcome;
     }
 

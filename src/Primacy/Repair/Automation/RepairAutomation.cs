@@ -81,10 +81,7 @@ internal sealed class RepairAutomation(
         {
             var fences = cluster.Repair is RepairMode.Protect && !last.HasFailed;
             var summary = fences ? $"{block.Reason} Until then it fences, but does not rejoin." : block.Reason;
-            return new(last.HasFailed ? AutomationState.Disarmed : AutomationState.Blocked, summary)
-            {
-                Objections = [block],
-            };
+            return new(last.HasFailed ? AutomationState.Disarmed : AutomationState.Blocked, summary, [block]);
         }
         return countdown?.Decision switch
         {
@@ -94,17 +91,12 @@ internal sealed class RepairAutomation(
                 AutomationState.Pending,
                 $"Primacy will {Describe(decision)} {DescribeWait(countdown, options)}."
             ),
-            { IsWaiting: true } decision => new(AutomationState.Waiting, Reasons(decision))
-            {
-                Objections = decision.Objections,
-            },
+            { IsWaiting: true } decision => new(AutomationState.Waiting, Reasons(decision), decision.Objections),
             var decision => new(
                 AutomationState.Declined,
-                DescribeDecline(decision, feed.Newest.GetValueOrDefault(cluster.Name)?.Assessment.Split)
-            )
-            {
-                Objections = decision.Objections,
-            },
+                DescribeDecline(decision, feed.Newest.GetValueOrDefault(cluster.Name)?.Assessment.Split),
+                decision.Objections
+            ),
         };
     }
 
@@ -112,7 +104,7 @@ internal sealed class RepairAutomation(
     AutomationStatus DescribeArmed(ClusterOptions cluster) =>
         feed.Newest.GetValueOrDefault(cluster.Name) is { } snapshot
         && lookup.ManagersOf(cluster.Name).Check(snapshot.View, cluster.Repair) is { } objection
-            ? new(AutomationState.Declined, $"Automation is off. {objection.Reason}") { Objections = [objection] }
+            ? new(AutomationState.Declined, $"Automation is off. {objection.Reason}", [objection])
             : new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive.");
 
     void Evaluate(ClusterSnapshot snapshot, Incident incident, FollowedSplit split, CancellationToken stop)
@@ -141,10 +133,8 @@ internal sealed class RepairAutomation(
                 log.Write(snapshot, Announcement(snapshot, decision, context.Options));
             split.Countdown = split.Countdown.AfterAnnouncement();
         }
-        var (order, plan) = (
-            split.Countdown.FindDueFence(context.Options.VetoTime),
-            split.Countdown.FindDue(context.Options.VetoTime)
-        );
+        var order = split.Countdown.FindDueFence(context.Options.VetoTime);
+        var plan = split.Countdown.FindDue(context.Options.VetoTime);
         if (order is null && plan is null)
             return;
         if (split.IsShadow)
@@ -193,10 +183,8 @@ internal sealed class RepairAutomation(
             || RepairCaseFinder.Target(view, view[open.Instance]!) is not { } keep
         )
             return null;
-        if (
-            rows.SaveAsync(loser, keep, fenced.ClientCommits)
-            is not { IsCompletedSuccessfully: true, Result: var saved }
-        )
+        var export = rows.SaveAsync(loser, keep, fenced.ClientCommits);
+        if (export is not { IsCompletedSuccessfully: true, Result: var saved })
             return Objection.Waiting(ObjectionCodes.RowsNotSaved, $"The rows of {loser.Instance} are being exported.");
         if (saved != split.Rows)
             log.Write(snapshot, new("repair.rows", $"{loser.Instance}: {saved.Summary}"));
@@ -208,49 +196,33 @@ internal sealed class RepairAutomation(
     {
         const string Action = "repair.fence";
         var loser = order.Loser.Instance;
-        return new(
-            order.Loser,
-            order.Keep,
-            new(Action, $"Fencing {loser}. {order.Reason}"),
-            () =>
-                contexts.Read(incident) is { Mode: RepairMode.Protect, Options.IsShadow: false } context
-                    ? (context with { IsMuted = false }).Objections.FirstOrDefault()?.Reason
-                    : "The configuration no longer allows it.",
-            (snapshot, result) =>
-                log.Write(
-                    snapshot,
-                    result.IsDone
-                        ? new(
-                            Action,
-                            $"Primacy has fenced {loser}. {order.Reason} {result.Outcome}",
-                            $"See what remains: primacy plan {incident.Cluster}",
-                            RepairPhase.Fenced,
-                            loser.Name
-                        )
-                        {
-                            // This fence was announced, and the decision about the rejoin follows.
-                            IsDelayed = !order.IsUrgent,
-                        }
-                        : new(
-                            Action,
-                            $"Fencing {loser} failed: {result.Outcome}",
-                            $"Review the plan: primacy plan {incident.Cluster}",
-                            RepairPhase.Failed,
-                            "Fence failed."
-                        )
-                )
-        );
+        return new(order.Loser, order.Keep, new(Action, $"Fencing {loser}. {order.Reason}"), FindObjection, Report);
+
+        string? FindObjection() =>
+            contexts.Read(incident) is { Mode: RepairMode.Protect, Options.IsShadow: false } context
+                ? (context with { IsMuted = false }).Objections.FirstOrDefault()?.Reason
+                : "The configuration no longer allows it.";
+
+        void Report(ClusterSnapshot snapshot, StepResult result)
+        {
+            var plan = $"primacy plan {incident.Cluster}";
+            if (result.IsDone)
+            {
+                var text = $"Primacy has fenced {loser}. {order.Reason} {result.Outcome}";
+                RepairLogEntry entry = new(Action, text, $"See what remains: {plan}", RepairPhase.Fenced, loser.Name);
+                // This fence was announced, and the decision about the rejoin follows.
+                log.Write(snapshot, entry with { IsDelayed = !order.IsUrgent });
+                return;
+            }
+            var failure = $"Fencing {loser} failed: {result.Outcome}";
+            log.Write(snapshot, new(Action, failure, $"Review the plan: {plan}", RepairPhase.Failed, "Fence failed."));
+        }
     }
 
     bool Start(RepairPlan plan, Incident incident)
     {
-        var approval = new PlanApproval(
-            incident.Cluster,
-            PlanHash.Compute(plan),
-            null,
-            plan.Case.Decision,
-            RepairRun.Automation
-        )
+        var hash = RepairStatus.HashOf(plan);
+        var approval = new PlanApproval(incident.Cluster, hash, null, plan.Case.Decision, RepairRun.Automation)
         {
             Veto = () => FindVeto(plan, incident),
         };
@@ -338,12 +310,12 @@ internal sealed class RepairAutomation(
 }
 
 /// <summary>The state of automation for a cluster, with an explanation.</summary>
-internal sealed record AutomationStatus(AutomationState State, string Summary)
-{
-    public EquatableArray<Objection> Objections { get; init; }
-}
+internal sealed record AutomationStatus(
+    AutomationState State,
+    string Summary,
+    EquatableArray<Objection> Objections = default
+);
 
-/// <summary>The states of automation for a cluster.</summary>
 internal enum AutomationState
 {
     Armed,

@@ -2,7 +2,6 @@ using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
-using Primacy.Topology;
 using Result = Primacy.Notifications.Muting.OperationResult<string>;
 
 namespace Primacy.Repair.Automation;
@@ -18,16 +17,10 @@ internal sealed record RepairControl(string Name, string Description)
         new("rearm", "Allow automatic repairs again after a failure, a veto or a recent repair.");
 
     public static RepairControl Close { get; } =
-        new("close", "Close an unreachable server for clients as soon as it answers as a second primary.")
-        {
-            NeedsInstance = true,
-        };
+        new("close", "Close an unreachable server for clients as soon as it answers as a second primary.");
 
     public static RepairControl Stop { get; } =
-        new("stop", "Run 'stopCommand' for an unreachable server, and close it if it returns as a second primary.")
-        {
-            NeedsInstance = true,
-        };
+        new("stop", "Run 'stopCommand' for an unreachable server, and close it if it returns as a second primary.");
 
     public static RepairControl Withdraw { get; } = new("withdraw", "Withdraw the order to close a server.");
 
@@ -36,7 +29,7 @@ internal sealed record RepairControl(string Name, string Description)
 
     public static IReadOnlyList<RepairControl> All { get; } = [Veto, Rearm, Close, Stop, Withdraw, Reopen];
 
-    public bool NeedsInstance { get; init; }
+    public bool NeedsInstance => this == Close || this == Stop;
 }
 
 /// <summary>An operator's request to apply a control.</summary>
@@ -109,16 +102,14 @@ internal sealed class RepairControls(
 
     async Task<Result> ReopenAsync(ClusterSnapshot snapshot, RepairControlRequest request)
     {
-        Member[] fenced =
-        [
-            .. snapshot.View.Primaries.Where(one =>
-                one.State!.IsFenced && (request.Instance ?? one.Id.Name) == one.Id.Name
-            ),
-        ];
+        var (view, name) = (snapshot.View, request.Instance);
+        var fenced = view
+            .Primaries.Where(one => one.State!.IsFenced && (name is null || name == one.Id.Name))
+            .ToArray();
         if (fenced is not [var member])
             return Reject(
                 fenced.Length == 0
-                    ? $"{request.Instance ?? request.Cluster} has no fence to lift: {snapshot.Assessment.Headline.Summary}"
+                    ? $"{name ?? request.Cluster} has no fence to lift: {snapshot.Assessment.Headline.Summary}"
                     : $"{HumanReadable.List(fenced.Select(one => one.Id))} are fenced: choose one with --keep NAME."
             );
         if (policy.FindObjection(request.Cluster) is { } objection)
@@ -137,15 +128,9 @@ internal sealed class RepairControls(
                     Order = known.Order?.Loser == member.Id ? null : known.Order,
                 }
         );
-        var result = await fences.LiftAsync(
-            snapshot.View,
-            member,
-            opensAll: true,
-            () => policy.FindObjection(request.Cluster),
-            CancellationToken.None
-        );
+        var result = await fences.LiftAsync(view, member, opensAll: true, CancellationToken.None);
         log.Write(snapshot, new(FenceKeeper.ReopenAction, result.Outcome) { Actor = request.Actor });
-        var others = snapshot.View.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
+        var others = view.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
         var warning = others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too." : "";
         return result.IsDone ? new Result.Succeeded(result.Outcome + warning) : Reject(result.Outcome);
     }
@@ -162,15 +147,12 @@ internal sealed class RepairControls(
 
     async Task<Result> OrderAsync(ClusterSnapshot snapshot, RepairControlRequest request)
     {
+        var view = snapshot.View;
         if (policy.FindObjection(request.Cluster) is { } objection)
             return Reject(objection);
-        if ((time.GetUtcNow() - snapshot.View.At).Duration() > timeouts.Observation)
+        if (timeouts.IsOutdated(view, time))
             return Reject($"{request.Cluster} was not checked recently.");
-        var (order, refusal) = StandingOrder.Create(
-            snapshot.View,
-            snapshot.View.Resolve(request.Instance ?? ""),
-            request.Actor.Name
-        );
+        var (order, refusal) = StandingOrder.Create(view, view.Resolve(request.Instance ?? ""), request.Actor.Name);
         if (order is null)
             return Reject(refusal!);
         if (log.InstructionsFor(request.Cluster).Order is { } other && other.Loser != order.Loser)
@@ -178,11 +160,7 @@ internal sealed class RepairControls(
         if (request.Control == RepairControl.Close)
             return Save(snapshot, request, order.Description, known => known with { Order = order });
 
-        var command = lookup.GetCommand(
-            options => options.StopCommand,
-            request.Cluster,
-            snapshot.View[order.Loser]!.Instance
-        );
+        var command = lookup.GetCommand(options => options.StopCommand, request.Cluster, view[order.Loser]!.Instance);
         if (command.Availability is not ActionAvailability.Possible possible)
             return Reject(
                 (command.Availability as ActionAvailability.Impossible)?.Reason

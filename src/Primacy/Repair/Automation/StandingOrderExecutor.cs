@@ -41,23 +41,15 @@ internal sealed class StandingOrderExecutor(SnapshotFeed feed, RepairLog log, Re
 
     void Report(ClusterSnapshot snapshot, StandingOrder order, StepResult result)
     {
-        if (result.IsDone)
-            End(
-                snapshot,
-                order,
-                new(
-                    Action,
-                    $"{order.Loser} is closed by order of {order.By}. {result.Outcome}",
-                    $"Complete the repair: primacy plan {snapshot.Cluster}",
-                    RepairPhase.Fenced,
-                    order.Loser.Name
-                )
-            );
-        else
-            log.Write(
-                snapshot,
-                new(Action, $"Closing {order.Loser} failed, will retry: {result.Outcome}", "Stop it by other means.")
-            );
+        if (!result.IsDone)
+        {
+            var failure = $"Closing {order.Loser} failed, will retry: {result.Outcome}";
+            log.Write(snapshot, new(Action, failure, "Stop it by other means."));
+            return;
+        }
+        var text = $"{order.Loser} is closed by order of {order.By}. {result.Outcome}";
+        var next = $"Complete the repair: primacy plan {snapshot.Cluster}";
+        End(snapshot, order, new(Action, text, next, RepairPhase.Fenced, order.Loser.Name));
     }
 
     void End(ClusterSnapshot snapshot, StandingOrder order, RepairLogEntry entry) =>
