@@ -53,7 +53,7 @@ internal static class SplitBrainCommand
     }
 
     /// <summary>Includes the process ID, so that several demonstrations can run side by side.</summary>
-    static string LabName() => string.Create(CultureInfo.InvariantCulture, $"split-brain-{Environment.ProcessId}");
+    static string LabName() => $"split-brain-{Environment.ProcessId}";
 
     static async Task<int> RunAsync(CommandCall call, LabOptions options, bool isKept)
     {

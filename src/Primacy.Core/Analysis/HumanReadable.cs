@@ -29,15 +29,14 @@ internal static class HumanReadable
     public static string Bytes(ulong bytes)
     {
         if (bytes < 1024)
-            return bytes == 1 ? "1 byte" : string.Create(CultureInfo.InvariantCulture, $"{bytes} bytes");
+            return bytes == 1 ? "1 byte" : $"{bytes} bytes";
         string[] units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
         var unit = Math.Min((int)Math.Log(bytes, 1024), units.Length);
-        return string.Create(CultureInfo.InvariantCulture, $"{bytes / Math.Pow(1024, unit):F1} {units[unit - 1]}");
+        return $"{bytes / Math.Pow(1024, unit):F1} {units[unit - 1]}";
     }
 
     /// <summary>"1 row", "3 rows".</summary>
-    public static string Count(long count, string noun) =>
-        string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+    public static string Count(long count, string noun) => $"{count} {noun}{(count == 1 ? "" : "s")}";
 
     /// <summary>"1 client", "3 clients", "an unknown number of clients".</summary>
     public static string Clients(int? count) =>
@@ -50,10 +49,10 @@ internal static class HumanReadable
     public static string Elapsed(TimeSpan time) =>
         time.TotalSeconds switch
         {
-            < 10 => string.Create(CultureInfo.InvariantCulture, $"{time.TotalSeconds:F1} s"),
-            < 120 => string.Create(CultureInfo.InvariantCulture, $"{time.TotalSeconds:F0} s"),
-            < 7200 => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMinutes:F0} min"),
-            _ => string.Create(CultureInfo.InvariantCulture, $"{time.TotalHours:F0} h"),
+            < 10 => $"{time.TotalSeconds:F1} s",
+            < 120 => $"{time.TotalSeconds:F0} s",
+            < 7200 => $"{time.TotalMinutes:F0} min",
+            _ => $"{time.TotalHours:F0} h",
         };
 
     /// <summary>"0 bytes", "1.2 KiB, 3.2 s".</summary>

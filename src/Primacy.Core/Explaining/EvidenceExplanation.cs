@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Topology;
 
@@ -66,7 +65,7 @@ internal static class EvidenceExplanation
         {
             0 => "none by clients",
             var all when all == counts.Commits => "all by clients",
-            var some => string.Create(CultureInfo.InvariantCulture, $"{some} of them by clients"),
+            var some => $"{some} of them by clients",
         };
         yield return new(
             $"{instance} wrote {HumanReadable.Bytes(counts.Bytes)} of WAL from {counts.From} to {counts.To}: "

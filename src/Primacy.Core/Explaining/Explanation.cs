@@ -42,9 +42,7 @@ internal static class ExplanationTimes
 
     /// <summary>"5 ms" below one second, "3.2 s" above.</summary>
     public static string Length(TimeSpan time) =>
-        time < TimeSpan.FromSeconds(1)
-            ? string.Create(CultureInfo.InvariantCulture, $"{Math.Max(0, time.TotalMilliseconds):F0} ms")
-            : HumanReadable.Elapsed(time);
+        time < TimeSpan.FromSeconds(1) ? $"{Math.Max(0, time.TotalMilliseconds):F0} ms" : HumanReadable.Elapsed(time);
 }
 
 /// <summary>Importance of a node, used for its colour and symbol.</summary>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Topology;
 
@@ -101,10 +100,7 @@ internal static class SplitExplanation
 
     /// <summary>Counts the votes of members; those of managers are listed separately.</summary>
     static string Count(SplitDetails split, InstanceId side) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{split.Votes.Count(v => v.Weight is VoteWeight.Member && v.For == side)} for {side}"
-        );
+        $"{split.Votes.Count(v => v.Weight is VoteWeight.Member && v.For == side)} for {side}";
 
     static ExplanationMark MarkOf(SplitSide side) =>
         side switch

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Topology;
 
@@ -51,10 +50,8 @@ internal static class MemberExplanation
         );
 
     static string Server(ClusterView view, ServerState state) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"PostgreSQL {state.Version / 10000}.{state.Version % 10000}, started {ExplanationTimes.Of(state.StartedAt, view.At)}; "
-        ) + $"{HumanReadable.Clients(state.Clients)}.";
+        $"PostgreSQL {state.Version / 10000}.{state.Version % 10000}, started {ExplanationTimes.Of(state.StartedAt, view.At)}; "
+        + $"{HumanReadable.Clients(state.Clients)}.";
 
     static IEnumerable<string> Links(ClusterView view, Member member, ServerState state)
     {

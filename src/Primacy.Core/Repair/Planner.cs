@@ -270,18 +270,13 @@ internal sealed class PlanDescription(RepairCase repairCase)
         };
         foreach (var (number, step) in steps.Index())
         {
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
-                $"step {number + 1} {step.Slug} {step.Method}: {step.Precondition} {step.Action} {step.Effect}"
-            );
+            yield return $"step {number + 1} {step.Slug} {step.Method}: {step.Precondition} {step.Action} {step.Effect}";
         }
     }
 
     static string Target(RepairTarget target) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{target.Instance} at {target.Host}:{target.Port}, system {target.System}, timeline {target.Timeline}, "
-        ) + $"started at {Time(target.StartedAt)}";
+        $"{target.Instance} at {target.Host}:{target.Port}, system {target.System}, timeline {target.Timeline}, "
+        + $"started at {Time(target.StartedAt)}";
 
     public static string Time(DateTimeOffset at) =>
         at.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);

@@ -29,7 +29,7 @@ internal readonly record struct RowPosition(ulong Value)
     /// <summary>Rows of a block are changed together, and get adjacent places in a hash table.</summary>
     public override int GetHashCode() => (int)(Block * RowsPerBlockMax + Offset);
 
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"({Block},{Offset})");
+    public override string ToString() => $"({Block},{Offset})";
 }
 
 /// <summary>A row that exists now and was changed since the fork.</summary>

@@ -43,6 +43,5 @@ internal readonly record struct Lsn(ulong Value) : IComparable<Lsn>
 
     public static bool operator >=(Lsn left, Lsn right) => left.Value >= right.Value;
 
-    public override string ToString() =>
-        string.Create(CultureInfo.InvariantCulture, $"{(uint)(Value >> 32):X}/{(uint)Value:X}");
+    public override string ToString() => $"{(uint)(Value >> 32):X}/{(uint)Value:X}";
 }

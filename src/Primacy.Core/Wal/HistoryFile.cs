@@ -24,8 +24,7 @@ internal static class HistoryFile
         return switches.ToEquatableArray();
     }
 
-    public static string NameOf(TimelineId timeline) =>
-        string.Create(CultureInfo.InvariantCulture, $"{timeline.Value:X8}.history");
+    public static string NameOf(TimelineId timeline) => $"{timeline.Value:X8}.history";
 
     static TimelineSwitch? ReadLine(string line)
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Configuration.Libpq;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -96,8 +95,7 @@ internal static class ClusterMembers
     }
 
     /// <summary>Formats the address, "db1:5432" or "[::1]:5432".</summary>
-    static string Address(ServerAddress server) =>
-        string.Create(CultureInfo.InvariantCulture, $"{Bracketed(server.Host)}:{server.Port}");
+    static string Address(ServerAddress server) => $"{Bracketed(server.Host)}:{server.Port}";
 
     static string NameOf(ServerAddress server) => server.Name ?? Address(server);
 

@@ -50,8 +50,7 @@ internal static partial class DurationSyntax
     static double Part(Match match, string unit) =>
         match.Groups[unit] is { Success: true } group ? double.Parse(group.ValueSpan, CultureInfo.InvariantCulture) : 0;
 
-    static string In(double amount, string unit) =>
-        string.Create(CultureInfo.InvariantCulture, $"{amount:0.###}{unit}");
+    static string In(double amount, string unit) => $"{amount:0.###}{unit}";
 
     [GeneratedRegex(@"^(?:(?<h>\d+)h)?(?:(?<m>\d+)m)?(?:(?<s>\d+(?:\.\d+)?)s)?(?:(?<ms>\d+)ms)?$")]
     private static partial Regex Pattern();

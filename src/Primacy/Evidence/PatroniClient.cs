@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Topology;
 
 namespace Primacy.Evidence;
@@ -153,10 +152,7 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
     const string DcsUnreadable = "cannot read its DCS (etcd, Consul …), and so does not know the leader";
 
     string TimeoutError =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?"
-        );
+        $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?";
 
     PatroniResponse NoResponse(Uri url, string fault) => new(url, time.GetUtcNow(), false, null, fault);
 

@@ -12,16 +12,13 @@ namespace Primacy.Evidence;
 internal sealed class PgAutoFailoverClient(PgAutoFailoverOptions options, TimeSpan timeout, TimeProvider time)
     : SqlManagerClient("pg_auto_failover", source: null, options.Monitor, timeout, time)
 {
-    readonly string _query = string.Create(
-        CultureInfo.InvariantCulture,
-        $"""
+    readonly string _query = $"""
         SELECT nodename, nodehost, nodeport, reportedstate, goalstate, health
           FROM pgautofailover.node
          WHERE formationid = {SqlText.QuoteLiteral(options.Formation)}
            AND groupid = {options.Group}
          ORDER BY nodeid LIMIT {MembersMax}
-        """
-    );
+        """;
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {

@@ -19,14 +19,11 @@ internal sealed class RepmgrClient(
     /// <summary>
     /// The schema always has this name. See https://www.repmgr.org/docs/current/repmgr-administration-manual.html.
     /// </summary>
-    static readonly string Query = string.Create(
-        CultureInfo.InvariantCulture,
-        $"""
+    static readonly string Query = $"""
         SELECT node_name::text, type::text, active, left(conninfo, 2000), greatest(priority, 0),
             has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE')
         FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}
-        """
-    );
+        """;
 
     /// <summary>Ten minutes of polls. Each failed call is an error in the server's log.</summary>
     const int PollsAfterPauseError = 300;

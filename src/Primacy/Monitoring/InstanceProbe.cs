@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -178,10 +177,7 @@ internal sealed class InstanceProbe(
     ProbeOutcome.Failed TimedOut(TimeSpan waited) =>
         new(
             ProbeFailure.TimedOut,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"no answer within {waited.TotalSeconds:0.###} s while {(Connection is null ? "connecting" : "querying")}"
-            )
+            $"no answer within {waited.TotalSeconds:0.###} s while {(Connection is null ? "connecting" : "querying")}"
         );
 
     /// <summary>One probe, which the server's response or the timeout completes.</summary>

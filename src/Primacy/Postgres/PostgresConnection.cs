@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -238,7 +237,7 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
             var server = RemoteEndPoint?.ToString() ?? "the server";
             _silence = new ConnectionFailureException(
                 ProbeFailure.TimedOut,
-                string.Create(CultureInfo.InvariantCulture, $"{server} did not answer for {limit.TotalSeconds:0.#} s")
+                $"{server} did not answer for {limit.TotalSeconds:0.#} s"
             );
             Abort();
             await operation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Topology;
 
 namespace Primacy.Postgres;
@@ -96,6 +95,5 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
     protected override bool MayBeStale(Exception error, (string Sql, CancellationToken End) request) =>
         !request.End.IsCancellationRequested;
 
-    string TimeoutMessage =>
-        string.Create(CultureInfo.InvariantCulture, $"no answer within {timeout.TotalSeconds:0.###} s");
+    string TimeoutMessage => $"no answer within {timeout.TotalSeconds:0.###} s";
 }

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Primacy.Postgres;
 
 /// <summary>The purpose and the time limits of a connection, and the server settings that follow from them.</summary>
@@ -51,10 +49,7 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
     {
         var milliseconds = (int)Math.Clamp(StatementTimeout.TotalMilliseconds, 1, int.MaxValue);
         var ofKind = Kind is SessionKind.Scraping ? "default_transaction_read_only=on" : "extra_float_digits=1";
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $@"-c statement_timeout={milliseconds} -c default_transaction_isolation=read\ committed -c {ofKind}"
-        );
+        return $@"-c statement_timeout={milliseconds} -c default_transaction_isolation=read\ committed -c {ofKind}";
     }
 }
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Globalization;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -33,10 +32,7 @@ internal sealed class WalStream(PostgresConnection connection)
     {
         FrontendMessages.Query(
             connection.Output,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"START_REPLICATION {(slot is null ? "" : $"SLOT {slot} ")}PHYSICAL {range.From} TIMELINE {range.Timeline}"
-            )
+            $"START_REPLICATION {(slot is null ? "" : $"SLOT {slot} ")}PHYSICAL {range.From} TIMELINE {range.Timeline}"
         );
         await connection.SendAsync();
         while (await ReadMessageAsync() is var type and not 'W')

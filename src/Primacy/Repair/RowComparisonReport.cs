@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
@@ -58,10 +57,7 @@ internal sealed record RowComparisonReport
             Complete = false,
             NotCovered =
             [
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"This is the state of {At:yyyy-MM-dd HH:mm:ss} UTC. The servers cannot be compared now."
-                ),
+                $"This is the state of {At:yyyy-MM-dd HH:mm:ss} UTC. The servers cannot be compared now.",
                 .. failed.NotCovered.Union(NotCovered),
             ],
         };

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Data.Sqlite;
 using Primacy.Monitoring;
 
@@ -53,6 +52,7 @@ internal static class JournalCopy
             copy.Execute("INSERT INTO main.\"" + table.Name + "\" SELECT * FROM disk.\"" + table.Name + "\"");
         var version = copy.Query("PRAGMA disk.user_version", row => row.GetInt32(0))[0];
         copy.Execute("DETACH disk");
-        copy.Execute(string.Create(CultureInfo.InvariantCulture, $"PRAGMA user_version = {version}"));
+        // An interpolated value would become a parameter, which PRAGMA does not accept.
+        copy.Execute("PRAGMA user_version = " + version);
     }
 }

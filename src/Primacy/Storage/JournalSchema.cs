@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Data.Sqlite;
 using Primacy.Monitoring;
 
@@ -279,7 +278,8 @@ internal static class JournalSchema
     {
         using var transaction = connection.BeginTransaction(deferred: false);
         connection.Execute(sql);
-        connection.Execute(string.Create(CultureInfo.InvariantCulture, $"PRAGMA user_version = {version}"));
+        // An interpolated value would become a parameter, which PRAGMA does not accept.
+        connection.Execute("PRAGMA user_version = " + version);
         transaction.Commit();
     }
 

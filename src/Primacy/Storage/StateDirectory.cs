@@ -51,10 +51,7 @@ internal sealed class StateDirectory : IDisposable
     public string SetJournalAside()
     {
         var journal = Path.Combine(_path, JournalName);
-        var kept = string.Create(
-            CultureInfo.InvariantCulture,
-            $"{journal}.damaged-{TimeProvider.System.GetUtcNow():yyyyMMdd'T'HHmmss.fff'Z'}"
-        );
+        var kept = $"{journal}.damaged-{TimeProvider.System.GetUtcNow():yyyyMMdd'T'HHmmss.fff'Z'}";
         foreach (var suffix in ((string[])["-wal", "-shm", ""]).Where(suffix => File.Exists(journal + suffix)))
             File.Move(journal + suffix, kept + suffix);
         if (!OperatingSystem.IsWindows())

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Notifications.Muting;
@@ -100,10 +99,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         else if (range.First > record.Incident.Since + StoredEvery)
             yield return $"Observations before {HumanReadable.Utc(range.First.Value)} are not stored.";
         if (range.Omitted > 0)
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
-                $"{range.Omitted} observations in the middle are omitted; 'primacy explain --at' shows any of them."
-            );
+            yield return $"{range.Omitted} observations in the middle are omitted; 'primacy explain --at' shows any of them.";
         if (record.Incident.FiredAt is { } && record.Deliveries.Count == 0)
             yield return "No notifications are stored: there was no receiver, or they have expired.";
         if (record.Events.Count == 0 && until > record.Incident.Since)

@@ -45,7 +45,7 @@ internal sealed class CustomQueriesReader(Problems problems)
             IsForMaster = reader.TakeFlag("master") ?? false,
             CacheFor = TimeSpan.FromSeconds(reader.TakeNumber("cache_seconds", 0u, "a whole number") ?? 0),
             Versions = ReadVersions(reader, "runonserver"),
-            Origin = string.Create(CultureInfo.InvariantCulture, $"{name.At.Source}:{name.At.Line}"),
+            Origin = $"{name.At.Source}:{name.At.Line}",
         };
         reader.ReportUnknownKeys();
         if (sql is { } && MappingReader.IsEmpty(reader.Take("metrics")))

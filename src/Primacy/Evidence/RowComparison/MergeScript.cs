@@ -33,7 +33,7 @@ internal sealed class MergeScript(
     bool _isFinished;
 
     /// <summary>Returns the name of a new table for changes.</summary>
-    public string NameTable() => string.Create(CultureInfo.InvariantCulture, $"merge_rows_{++_tables}");
+    public string NameTable() => $"merge_rows_{++_tables}";
 
     /// <summary>Returns the first fields of a new change: its number and its group.</summary>
     public (int Number, int Group) NumberRow(RowHistory row) => (++_rows, from.Log.FindGroup(row.Transaction));

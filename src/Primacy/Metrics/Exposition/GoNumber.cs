@@ -20,10 +20,8 @@ internal static class GoNumber
         var sign = double.IsNegative(value) ? "-" : "";
         return exponent switch
         {
-            < ScientificBelow or >= ScientificFrom => string.Create(
-                CultureInfo.InvariantCulture,
-                $"{sign}{digits[0]}{(digits.Length > 1 ? "." : "")}{digits[1..]}e{exponent:+00;-00}"
-            ),
+            < ScientificBelow or >= ScientificFrom =>
+                $"{sign}{digits[0]}{(digits.Length > 1 ? "." : "")}{digits[1..]}e{exponent:+00;-00}",
             < 0 => $"{sign}0.{new string('0', -exponent - 1)}{digits}",
             _ when digits.Length <= exponent + 1 => sign + digits.PadRight(exponent + 1, '0'),
             _ => $"{sign}{digits[..(exponent + 1)]}.{digits[(exponent + 1)..]}",

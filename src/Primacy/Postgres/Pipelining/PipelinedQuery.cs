@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Primacy.Postgres.Pipelining;
 
 /// <summary>A query to one database. All queries to a database are sent together.</summary>
@@ -88,6 +86,5 @@ internal sealed record QueryFailure(string Message)
     public static QueryFailure TimedOut(TimeSpan limit) =>
         new(TimeoutMessage(limit)) { IsTimeout = true, MayStillRun = true };
 
-    static string TimeoutMessage(TimeSpan limit) =>
-        string.Create(CultureInfo.InvariantCulture, $"no answer within {limit.TotalSeconds:0.###} s");
+    static string TimeoutMessage(TimeSpan limit) => $"no answer within {limit.TotalSeconds:0.###} s";
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
@@ -124,7 +123,7 @@ internal static class BranchDirectory
     public static string Create(string root, RepairTarget loser, Lsn fork)
     {
         var cluster = Path.Combine(root, Sanitize(loser.Cluster));
-        var position = string.Create(CultureInfo.InvariantCulture, $"{fork.Value >> 32:X}_{(uint)fork.Value:X8}");
+        var position = $"{fork.Value >> 32:X}_{(uint)fork.Value:X8}";
         var name = $"{Sanitize(loser.Instance.Name)}-{loser.Timeline}-{position}";
         PrivateDirectory.Create(cluster);
         for (var number = 1; number <= RecordingsMax; number++)

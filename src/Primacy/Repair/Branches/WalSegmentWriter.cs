@@ -30,10 +30,7 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
     {
         var number = position.Value / segmentBytes;
         var perUpperHalf = (1UL << 32) / segmentBytes;
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"{timeline.Value:X8}{number / perUpperHalf:X8}{number % perUpperHalf:X8}"
-        );
+        return $"{timeline.Value:X8}{number / perUpperHalf:X8}{number % perUpperHalf:X8}";
     }
 
     /// <summary>Returns the start of the complete segment with this name; null for other files.</summary>

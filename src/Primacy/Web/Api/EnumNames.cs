@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Text.Json;
 using Primacy.Analysis;
 using Primacy.Muting;
@@ -43,8 +42,7 @@ internal static class EnumNames
         /// <summary>
         /// 180004 is 18.4. See https://www.postgresql.org/docs/current/libpq-status.html#LIBPQ-PQSERVERVERSION.
         /// </summary>
-        public string AsPostgresVersion =>
-            string.Create(CultureInfo.InvariantCulture, $"{version / 10000}.{version % 10000}");
+        public string AsPostgresVersion => $"{version / 10000}.{version % 10000}";
     }
 
     /// <summary>Returns the name of the primary to keep, if there is a recommendation, and the reason.</summary>

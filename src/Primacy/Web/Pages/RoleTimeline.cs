@@ -187,7 +187,7 @@ internal sealed record RoleBar(double Start, double Width, string Tone, string L
 
     public string W => Percent(Width);
 
-    public static string Percent(double value) => string.Create(CultureInfo.InvariantCulture, $"{value:0.##}%");
+    public static string Percent(double value) => $"{value:0.##}%";
 }
 
 /// <summary>A change of an instance's role.</summary>
