@@ -8,10 +8,6 @@ namespace Primacy.Monitoring;
 
 internal sealed record ClusterOptions
 {
-    public const int IntervalMillisecondsDefault = 200;
-
-    public const int TimeoutMillisecondsDefault = 2000;
-
     public required string Name { get; init; }
 
     public required EquatableArray<InstanceOptions> Instances { get; init; }
@@ -20,12 +16,12 @@ internal sealed record ClusterOptions
     public EquatableArray<ClusterLabel> Labels { get; init; }
 
     /// <summary>Interval from the start of one check to the start of the next.</summary>
-    public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(IntervalMillisecondsDefault);
+    public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
     /// Time after which an instance that has not answered counts as unreachable.
     /// </summary>
-    public TimeSpan Timeout { get; init; } = TimeSpan.FromMilliseconds(TimeoutMillisecondsDefault);
+    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>HA managers and poolers that are queried in addition to the instances.</summary>
     public ManagerOptions Managers { get; init; } = ManagerOptions.None;

@@ -32,7 +32,7 @@ internal static class SaltedPasswords
         var secret = Encoding.UTF8.GetBytes(password);
         // A hash, because the server chooses the length of the salt.
         var key = $"{iterations} {Convert.ToHexString([.. SHA256.HashData(salt), .. SHA256.HashData(secret)])}";
-        var derived = s_derived.GetOrAdd(key, _ => new(Derive));
+        var derived = s_derived.GetOrAdd(key, _ => new(() => Derive(password, salt, iterations)));
         if (iterations <= CheapIterationsMax || derived.IsValueCreated)
             return derived.Value;
         await s_expensive.WaitAsync(cancellation);
@@ -44,8 +44,8 @@ internal static class SaltedPasswords
         {
             s_expensive.Release();
         }
-
-        byte[] Derive() =>
-            Rfc2898DeriveBytes.Pbkdf2(secret, salt, iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes);
     }
+
+    public static byte[] Derive(string password, byte[] salt, int iterations) =>
+        Rfc2898DeriveBytes.Pbkdf2(Encoding.UTF8.GetBytes(password), salt, iterations, HashAlgorithmName.SHA256, 32);
 }

@@ -61,9 +61,9 @@ internal sealed class ScramExchange
         var transcript = Encoding.UTF8.GetBytes($"{ClientFirstBare},{serverFirst},{withoutProof}");
 
         var salted = await SaltedPasswords.GetAsync(password, salt, iterations, cancellation);
-        var clientKey = HMACSHA256.HashData(salted, "Client Key"u8);
+        var (clientKey, serverKey) = DeriveKeys(salted);
         var clientSignature = HMACSHA256.HashData(SHA256.HashData(clientKey), transcript);
-        var serverSignature = HMACSHA256.HashData(HMACSHA256.HashData(salted, "Server Key"u8), transcript);
+        var serverSignature = HMACSHA256.HashData(serverKey, transcript);
         _expectedServerFinal = Encoding.ASCII.GetBytes($"v={Convert.ToBase64String(serverSignature)}");
         byte[] proof = [.. clientKey.Zip(clientSignature, (key, signature) => (byte)(key ^ signature))];
         return $"{withoutProof},p={Convert.ToBase64String(proof)}";
@@ -75,6 +75,18 @@ internal sealed class ScramExchange
         if (_expectedServerFinal is null || !CryptographicOperations.FixedTimeEquals(serverFinal, _expectedServerFinal))
             throw Failure("the server did not prove that it knows the password: check that the address is right");
     }
+
+    /// <summary>Returns a password as PostgreSQL stores it (RFC 5803), to keep it out of terminals and logs.</summary>
+    public static string CreateVerifier(string password)
+    {
+        var salt = RandomNumberGenerator.GetBytes(16);
+        var (clientKey, serverKey) = DeriveKeys(SaltedPasswords.Derive(password, salt, 4096));
+        var storedKey = Convert.ToBase64String(SHA256.HashData(clientKey));
+        return $"{Unbound}$4096:{Convert.ToBase64String(salt)}${storedKey}:{Convert.ToBase64String(serverKey)}";
+    }
+
+    static (byte[] Client, byte[] Server) DeriveKeys(byte[] salted) =>
+        (HMACSHA256.HashData(salted, "Client Key"u8), HMACSHA256.HashData(salted, "Server Key"u8));
 
     (string Nonce, byte[] Salt, int Iterations) ParseServerFirst(string message)
     {

@@ -14,11 +14,7 @@ internal static class SqlText
 
     public static string QuoteIdentifier(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 
-    /// <summary>Returns a literal that means the same with and without standard_conforming_strings.</summary>
-    public static string QuoteLiteral(string? value) =>
-        value?.Replace("'", "''", StringComparison.Ordinal) is not { } text ? "NULL"
-        : text.Contains('\\', StringComparison.Ordinal) ? $"E'{text.Replace(@"\", @"\\", StringComparison.Ordinal)}'"
-        : $"'{text}'";
+    public static string QuoteLiteral(string? value) => value is null ? "NULL" : SqlLiteral.Of(value);
 
     public static string ArrayOf(IEnumerable<string> values, string type) =>
         $"ARRAY[{string.Join(", ", values.Select(QuoteLiteral))}]::{type}[]";

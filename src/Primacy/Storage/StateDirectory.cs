@@ -13,8 +13,6 @@ internal sealed class StateDirectory : IDisposable
 {
     public const string JournalName = "primacy.db";
 
-    const UnixFileMode OwnerOnlyFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
     /// <summary>EWOULDBLOCK, the error of a file that another process has locked.</summary>
     const int WouldBlockOnLinux = 11;
 
@@ -71,19 +69,11 @@ internal sealed class StateDirectory : IDisposable
         var journal = Path.Combine(path, JournalName);
         // SQLite gives the files beside the journal the same mode.
         if (!File.Exists(journal))
-            new FileStream(
-                journal,
-                new FileStreamOptions
-                {
-                    Mode = FileMode.CreateNew,
-                    Access = FileAccess.Write,
-                    UnixCreateMode = OwnerOnlyFile,
-                }
-            ).Dispose();
+            PrivateFile.Create(journal).Dispose();
         try
         {
             foreach (var file in Directory.EnumerateFiles(path, $"{JournalName}*"))
-                File.SetUnixFileMode(file, OwnerOnlyFile);
+                File.SetUnixFileMode(file, PrivateFile.Mode);
             if (Directory.EnumerateFileSystemEntries(path).All(IsOurs))
                 File.SetUnixFileMode(path, PrivateDirectory.Mode);
         }

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Primacy.Configuration.Yaml;
+using Primacy.Files;
 using Primacy.Postgres;
 using Primacy.Programs;
 using Primacy.Repair;
@@ -63,10 +64,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
     {
         if (File.Exists(path))
             return;
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        await using (var file = new StreamWriter(path, options))
+        await using (var file = new StreamWriter(PrivateFile.Create(path)))
             await file.WriteLineAsync(text ?? RandomNumberGenerator.GetHexString(48, lowercase: true));
         var share = new ProgramCall(
             "sh",

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -60,12 +59,13 @@ internal sealed class SetupScript(SurveyedServer primary)
         {
             var found = await session.QueryAsync($"SELECT FROM pg_roles WHERE rolname = {QuoteLiteral(login.User)}");
             var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
-            var secret = found.Rows is [] && password is not null ? $" PASSWORD '{Verifier(password)}'" : "";
+            var secret =
+                found.Rows is [] && password is not null ? $" PASSWORD '{ScramExchange.CreateVerifier(password)}'" : "";
             Add($"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {attributes}{secret};");
             if (found.Rows is not [] && password is not null)
                 Add(
                     Comment(
-                        $"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser} PASSWORD '{Verifier(password)}';"
+                        $"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser} PASSWORD '{ScramExchange.CreateVerifier(password)}';"
                     )
                 );
             Add($"GRANT pg_monitor TO {login.QuotedUser};");
@@ -91,14 +91,4 @@ internal sealed class SetupScript(SurveyedServer primary)
 
     Task<PostgresConnection> OpenAsync(string database, CancellationToken cancellation) =>
         PostgresConnection.OpenAsync(primary.Login with { Database = database }, SurveyedServer.Timeout, cancellation);
-
-    /// <summary>Returns a password as PostgreSQL stores it (RFC 5803), to keep it out of terminals and logs.</summary>
-    static string Verifier(string password)
-    {
-        var salt = RandomNumberGenerator.GetBytes(16);
-        var salted = Rfc2898DeriveBytes.Pbkdf2(password, salt, 4096, HashAlgorithmName.SHA256, outputLength: 32);
-        var stored = Convert.ToBase64String(SHA256.HashData(HMACSHA256.HashData(salted, "Client Key"u8)));
-        var server = Convert.ToBase64String(HMACSHA256.HashData(salted, "Server Key"u8));
-        return $"SCRAM-SHA-256$4096:{Convert.ToBase64String(salt)}${stored}:{server}";
-    }
 }

@@ -11,7 +11,6 @@ namespace Primacy.Evidence.RowComparison;
 internal sealed class ExportDirectory
 {
     const int NameBytesMax = 180;
-    const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     ExportDirectory(string path) => Path = path;
 
@@ -67,16 +66,8 @@ internal sealed class ExportDirectory
     public StreamWriter CreateFile(string name, string extension)
     {
         PrivateDirectory.Create(Path);
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.Write,
-            Share = FileShare.Read,
-            BufferSize = 64 << 10,
-        };
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = OwnerOnly;
-        var file = new FileStream(System.IO.Path.Combine(Path, $"{Escape(name)}.{extension}"), options);
+        var path = System.IO.Path.Combine(Path, $"{Escape(name)}.{extension}");
+        var file = new BufferedStream(PrivateFile.Create(path), 64 << 10);
         return new StreamWriter(file, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false), 8 << 10);
     }
 

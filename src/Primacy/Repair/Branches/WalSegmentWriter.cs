@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Primacy.Files;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Branches;
@@ -82,7 +83,7 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
                 $"its disk has {free >> 20} MiB free, of which {ReserveBytes >> 20} MiB are reserved for the journal."
             );
         _name = Path.Combine(directory, GetFileName(timeline, _written, segmentBytes));
-        var file = DurableFile.Create(_name + PartialSuffix, FileMode.CreateNew, (long)segmentBytes);
+        var file = PrivateFile.Create(_name + PartialSuffix, FileMode.CreateNew, (long)segmentBytes);
         file.SetLength((long)segmentBytes);
         DurableFile.SyncDirectory(directory);
         return file;
@@ -125,27 +126,11 @@ internal static partial class DurableFile
         }
     }
 
-    /// <summary>Creates a file that only its owner can read, because WAL contains the data of users.</summary>
-    public static FileStream Create(string path, FileMode mode, long preallocatedBytes = 0)
-    {
-        var options = new FileStreamOptions
-        {
-            Mode = mode,
-            Access = FileAccess.Write,
-            Share = FileShare.Read,
-            BufferSize = 0,
-            PreallocationSize = preallocatedBytes,
-        };
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        return new FileStream(path, options);
-    }
-
     /// <summary>Writes a file atomically and durably.</summary>
     public static void Write(string path, ReadOnlySpan<byte> content)
     {
         var temporary = $"{path}.new";
-        using (var file = Create(temporary, FileMode.Create))
+        using (var file = PrivateFile.Create(temporary, FileMode.Create))
         {
             file.Write(content);
             file.Flush(flushToDisk: true);

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Primacy.Files;
 using Primacy.Repair.Branches;
 
 namespace Primacy.Repair.Rejoin;
@@ -151,7 +152,7 @@ internal sealed record FilePatch(long CommonBytes, List<int> Blocks)
     public void Copy(string from, string to, int blockBytes)
     {
         using var source = File.OpenRead(from);
-        using var target = DurableFile.Create(to, FileMode.OpenOrCreate);
+        using var target = PrivateFile.Create(to, FileMode.OpenOrCreate);
         var block = new byte[blockBytes];
         foreach (var number in Blocks)
         {

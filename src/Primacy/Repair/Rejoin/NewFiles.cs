@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Primacy.Files;
 using Primacy.Repair.Branches;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -58,7 +59,7 @@ internal sealed partial class NewFiles(
         var relations = DataFiles.ListRelations(local.DataDirectory).ToArray();
         foreach (var (path, bytes, _) in relations)
         {
-            using var file = DurableFile.Create(Path.Combine(work.New, path), FileMode.CreateNew);
+            using var file = PrivateFile.Create(Path.Combine(work.New, path));
             file.SetLength(bytes);
         }
         // Before version 14, pg_rewind does not fetch the PG_VERSION of a database.
