@@ -40,6 +40,9 @@ internal sealed record DatabaseAccess
         ORDER BY datname
         """;
 
+    /// <summary>For further sessions, also if a reload removes the server in the middle of a fence.</summary>
+    public required ConnectionSettings Login { get; init; }
+
     public required string Role { get; init; }
 
     public required bool IsSuperuser { get; init; }
@@ -66,7 +69,11 @@ internal sealed record DatabaseAccess
         string.Join(" ", Open.Select(database => $"ALTER DATABASE {database.Quoted} ALLOW_CONNECTIONS true;"));
 
     /// <param name="managed">The databases of configured HA managers.</param>
-    public static async Task<DatabaseAccess> ReadAsync(PostgresConnection session, IReadOnlyList<string> managed)
+    public static async Task<DatabaseAccess> ReadAsync(
+        PostgresConnection session,
+        ConnectionSettings login,
+        IReadOnlyList<string> managed
+    )
     {
         var role = await session.QueryRowAsync(RoleSql);
         var databases = (await session.QueryAsync(DatabasesSql)).Rows.ToLookup(
@@ -83,6 +90,7 @@ internal sealed record DatabaseAccess
         );
         return new DatabaseAccess
         {
+            Login = login,
             Role = role[0]!,
             IsSuperuser = IsTrue(role[1]),
             CanTerminateSessions = IsTrue(role[2]),

@@ -5,7 +5,7 @@ namespace Primacy.Repair.Fencing;
 /// <summary>
 /// Terminates the sessions of databases that no longer accept connections, and checks that none can be opened.
 /// </summary>
-internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSettings settings, TimeProvider time)
+internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time)
 {
     /// <summary>Longer than it takes from the permission check of a new connection until it is visible.</summary>
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(300);
@@ -64,7 +64,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, ConnectionSetting
         {
             try
             {
-                var own = settings with { Database = database.Name };
+                var own = access.Login with { Database = database.Name };
                 await using var session = await FencingSession.OpenAsync(own, Timeout, cancellation);
                 return $"The database {database.Quoted} still accepts connections.";
             }

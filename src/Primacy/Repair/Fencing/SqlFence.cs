@@ -130,12 +130,14 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         );
 
     Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, RepairTarget server) =>
-        DatabaseAccess.ReadAsync(session, lookup.FindManagedDatabases(server));
+        lookup.FindConnectionForChanges(server) is { } login
+            ? DatabaseAccess.ReadAsync(session, login, lookup.FindManagedDatabases(server))
+            : throw new IOException("it was removed from the configuration");
 
     static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
 
     /// <summary>The description is the same before and after the fence, so that a plan can repeat it.</summary>
-    async Task<ActionAvailability> DescribeAsync(
+    static async Task<ActionAvailability> DescribeAsync(
         RepairTarget loser,
         DatabaseAccess access,
         string grantOn,
@@ -148,7 +150,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                     + $"sessions of clients. If clients still commit, its databases are closed. {Undo(loser)}",
                 ""
             );
-        if (await FindUsedSparedAsync(loser, access, cancellation) is { } used)
+        if (await FindUsedSparedAsync(access, cancellation) is { } used)
             return new ActionAvailability.Impossible(
                 $"The database {used.Quoted} of {loser.Instance} contains tables, but stays open because Primacy or an HA "
                     + "manager connects to it.",
@@ -164,22 +166,18 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                 );
     }
 
-    async Task<bool> MayCloseAsync(RepairTarget loser, DatabaseAccess access, CancellationToken cancellation) =>
+    static async Task<bool> MayCloseAsync(RepairTarget loser, DatabaseAccess access, CancellationToken cancellation) =>
         access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null
-        && await FindUsedSparedAsync(loser, access, cancellation) is null;
+        && await FindUsedSparedAsync(access, cancellation) is null;
 
     /// <summary>Returns a database that has to stay open although an application has tables in it.</summary>
-    async Task<DatabaseInfo?> FindUsedSparedAsync(
-        RepairTarget loser,
-        DatabaseAccess access,
-        CancellationToken cancellation
-    )
+    static async Task<DatabaseInfo?> FindUsedSparedAsync(DatabaseAccess access, CancellationToken cancellation)
     {
         foreach (var database in access.Spared.Where(one => one is { AllowsConnections: true, Name: not "repmgr" }))
         {
             try
             {
-                var settings = lookup.FindConnectionForChanges(loser)! with { Database = database.Name };
+                var settings = access.Login with { Database = database.Name };
                 await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
                 if ((await session.QueryRowAsync($"SELECT {DatabaseQueries.HasTables}::text"))[0] == "true")
                     return database;
@@ -264,7 +262,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         if (await DatabaseClosure.CloseAsync(session, access, objection) is { } refusal)
             return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
         var undo = access.Open.Any() ? $"{Undo(loser)}, or: {access.ReopenScript}" : Undo(loser);
-        var terminator = new SessionTerminator(access, lookup.FindConnectionForChanges(loser)!, time)
+        var terminator = new SessionTerminator(access, time)
         {
             Spared = reader is null ? [] : [.. readers!.ProcessesOn(reader)],
         };

@@ -42,6 +42,26 @@ public sealed class SqlFenceTests : FenceContract
     }
 
     [Fact]
+    public async Task Fence_ServerRemovedByAReloadMeanwhile_IsCompleted()
+    {
+        await using var fixture = await FenceLab.StartAsync();
+        await using var writer = await fixture.ConnectAsync("orders", "shop");
+        var clusters = fixture.Configure(RepairOptions.Default).Clusters;
+        var fence = new SqlFence(new ServerLookup(() => clusters), TimeProvider.System);
+        var order = await FenceLab.OrderAsync(fence, await fixture.GetTargetAsync());
+
+        Assert.IsType<FenceResult.Fenced>(await fence.FenceAsync(order with { Objection = Reload }, Cancellation));
+
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(writer, "CREATE TABLE o (x int)"));
+
+        string? Reload()
+        {
+            clusters = [];
+            return null;
+        }
+    }
+
+    [Fact]
     public async Task Fence_CommitWaitsForStandby_DoesNotBlock()
     {
         await using var fixture = await FenceLab.StartAsync();
