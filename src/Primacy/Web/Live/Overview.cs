@@ -56,7 +56,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         if (isSame && entries.Count == _entries.Count)
             return;
         _entries = entries;
-        _state = Sorted(entries.Values);
+        _state = Sorted([.. entries.Values]);
 
         void Add(string name, ClusterOptions? known, Severity severity, bool isOld, DateTimeOffset? awaitedSince)
         {
@@ -67,7 +67,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         }
     }
 
-    static OverviewState Sorted(IReadOnlyCollection<OverviewEntry> entries) =>
+    static OverviewState Sorted(OverviewEntry[] entries) =>
         new(
             [
                 .. entries
@@ -81,7 +81,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
                     .OrderBy(entry => entry.PendingSince is null)
                     .ThenBy(entry => entry.Name, StringComparer.Ordinal),
             ],
-            new HealthCount(entries.Count, entries.Count(entry => entry.EffectiveSeverity is not Severity.None))
+            new HealthCount(entries.Length, entries.Count(entry => entry.EffectiveSeverity is not Severity.None))
         );
 }
 
