@@ -251,6 +251,8 @@ internal sealed class PlanExecutor(
     {
         var divergences = tools.Divergences;
         var saved = await ExportRowsAsync(stop);
+        if (saved is not null && feed.Newest.GetValueOrDefault(Run.Cluster) is { } snapshot)
+            log.Write(snapshot, _plan.Case.Loser.Instance, saved);
         var isFinal =
             divergences is not null
             && _stoppedAt is not null

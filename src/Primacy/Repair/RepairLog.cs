@@ -3,6 +3,8 @@ using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Repair.Branches;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -34,6 +36,7 @@ internal sealed partial class RepairLog(
 {
     readonly Lock _gate = new();
     readonly ConcurrentDictionary<string, RepairRun?> _latestRuns = new();
+    readonly Dictionary<string, (string? Incident, SavedRows Rows)> _savedRows = [];
     ImmutableDictionary<string, RepairInstructions>? _instructions;
 
     public ImmutableDictionary<string, RepairInstructions> Instructions
@@ -71,6 +74,18 @@ internal sealed partial class RepairLog(
         LogWritten(cluster, entry.Action, entry.Text);
         if (incident is not null && entry.Next is { } next)
             notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject), entry.IsDelayed);
+    }
+
+    /// <summary>Records the result of an export once, however many steps wait for it.</summary>
+    public void Write(ClusterSnapshot snapshot, InstanceId loser, SavedRows rows)
+    {
+        var saved = (snapshot.FindSplit()?.Key, rows);
+        lock (_gate)
+        {
+            if (_savedRows.GetValueOrDefault(snapshot.Cluster) != saved)
+                Write(snapshot, new(AuditEntry.RowsAction, $"{loser}: {rows.Summary}"));
+            _savedRows[snapshot.Cluster] = saved;
+        }
     }
 
     /// <summary>Saves a run before it becomes visible.</summary>

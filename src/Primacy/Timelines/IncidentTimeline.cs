@@ -48,12 +48,8 @@ internal sealed record IncidentTimeline
                 "Discarded",
                 $"{side.Instance}: {side.Harm}{(side.LastCommitAt is { } at ? $"; last commit at {at:HH:mm:ss} UTC" : "")}"
             );
-        const string Saved = "The rows are in ";
-        if (
-            Actions.LastOrDefault(one => one.Reason?.Contains(Saved, StringComparison.Ordinal) is true)?.Reason is
-            { } rows
-        )
-            yield return ("Rows", rows[rows.IndexOf(Saved, StringComparison.Ordinal)..]);
+        if (Actions.LastOrDefault(one => one.Action is AuditEntry.RowsAction)?.Reason is { } rows)
+            yield return ("Rows", rows);
         if (Actions.LastOrDefault(one => one.Action is "repair.end")?.Reason is { } outcome)
             yield return ("Repair", outcome);
         if (verdict is { SubKind: { } kind, Split: { } split })

@@ -126,6 +126,13 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public Task PageShowsAsync(string path, string text) => UntilAsync(text, () => GetAsync(path));
 
+    /// <summary>Waits for a text in the report of the open split.</summary>
+    public Task ReportShowsAsync(string text) =>
+        PageShowsAsync(
+            $"/api/v1/incidents/{Uri.EscapeDataString(_host!.Feed.Newest["orders"].FindSplit()!.Key)}/report.md",
+            text
+        );
+
     public Task NotifiedAsync(string text) =>
         UntilAsync(text, () => Task.FromResult(string.Join('\n', receiver.Bodies)));
 

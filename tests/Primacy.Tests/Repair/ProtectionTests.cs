@@ -45,6 +45,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
         await service.PageShowsAsync("/metrics", "code=\"over-limit\"");
         await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
+        await service.ReportShowsAsync("| Rows | node-1: The rows are in ");
         await AssertDownloadAsync(service);
 
         await Lab.KillAsync(2, Cancellation);
@@ -88,6 +89,26 @@ public sealed class ProtectionTests : IAsyncLifetime
         );
         await LabPsql.RunAsync(Lab, 2, LabCluster.ShopDatabase, script, [], Cancellation);
         await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'later')");
+    }
+
+    [Fact]
+    public async Task ApprovedPlan_ExportsRows_AndTheReportNamesThem()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: propose");
+        await Lab.PromoteAsync(2, Cancellation);
+        await Lab.FollowAsync(3, 2, Cancellation);
+        await SellAsync(2, "kept");
+        await SellAsync(1, "stranded");
+        await service.PlanShowsAsync("clients have committed on both sides");
+
+        var repair = service.RepairAsync("node-2");
+
+        await service.ReportShowsAsync("| Rows | node-1: The rows are in ");
+        await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
+        await Eventually.Holds(() => service.Run is { IsVerifying: true }, "the repair waits for the rejoin");
+        await Lab.RejoinAsync(1, 2, Cancellation);
+        await repair;
+        await SellAsync(2, "again");
     }
 
     static async Task AssertDownloadAsync(ConfiguredRepairService service)

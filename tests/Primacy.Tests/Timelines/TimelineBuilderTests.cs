@@ -3,6 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
+using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Timelines;
 using Primacy.Topology;
@@ -36,6 +37,24 @@ public sealed class TimelineBuilderTests : IDisposable
         Assert.True(story!.IsOver);
         Golden.Verify("story", Plain(story));
         Golden.Verify("story-markdown", TimelineMarkdown.Of(story));
+    }
+
+    [Fact]
+    public async Task Rows_are_named_by_the_export_and_not_by_the_text_of_an_operator()
+    {
+        var night = new JournaledSplitBrain(_journal, _time).WriteAll();
+        var export = new AuditEntry(
+            _time.GetUtcNow(),
+            RepairRun.Automation,
+            AuditEntry.RowsAction,
+            night.Key,
+            "db1: a"
+        );
+        var veto = export with { Action = "repair.veto", Reason = "The rows are in my head." };
+
+        var story = (await TellAsync(night.Key))! with { Actions = [export, veto] };
+
+        Assert.Equal(("Rows", "db1: a"), Assert.Single(story.Facts(), fact => fact.Name == "Rows"));
     }
 
     [Fact]

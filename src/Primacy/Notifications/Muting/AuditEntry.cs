@@ -6,6 +6,9 @@ namespace Primacy.Notifications.Muting;
 /// <param name="Reason">Reason that the user gave; null if none is required.</param>
 internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action, string Target, string? Reason)
 {
+    /// <summary>The action whose reason is the result of exporting the rows of a fenced primary.</summary>
+    public const string RowsAction = "repair.rows";
+
     /// <summary>Sequence number; 0 until the entry is stored.</summary>
     public long Id { get; init; }
 }

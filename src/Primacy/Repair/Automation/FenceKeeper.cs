@@ -164,10 +164,9 @@ internal sealed class FenceKeeper(
             || FindOpen(snapshot.View) is not { } keep
         )
             return null;
-        var saved = tools.Rows is null
-            ? null
-            : await tools.Rows.SaveAsync(loser, keep, long.MaxValue, isRepeated: true).WaitAsync(stop);
-        log.Write(snapshot, new(LeakAction, $"Stopping {loser.Instance}. {saved?.Summary} {possible.Description}"));
+        if (tools.Rows?.SaveAsync(loser, keep, long.MaxValue, isRepeated: true) is { } export)
+            log.Write(snapshot, loser.Instance, await export.WaitAsync(stop));
+        log.Write(snapshot, new(LeakAction, $"Stopping {loser.Instance}. {possible.Description}"));
         return await command.FenceAsync(new(loser, possible, objection), stop);
     }
 

@@ -186,8 +186,7 @@ internal sealed class RepairAutomation(
         var export = rows.SaveAsync(loser, keep, fenced.ClientCommits);
         if (export is not { IsCompletedSuccessfully: true, Result: var saved })
             return Objection.Waiting(ObjectionCodes.RowsNotSaved, $"The rows of {loser.Instance} are being exported.");
-        if (saved != split.Rows)
-            log.Write(snapshot, new("repair.rows", $"{loser.Instance}: {saved.Summary}"));
+        log.Write(snapshot, loser.Instance, saved);
         split.Rows = saved;
         return saved.IsComplete ? null : new(ObjectionCodes.RowsNotSaved, saved.Summary);
     }
