@@ -1,5 +1,6 @@
 namespace Primacy.Repair;
 
+/// <summary>The actions that are available for a repair.</summary>
 /// <param name="BranchRecording">Recording of the WAL that only the losing primary has.</param>
 /// <param name="Fences">Fencing methods, least invasive first.</param>
 internal sealed record AvailableActions(ActionAvailability BranchRecording, EquatableArray<AvailableFence> Fences)
@@ -37,6 +38,7 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
         };
 }
 
+/// <summary>Effect of a fence.</summary>
 internal enum FenceEffect
 {
     /// <summary>The server keeps running without accepting writes.</summary>

@@ -82,6 +82,7 @@ internal static class Planner
     }
 }
 
+/// <summary>Creates the steps of a plan.</summary>
 internal sealed class PlanStepBuilder(RepairCase repairCase)
 {
     string LoserIdentity =>
@@ -192,6 +193,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         string.Join(" ", sentences.Where(sentence => sentence.Length > 0));
 }
 
+/// <summary>Creates the descriptions of a plan.</summary>
 internal sealed class PlanDescription(RepairCase repairCase)
 {
     /// <summary>Starts with a warning if the operator made the decision.</summary>

@@ -88,6 +88,7 @@ internal enum RepairMode
     Protect,
 }
 
+/// <summary>The kinds of steps.</summary>
 internal enum PlanStepKind
 {
     /// <summary>Starts recording the WAL that the losing primary has written since the fork.</summary>

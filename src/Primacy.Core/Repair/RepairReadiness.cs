@@ -49,6 +49,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     }
 }
 
+/// <summary>A requirement of a repair.</summary>
 /// <param name="Detail">The finding and, if it is not met, the remedy.</param>
 internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
 {
