@@ -8,6 +8,7 @@ using Xunit;
 namespace Primacy.Tests.Evidence;
 
 /// <summary>Reports of a real monitor of pg_auto_failover.</summary>
+[Trait("Category", "Slow")]
 public sealed class PgAutoFailoverClientTests : IClassFixture<PgAutoFailoverFixture>
 {
     const string Revoke = $"REVOKE ALL ON pgautofailover.node FROM {PeerEnvironment.MonitorRole}";

@@ -10,6 +10,7 @@ namespace Primacy.Tests.Kubernetes;
 /// Tests the discovery with a current API server, which has EndpointSlices and the operators' custom resources. The
 /// other tests run on the oldest supported one.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class CurrentKubernetesTests(CurrentControlPlane kube) : IClassFixture<CurrentControlPlane>
 {
     [Theory]

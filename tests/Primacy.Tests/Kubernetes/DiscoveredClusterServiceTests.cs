@@ -10,6 +10,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests a service that discovers real servers through pods of a real API server.</summary>
+[Trait("Category", "Slow")]
 public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPlaneFixture kube)
     : IClassFixture<ServiceLab>
 {
@@ -50,7 +51,6 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Secret_RejectedByTheServers_GivesWayToTheConfiguredLogin()
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());

@@ -13,6 +13,7 @@ using Xunit;
 namespace Primacy.Tests.Kubernetes;
 
 /// <summary>Tests the Events that are written to the pods of a split-brain.</summary>
+[Trait("Category", "Slow")]
 public sealed class PodEventTests(ControlPlaneFixture kube)
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -9,6 +9,7 @@ using Xunit;
 namespace Primacy.Tests.Notifications;
 
 /// <summary>Tests with a real Alertmanager and a webhook behind it.</summary>
+[Trait("Category", "Slow")]
 public sealed class AlertmanagerTests : IAsyncLifetime
 {
     static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(20);

@@ -10,6 +10,7 @@ using Xunit;
 namespace Primacy.Tests.Repair;
 
 /// <summary>Repairs of real split clusters by the real service.</summary>
+[Trait("Category", "Slow")]
 public sealed class RepairEndToEndTests(ServiceLab fixture) : IClassFixture<ServiceLab>, IDisposable
 {
     readonly TemporaryDirectory _state = new();

@@ -6,6 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Upgrades;
 
 /// <summary>The service runs as a release was set up, with only the addresses replaced.</summary>
+[Trait("Category", "Slow")]
 public sealed partial class ReleasedServiceTests : IAsyncLifetime
 {
     readonly ServiceLab _servers = new();

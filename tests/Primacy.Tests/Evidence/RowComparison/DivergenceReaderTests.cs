@@ -11,6 +11,7 @@ using Xunit;
 namespace Primacy.Tests.Evidence.RowComparison;
 
 /// <summary>Compares what is read from the WAL of real servers with the content of their tables.</summary>
+[Trait("Category", "Slow")]
 public sealed class DivergenceReaderTests
 {
     static readonly string[] Tables = ["accounts", "no_key", "documents", "parts_1", "parts_2"];

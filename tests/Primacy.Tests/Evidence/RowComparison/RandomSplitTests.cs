@@ -11,6 +11,7 @@ namespace Primacy.Tests.Evidence.RowComparison;
 /// dumps, and the exported SQL must make both sides equal. PRIMACY_PROPERTY_SEED selects other transactions.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
+[Trait("Category", "Slow")]
 public sealed class RandomSplitTests
 {
     const int Steps = 400;

@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Metrics.Scraping;
 
 /// <summary>The service as a replacement for postgres_exporter.</summary>
+[Trait("Category", "Slow")]
 public sealed class ExporterServiceTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
     /// <summary>A widespread custom query for the replication role, with its usual name.</summary>

@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Repair.Rejoin;
 
 /// <summary>Makes real former primaries standbys again, by the command that an operator runs.</summary>
+[Trait("Category", "Slow")]
 public sealed class RejoinTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
