@@ -34,6 +34,8 @@ public sealed class WalReadingSideEffectTests
         await stream.StartAsync(new WalRange(facts.Timeline!.Value, reader.Start, new Lsn(ulong.MaxValue)));
         await servers.RunAsync(1, "ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()");
         await LabPolling.UntilAsync(async () => await servers.QueryAsync(1, "SHOW synchronous_standby_names") == "*");
+        // Commits only wait once the checkpointer has read the setting.
+        await servers.RunAsync(1, "CHECKPOINT");
 
         var commit = servers.RunAsync(1, "INSERT INTO t VALUES (1)");
         await LabPolling.UntilAsync(async () => await WaitingAsync(servers) == "1");

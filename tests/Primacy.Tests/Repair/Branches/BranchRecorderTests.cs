@@ -128,6 +128,8 @@ public sealed class BranchRecorderTests
             "SELECT pg_reload_conf()"
         );
         await LabPolling.UntilAsync(async () => await servers.QueryAsync(1, "SHOW synchronous_standby_names") == "*");
+        // Commits only wait once the checkpointer has read the setting.
+        await servers.RunAsync(1, "CHECKPOINT");
 
         var commit = servers.RunAsync(1, "INSERT INTO t VALUES (1)");
         await LabPolling.UntilAsync(async () => await WaitingAsync(servers) == "1");
