@@ -36,6 +36,21 @@ public sealed partial class ManualTests
         );
 
     [Fact]
+    public void Pages_WithoutTheReference_StayShort()
+    {
+        var words = TextFiles
+            .Where(file => file == "README.md" || Path.GetDirectoryName(file) == "docs")
+            .Where(file => !file.StartsWith("docs/reference", StringComparison.Ordinal))
+            .ToDictionary(
+                file => file,
+                file => Regex.Count(File.ReadAllText(Path.Combine(Repository.Root, file)), @"\S+")
+            );
+
+        Assert.InRange(words.Values.Sum(), 1, 12_000);
+        Repository.AssertNone(words.Where(page => page.Value > 2000).Select(page => $"{page.Key}: {page.Value} words"));
+    }
+
+    [Fact]
     public void Links_InTheService_LeadToServedPages() =>
         Repository.AssertNone(
             from file in Manual.Files.Where(file => file.EndsWith(".md", StringComparison.Ordinal))
