@@ -43,7 +43,7 @@ internal static class MemberEvidence
         from right in missing.Distinct()
         select new EvidenceItem(
             null,
-            $"The monitoring role may not see {right.Description}. To allow it: {right.Grant}"
+            $"The monitoring role may not see {right.Description}. {MissingPrivilege.GrantPrefix}{right.Grant}"
         );
 
     /// <summary>Lists the privileges needed to read the timeline histories and WAL of these members.</summary>

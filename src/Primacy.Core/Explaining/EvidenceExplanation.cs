@@ -136,7 +136,7 @@ internal static class MissingEvidence
                 $"Not visible to the monitoring role on {HumanReadable.List(privilege.Distinct())}: {privilege.Key.Description}.",
                 ExplanationMark.Doubtful,
                 null,
-                [new($"To allow it: {privilege.Key.Grant}")]
+                [new(MissingPrivilege.GrantPrefix + privilege.Key.Grant)]
             ));
     }
 

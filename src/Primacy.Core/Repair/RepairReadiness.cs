@@ -56,6 +56,9 @@ internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
     /// <summary>True if a repair works without it, but takes longer or leaves work to the operator.</summary>
     public bool IsOptional { get; init; }
 
+    /// <summary>True if it is configured, was tried, and does not work.</summary>
+    public bool HasFailed { get; init; }
+
     public static RepairRequirement Of(string name, ActionAvailability availability) =>
         availability switch
         {

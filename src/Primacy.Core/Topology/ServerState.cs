@@ -201,7 +201,11 @@ internal sealed record ProbeSessions(string Own, EquatableArray<string> All);
 /// <summary>A privilege that the monitoring role lacks.</summary>
 /// <param name="Description">The hidden information.</param>
 /// <param name="Grant">The statement that grants access.</param>
-internal sealed record MissingPrivilege(string Description, string Grant);
+internal sealed record MissingPrivilege(string Description, string Grant)
+{
+    /// <summary>Precedes the statement in advice, and marks it as a command to copy.</summary>
+    public const string GrantPrefix = "To allow it: ";
+}
 
 /// <summary>The role according to <c>pg_is_in_recovery()</c>: a standby is in recovery, a primary is not.</summary>
 internal enum ServerRole

@@ -101,8 +101,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         where !isOff || one.Name is "rows" or "record"
         where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
         where one is not { Name: "host", IsOptional: true }
-        let isNeeded = one.Detail.Contains(RejoinDryRun.Failed, StringComparison.Ordinal)
-            || (one.Name is "rows" && options.Splits.ExportsRows is true)
+        let isNeeded = one.HasFailed || (one.Name is "rows" && options.Splits.ExportsRows is true)
         select one with
         {
             Name = one.Name is RejoinDryRun.Name ? "rejoin" : one.Name,

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -8,6 +9,8 @@ internal static partial class CommandText
     /// <summary>Returns text and commands in turn, beginning with text.</summary>
     public static string[] Split(string sentences) => Command().Split(sentences);
 
-    [GeneratedRegex(@"(?<=:) ((?:primacy |kubectl |(?<=To allow it: )).+?)(?:\. | (?=[A-Z][a-z]+ )|\.?$)")]
+    [GeneratedRegex(
+        $@"(?<=:) ((?:primacy |kubectl |(?<={MissingPrivilege.GrantPrefix})).+?)(?:\. | (?=[A-Z][a-z]+ )|\.?$)"
+    )]
     private static partial Regex Command();
 }

@@ -9,8 +9,6 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
 {
     public const string Name = "dry-run";
 
-    public const string Failed = "'rejoinCommand' with --dry-run failed.";
-
     static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     /// <summary>The dry run lists all files of two servers.</summary>
@@ -60,7 +58,9 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
             : isPrimary && (Has(KeptPrimary.NotAPrimary) || Has(KeptPrimary.IsLocalServer))
                 ? $"It has read the data directory and logged in. It checks no more while {member} is the primary."
             : null;
-        return new(Name, finding is not null, finding ?? $"{Failed} {result.Outcome}");
+        return finding is null
+            ? new(Name, false, $"'rejoinCommand' with --dry-run failed. {result.Outcome}") { HasFailed = true }
+            : new(Name, true, finding);
     }
 
     static RepairRequirement[] NotTried(string reason) =>
