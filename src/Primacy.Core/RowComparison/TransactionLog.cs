@@ -71,8 +71,12 @@ internal sealed class TransactionLog(int countMax)
         }
         if (change.To != default)
             file.Add(change.To, row);
-        else if (_moves.Remove(change.RecordEnd) is var isMoved && row.Origin != default)
-            file.Deleted[row.Origin] = row with { IsMoved = isMoved };
+        else
+        {
+            var isMoved = _moves.Remove(change.RecordEnd);
+            if (row.Origin != default)
+                file.Deleted[row.Origin] = row with { IsMoved = isMoved };
+        }
     }
 }
 

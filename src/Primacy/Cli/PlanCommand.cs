@@ -269,7 +269,7 @@ internal sealed class RepairRunOutput(ConsoleOutput screen)
         Line(run.StartedAt, $"approved by {run.ApprovedBy}: keep {run.Keep}, stop {run.Stop}");
         foreach (var (number, step) in run.Steps.Index())
         {
-            var title = $"{number + 1}/{run.Steps.Count} {step.Kind}{(step.Means is { } means ? $" ({means})" : "")}";
+            var title = $"{number + 1}/{run.Steps.Count} {step.Kind}{(step.Method is null ? "" : $" ({step.Method})")}";
             if (step.BegunAt is { } begun)
                 Line(begun, $"{title}: {step.Action}");
             if (step.EndedAt is { } ended)

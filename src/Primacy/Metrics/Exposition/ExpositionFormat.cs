@@ -62,8 +62,9 @@ internal static class FormatNegotiation
             return best;
         foreach (var preference in preferences)
         {
+            var quality = preference.Quality ?? 1;
             // Of equal preferences the first one wins.
-            if ((preference.Quality ?? 1) is var quality && quality > bestQuality && Match(preference) is { } match)
+            if (quality > bestQuality && Match(preference) is { } match)
                 (best, bestQuality) = (match, quality);
         }
         return best;

@@ -94,10 +94,12 @@ internal sealed class EmailNotifier(EmailOptions options, NotifierContext contex
     /// Returns the full host name, or the address if the host has none: servers refuse short names. See
     /// https://www.rfc-editor.org/rfc/rfc5321#section-4.1.1.1.
     /// </summary>
-    static string DefaultHello(IPEndPoint local) =>
-        Dns.GetHostName() is var name && name.Contains('.', StringComparison.Ordinal) ? name
-        : local.Address.IsIPv4MappedToIPv6 ? $"{local.Address.MapToIPv4()}"
-        : $"{local.Address}";
+    static string DefaultHello(IPEndPoint local)
+    {
+        var name = Dns.GetHostName();
+        var address = local.Address.IsIPv4MappedToIPv6 ? local.Address.MapToIPv4() : local.Address;
+        return name.Contains('.', StringComparison.Ordinal) ? name : address.ToString();
+    }
 
     static SecureSocketOptions Security(SmtpSecurity security) =>
         security switch

@@ -84,11 +84,12 @@ internal sealed class RejoinWorkspace(string data, string suffix)
     public string PartIn(string directory, string tree) => Path.Combine(directory, Name, Path.GetFileName(tree));
 
     /// <summary>Returns the directory of the WAL if it is on another volume than the workspace; else null.</summary>
-    public string? FindWalVolume() =>
-        RejoinDirectories.ResolveLinks(Path.Combine(data, DataFiles.Wal)) is var wal
-        && RejoinDirectories.MountPointOf(wal) != RejoinDirectories.MountPointOf(RejoinDirectories.ResolveLinks(Root))
-            ? wal
-            : null;
+    public string? FindWalVolume()
+    {
+        var wal = RejoinDirectories.ResolveLinks(Path.Combine(data, DataFiles.Wal));
+        var own = RejoinDirectories.MountPointOf(RejoinDirectories.ResolveLinks(Root));
+        return RejoinDirectories.MountPointOf(wal) == own ? null : wal;
+    }
 
     /// <summary>Creates a tree with all directories of the server, and without its files.</summary>
     public void CreateTree(string tree)

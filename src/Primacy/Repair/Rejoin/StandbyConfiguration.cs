@@ -115,8 +115,11 @@ internal static class StandbyConfiguration
             .. major >= 15 ? [Line("archive_library", "")] : (string[])[],
         ];
 
-    static string[] ReadLines(string directory) =>
-        Path.Combine(directory, AutomaticFile) is var path && File.Exists(path) ? File.ReadAllLines(path) : [];
+    static string[] ReadLines(string directory)
+    {
+        var path = Path.Combine(directory, AutomaticFile);
+        return File.Exists(path) ? File.ReadAllLines(path) : [];
+    }
 
     /// <summary>Only the owner can read the file, which may contain a password.</summary>
     static void WriteLines(string directory, IEnumerable<string> lines) =>

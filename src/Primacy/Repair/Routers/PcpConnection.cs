@@ -86,10 +86,11 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
         await _stream.WriteAsync(message, cancellation);
     }
 
-    async Task<string[]> ExpectAsync(char type, string code, CancellationToken cancellation) =>
-        Split(await ReceiveAsync(type, cancellation)) is var fields && fields[0] == code
-            ? fields
-            : throw UnknownProtocol();
+    async Task<string[]> ExpectAsync(char type, string code, CancellationToken cancellation)
+    {
+        var fields = Split(await ReceiveAsync(type, cancellation));
+        return fields[0] == code ? fields : throw UnknownProtocol();
+    }
 
     async Task<byte[]> ReceiveAsync(char type, CancellationToken cancellation)
     {

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Repair;
 
 namespace Primacy.Web.Api;
@@ -129,12 +130,18 @@ internal sealed record PlanApprovalBody
 
 /// <summary>One step of a plan as the API returns it.</summary>
 /// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
-/// <param name="Means">The fence's name; null if the step uses none.</param>
+/// <param name="Method">The fence's name; null if the step uses none.</param>
 /// <param name="Precondition">The condition that is checked right before the step.</param>
 /// <param name="Effect">The expected result.</param>
-internal sealed record PlanStepReport(string Kind, string? Means, string Precondition, string Action, string Effect)
+internal sealed record PlanStepReport(
+    string Kind,
+    [property: JsonPropertyName("means")] string? Method,
+    string Precondition,
+    string Action,
+    string Effect
+)
 {
-    public string Title() => Means is null ? Kind : $"{Kind} ({Means})";
+    public string Title() => Method is null ? Kind : $"{Kind} ({Method})";
 
     public static PlanStepReport From(PlanStep step) =>
         new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect);
@@ -206,12 +213,12 @@ internal sealed record RunReport
 
 /// <summary>One step of a run as the API returns it.</summary>
 /// <param name="Kind">keep-branch, fence, move-router, count-rows, complete-branch, rejoin or verify.</param>
-/// <param name="Means">The fence's name; null if the step uses none.</param>
+/// <param name="Method">The fence's name; null if the step uses none.</param>
 /// <param name="State">waiting, begun, done or failed.</param>
 /// <param name="Outcome">The result; null before the end.</param>
 internal sealed record RunStepReport(
     string Kind,
-    string? Means,
+    [property: JsonPropertyName("means")] string? Method,
     string Action,
     string State,
     DateTimeOffset? BegunAt,
