@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Lab;
@@ -87,7 +88,7 @@ public sealed class WalEvidenceFailureTests
         await using var servers = await WalEvidenceLab.StartAsync();
         await servers.SplitAsync(2);
         await servers.RunAsync(1, "INSERT INTO t SELECT generate_series(1, 1000000)", "INSERT INTO t VALUES (1)");
-        var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
+        var time = new DeadlineClock();
         var examiner = WalEvidenceLab.ExaminerOf(servers.Lab, time);
         var pair = new EvidenceRequest.CompareWal(
             WalEvidenceLab.Id(1),
@@ -96,7 +97,7 @@ public sealed class WalEvidenceFailureTests
         );
         await servers.LogRequestsAsync(1);
 
-        // If the machine stalls, everything may have been read before the clock advances; then the test reads again.
+        // If the machine stalls, everything may have been read before the deadline; then the test reads again.
         WalComparison partial;
         var attempts = 0;
         do
@@ -105,7 +106,7 @@ public sealed class WalEvidenceFailureTests
             var requests = (await servers.RequestsAsync(1)).Count;
             var comparing = examiner.CompareAsync(pair, null, Cancellation);
             await LabPolling.UntilAsync(async () => (await servers.RequestsAsync(1)).Count > requests);
-            time.Advance(WalEvidenceReader.Deadline);
+            time.ExpireDeadlines();
             partial = await comparing;
         } while (partial.UnknownReason is null);
         var whole = await examiner.CompareAsync(pair, partial, Cancellation);
@@ -258,5 +259,24 @@ public sealed class WalEvidenceFailureTests
             var left = "SELECT count(*)::text FROM pg_ls_waldir() WHERE name ~ '^0000000[12]0000000000000003$'";
             return await servers.QueryAsync(number, left) == "0";
         });
+    }
+
+    /// <summary>Advancing a clock would end the shorter limit for a stalled stream first.</summary>
+    sealed class DeadlineClock() : FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56))
+    {
+        readonly ConcurrentQueue<Action> _deadlines = new();
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (dueTime == WalEvidenceReader.Deadline)
+                _deadlines.Enqueue(() => callback(state));
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
+
+        public void ExpireDeadlines()
+        {
+            while (_deadlines.TryDequeue(out var expire))
+                expire();
+        }
     }
 }

@@ -111,7 +111,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     public async Task ClusterPage_NextObservation_KeepsDetailsExpanded()
     {
         await using var server = await WebServer.Start(Clock, "orders");
-        server.Feed.Publish(Proofs.Split(at: Now));
+        server.Feed.Publish(Proofs.Split(at: Now.AddSeconds(-1)));
         var page = await browser.Open($"{server.Url}clusters/orders");
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
         await page.Locator("[data-keep=evidence] > summary").ClickAsync();
