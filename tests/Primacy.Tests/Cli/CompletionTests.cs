@@ -6,8 +6,6 @@ namespace Primacy.Tests.Cli;
 /// <summary>Completion in a real bash with the real executable.</summary>
 public sealed class CompletionTests
 {
-    static readonly string Executable = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     [Theory]
     [InlineData("primacy ", "check completion config incidents lab status version watch")]
     [InlineData("primacy wa", "watch")]
@@ -56,7 +54,7 @@ public sealed class CompletionTests
             .ToList();
         if (typed.EndsWith(' '))
             words.Add("");
-        words[0] = Executable;
+        words[0] = TestedProgram.WithLab;
         var driver = $$"""
             {{script}}
             COMP_WORDS=({{string.Join(' ', words.Select(w => $"'{w}'"))}})

@@ -82,7 +82,7 @@ public sealed class HabitTests
 
         static async Task<string> StatusAsync(string variable, params string[] arguments)
         {
-            var program = Path.Combine(AppContext.BaseDirectory, "primacy");
+            var program = TestedProgram.WithLab;
             using var process = Process.Start(
                 new ProcessStartInfo(program, ["status", .. arguments])
                 {

@@ -11,8 +11,6 @@ namespace Primacy.Tests.Cli;
 /// <summary>The real <c>primacy</c> hands its <c>lab</c> commands over to <c>primacy-lab</c>.</summary>
 public sealed class LabProgramTests
 {
-    static readonly string Executable = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -32,7 +30,7 @@ public sealed class LabProgramTests
     [InlineData("lab")]
     [InlineData("lab promote x")]
     public async Task Lab_HasOutputAndExitCodeOfTheSecondProgram(string arguments) =>
-        Assert.Equal(await CliRun.Of(arguments), await RunAsync(Executable, arguments));
+        Assert.Equal(await CliRun.Of(arguments), await RunAsync(TestedProgram.WithLab, arguments));
 
     [Fact]
     public async Task Lab_SecondProgramIsMissing_PrintsCauseAndRemedy()
@@ -59,7 +57,7 @@ public sealed class LabProgramTests
     [Trait("Category", "Slow")]
     public async Task SplitBrain_Signalled_EndsItsService(int signal, int exit)
     {
-        var start = new ProcessStartInfo("env", ["--default-signal=INT", Executable, "lab", "split-brain"])
+        var start = new ProcessStartInfo("env", ["--default-signal=INT", TestedProgram.WithLab, "lab", "split-brain"])
         {
             RedirectStandardOutput = true,
             Environment = { ["PGSSLMODE"] = "verify-full" },

@@ -19,7 +19,7 @@ public sealed class McpCommandTests
         var transport = new StdioClientTransport(
             new()
             {
-                Command = WatchedLab.Program,
+                Command = TestedProgram.Path,
                 Arguments = ["mcp", "--url", $"{server.Client.BaseAddress}"],
                 ShutdownTimeout = TimeSpan.FromMilliseconds(100),
             }

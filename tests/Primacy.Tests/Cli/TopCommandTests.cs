@@ -131,11 +131,7 @@ public sealed class TopCommandTests
             "/usr/bin/script",
             // Tests in a background job inherit an ignored SIGINT, hence --default-signal. Without exec, Ctrl+C would
             // end the shell instead of the program.
-            [
-                "-qfec",
-                $"exec env --default-signal=INT {Path.Combine(AppContext.BaseDirectory, "primacy")} top --url {server.Url}",
-                "/dev/null",
-            ]
+            ["-qfec", $"exec env --default-signal=INT {TestedProgram.Path} top --url {server.Url}", "/dev/null"]
         )
         {
             RedirectStandardInput = true,

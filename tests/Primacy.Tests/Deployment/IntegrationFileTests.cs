@@ -19,7 +19,7 @@ public sealed partial class IntegrationFileTests
         await File.WriteAllTextAsync(
             lab.Files["main.conf"],
             $$"""
-            include "{{lab.Example("icinga2.conf", ("/usr/bin/primacy", WatchedLab.Program))}}"
+            include "{{lab.Example("icinga2.conf", ("/usr/bin/primacy", TestedProgram.Path))}}"
             object CheckerComponent "checker" {}
             object PerfdataWriter "results" {
               host_temp_path = "{{results}}"
@@ -68,7 +68,7 @@ public sealed partial class IntegrationFileTests
     public async Task CheckmkCommands_ReturnPluginStates()
     {
         await using var lab = await WatchedLab.StartAsync(instances: 1);
-        var file = lab.Example("mrpe.cfg", ("/usr/bin/primacy", WatchedLab.Program), ("/etc/primacy", lab.Files.Path));
+        var file = lab.Example("mrpe.cfg", ("/usr/bin/primacy", TestedProgram.Path), ("/etc/primacy", lab.Files.Path));
 
         var results = await Task.WhenAll(
             File.ReadLines(file)

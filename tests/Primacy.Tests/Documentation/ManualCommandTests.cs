@@ -10,8 +10,6 @@ namespace Primacy.Tests.Documentation;
 [Trait("Category", "Slow")]
 public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
-    static readonly string Program = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     /// <summary>Commands that ask a service.</summary>
     static readonly HashSet<string> ServiceCommands =
     [
@@ -91,7 +89,7 @@ public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixtu
 
     async Task<(int Exit, string Output)> RunAsync(string[] arguments)
     {
-        var start = new ProcessStartInfo(Program, arguments)
+        var start = new ProcessStartInfo(TestedProgram.WithLab, arguments)
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -15,8 +15,6 @@ namespace Primacy.Tests.Documentation;
 [Trait("Category", "Slow")]
 public sealed partial class ManualExampleTests
 {
-    static readonly string Program = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     public static TheoryData<string> PagesWithConfigurations =>
         [.. ManualText.Pages.Keys.Where(page => ManualText.Examples(page).Any()).Order(StringComparer.Ordinal)];
 
@@ -155,7 +153,7 @@ public sealed partial class ManualExampleTests
         const string Isolated = "ip link set lo up; exec \"$0\" \"$@\" 2>&1";
         var start = new ProcessStartInfo(
             "unshare",
-            ["--net", "--map-root-user", "sh", "-c", Isolated, Program, .. arguments]
+            ["--net", "--map-root-user", "sh", "-c", Isolated, TestedProgram.Path, .. arguments]
         )
         {
             WorkingDirectory = directory.Path,

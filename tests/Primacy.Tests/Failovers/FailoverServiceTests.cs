@@ -128,7 +128,7 @@ public sealed class FailoverServiceTests
                 async () =>
                 {
                     var result = await lab.RunAsync(
-                        WatchedLab.Program,
+                        TestedProgram.Path,
                         "check",
                         "--ready",
                         "--config",

@@ -15,8 +15,6 @@ sealed class WatchedLab(ProbeLab servers) : IAsyncDisposable
 {
     readonly List<Process> _programs = [];
 
-    public static string Program { get; } = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     public ProbeLab Servers => servers;
 
     public TemporaryDirectory Files { get; } = new();

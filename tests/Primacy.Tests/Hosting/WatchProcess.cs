@@ -9,8 +9,6 @@ namespace Primacy.Tests.Hosting;
 /// <summary>Runs <c>primacy watch</c> in a separate process.</summary>
 sealed partial class WatchProcess : IDisposable
 {
-    static readonly string Executable = Path.Combine(AppContext.BaseDirectory, "primacy");
-
     /// <summary>The API token in the configuration files of the tests.</summary>
     public const string Token = "a-token-of-the-tests-0123456789";
 
@@ -56,7 +54,7 @@ sealed partial class WatchProcess : IDisposable
         params IEnumerable<string> arguments
     )
     {
-        var start = new ProcessStartInfo(Executable, ["watch", .. arguments]);
+        var start = new ProcessStartInfo(TestedProgram.Path, ["watch", .. arguments]);
         foreach (var (name, value) in environment)
             start.Environment[name] = value;
         return Start(start);
@@ -68,7 +66,7 @@ sealed partial class WatchProcess : IDisposable
 
     /// <summary>Starts the process through a program that replaces itself by it, such as nohup.</summary>
     public static WatchProcess StartBy(string[] program, params IEnumerable<string> arguments) =>
-        Start(new ProcessStartInfo(program[0], [.. program[1..], Executable, "watch", .. arguments]));
+        Start(new ProcessStartInfo(program[0], [.. program[1..], TestedProgram.Path, "watch", .. arguments]));
 
     static WatchProcess Start(ProcessStartInfo start)
     {

@@ -30,7 +30,7 @@ public sealed class KubectlPluginTests(ControlPlaneFixture kube)
         await lab.Servers.Lab.PromoteAsync(2, TestContext.Current.CancellationToken);
         using var watcher = lab.Watch($"{address}");
         await watcher.ReadyAsync();
-        File.CreateSymbolicLink(lab.Files["kubectl-primacy"], WatchedLab.Program);
+        File.CreateSymbolicLink(lab.Files["kubectl-primacy"], TestedProgram.Path);
         var environment = new Dictionary<string, string?>
         {
             ["KUBECACHEDIR"] = lab.Files["cache"],

@@ -49,7 +49,7 @@ public sealed partial class KubernetesLabProcessTests
 
     static Process Start(string assets)
     {
-        var start = new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, "primacy"), ["lab", "kubernetes"])
+        var start = new ProcessStartInfo(TestedProgram.WithLab, ["lab", "kubernetes"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

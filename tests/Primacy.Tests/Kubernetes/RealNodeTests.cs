@@ -22,7 +22,7 @@ public sealed class RealNodeTests
         if (await KubernetesNode.FindObstacleAsync(Repository.Root) is { } reason)
             Assert.Skip(reason);
         await using var node = await KubernetesNode.StartAsync(Repository.Root);
-        var release = new ProtectedRelease(node, Path.Combine(AppContext.BaseDirectory, "primacy"));
+        var release = new ProtectedRelease(node, TestedProgram.Path);
 
         await release.InstallAsync();
 

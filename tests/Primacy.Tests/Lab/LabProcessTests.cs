@@ -76,5 +76,5 @@ public sealed class LabProcessTests
     static string Base => $"/tmp/primacy-lab-{LibC.EffectiveUserId()}";
 
     static Command Primacy(params string[] arguments) =>
-        new Command(Path.Combine(AppContext.BaseDirectory, "primacy")).WithArguments(["lab", .. arguments]);
+        new Command(TestedProgram.WithLab).WithArguments(["lab", .. arguments]);
 }

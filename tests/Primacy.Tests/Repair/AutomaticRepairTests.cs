@@ -30,7 +30,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     [Fact]
     public async Task Automation_AfterShadowAndVeto_RejoinsOnce()
     {
-        string[] program = [Path.Combine(AppContext.BaseDirectory, "primacy")];
+        string[] program = [TestedProgram.Path];
         Assert.SkipWhen(
             await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
             "'primacy rejoin' cannot run here"
@@ -79,7 +79,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     [InlineData("mode: protect, vetoTime: 1s, routerTime: 1s")]
     public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome(string settings)
     {
-        string[] program = [Path.Combine(AppContext.BaseDirectory, "primacy")];
+        string[] program = [TestedProgram.Path];
         Assert.SkipWhen(
             await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
             "'primacy rejoin' cannot run here"

@@ -42,7 +42,7 @@ public sealed class ManagedProtectionTests
 
         var result = await StackRun.ExecuteAsync(
             options,
-            Path.Combine(AppContext.BaseDirectory, "primacy"),
+            TestedProgram.Path,
             script,
             TestContext.Current.CancellationToken
         );

@@ -139,7 +139,7 @@ public sealed partial class PlanVerbTests : IAsyncLifetime
     {
         string[] arguments = ["plan", "orders", "--url", _server.Url, "--token-file", _directory["token"]];
         var start = new ProcessStartInfo(
-            Path.Combine(AppContext.BaseDirectory, "primacy"),
+            TestedProgram.Path,
             [.. arguments, "--execute", hash, "--reason", "db1 came back"]
         )
         {

@@ -30,7 +30,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     public async Task DryRun_PrimacyRejoin_ChangesNothingAndFindsWrongLogin()
     {
         const string Started = "SELECT pg_postmaster_start_time()::text || pg_is_in_recovery()";
-        string[] program = [Path.Combine(AppContext.BaseDirectory, "primacy")];
+        string[] program = [TestedProgram.Path];
         Assert.SkipWhen(
             await LabRejoinCommand.FindObstacleAsync(_lab, program, Cancellation) is not null,
             "'primacy rejoin' cannot run here"

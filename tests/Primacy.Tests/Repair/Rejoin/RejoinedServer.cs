@@ -60,7 +60,7 @@ sealed class RejoinedServer(LabCluster lab)
         PrimacyAsync(expected, "rejoin", "-D", DirectoryOf(number), "--undo");
 
     public Task<string> PrimacyAsync(int expected, params string[] arguments) =>
-        ExecuteAsync(expected, Path.Combine(AppContext.BaseDirectory, "primacy"), arguments);
+        ExecuteAsync(expected, TestedProgram.Path, arguments);
 
     /// <summary>Runs a shell command in the lab's directory, as the owner of the servers.</summary>
     public Task<string> ShellAsync(string command) => ExecuteAsync(0, "sh", ["-ec", command]);
