@@ -4,6 +4,7 @@ using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -83,7 +84,13 @@ internal sealed partial class DivergenceMonitor(
             DivergedServers.Of(snapshot.View).Count == 0
                 ? RowComparisonReport.None(snapshot)
                 : await Start(snapshot, isLimited ? last!.PauseForLoad : ReuseFor).WaitAsync(cancellation);
-        return report.Sides.Count == 0 && GetLatest(snapshot) is { } latest ? latest.AsOutdated(report) : report;
+        if (report.Sides.Count > 0 || GetLatest(snapshot) is not { } latest)
+            return report;
+        // An incident stays open for a while after its repair.
+        return report.Complete && latest.Sides.All(IsInLine) ? report : latest.AsOutdated(report);
+
+        bool IsInLine(DivergedSideReport side) =>
+            snapshot.View[new(side.Instance)]?.State is { Role: ServerRole.Primary } or { Upstream.IsStreaming: true };
     }
 
     /// <summary>

@@ -114,6 +114,24 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(true, 2)]
+    [InlineData(false, 3)]
+    public async Task Divergence_WhileTheIncidentOutlastsTheSplit_IsOutdatedUntilTheLoserStreams(bool streams, int exit)
+    {
+        var upstream = streams ? new UpstreamLink("streaming", "db2", 5432, null, null, 0.1) : null;
+        _server.Feed.Publish(SplitSnapshots.AfterRewind(TestIncidents.Start.AddSeconds(1), upstream));
+
+        var run = await CliRun.Of($"divergence orders --url {_server.Client.BaseAddress}");
+
+        Assert.True(run.Exit == exit, run.ToString());
+        Assert.Contains(
+            streams ? $"--at {_incident}" : "This is the state of 2026-",
+            run.Out,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
     [InlineData("/api/v1/clusters/orders/divergence?at=unknown")]
     [InlineData("/api/v1/clusters/unknown/divergence")]
     public async Task Divergence_Unknown_IsNotFound(string path)

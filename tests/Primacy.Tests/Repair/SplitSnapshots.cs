@@ -13,11 +13,19 @@ static class SplitSnapshots
     /// <param name="at">Time of the observation.</param>
     /// <param name="lsn">WAL position of db1; the fork is at 0/5000060.</param>
     /// <param name="members">Number of declared members, up to three.</param>
-    internal static ClusterSnapshot At(DateTimeOffset at, string lsn = "0/5000110", int members = 3)
-    {
-        Observation[] observations =
+    internal static ClusterSnapshot At(DateTimeOffset at, string lsn = "0/5000110", int members = 3) =>
+        Of(at, Observe(at, State(at, ServerRole.Primary, 1, lsn))[..members], [Compared(at, lsn)]);
+
+    /// <summary>db1 is a standby on the timeline of db2, and the incident of the split is still open.</summary>
+    internal static ClusterSnapshot AfterRewind(DateTimeOffset at, UpstreamLink? upstream) =>
+        Of(at, Observe(at, State(at, ServerRole.Standby, 2, "0/5000300") with { Upstream = upstream }), []) with
+        {
+            Incidents = At(at).Incidents,
+        };
+
+    static Observation[] Observe(DateTimeOffset at, ServerState first) =>
         [
-            Answer(at, "db1", State(at, ServerRole.Primary, 1, lsn)),
+            Answer(at, "db1", first),
             Answer(at, "db2", State(at, ServerRole.Primary, 2, "0/5000300")),
             Answer(
                 at,
@@ -28,14 +36,16 @@ static class SplitSnapshots
                 }
             ),
         ];
-        observations = observations[..members];
+
+    static ClusterSnapshot Of(DateTimeOffset at, Observation[] observations, EquatableArray<WalComparison> compared)
+    {
         var step = ClusterStateMachine.Confirm(
             "orders",
             observations.Select(o => new Instance(o.Instance, o.Instance.Name, 5432)).ToEquatableArray(),
             ClusterState.Initial,
             new ClusterObservations(
                 observations.ToEquatableArray(),
-                new SupplementaryEvidence { WalComparisons = [Compared(at, lsn)] }
+                new SupplementaryEvidence { WalComparisons = compared }
             ),
             at,
             ClusterPolicy.Default
