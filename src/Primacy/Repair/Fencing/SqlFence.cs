@@ -35,11 +35,11 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             : await RunAsync(
                 loser,
                 CheckTimeout,
-                async (session, within) =>
+                async (session, login, within) =>
                 {
                     if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)
                         return new ActionAvailability.Impossible(difference, ServerStopCheck.CheckCluster);
-                    var access = await ReadAccessAsync(session, loser);
+                    var access = await ReadAccessAsync(session, login, loser);
                     return await DescribeAsync(loser, access, loser.Instance.Name, within);
                 },
                 error => new ActionAvailability.Impossible(error, "Stop the server by other means."),
@@ -51,7 +51,8 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         if (lookup.FindConnectionForChanges(member) is not { } settings)
             return ActionAvailability.NotApplicable;
         await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
-        return await DescribeAsync(member, await ReadAccessAsync(session, member), "the primary", cancellation);
+        var access = await ReadAccessAsync(session, settings, member);
+        return await DescribeAsync(member, access, "the primary", cancellation);
     }
 
     public Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation) =>
@@ -93,7 +94,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         RunAsync<string?>(
             server,
             FenceTimeout,
-            async (session, within) =>
+            async (session, _, within) =>
             {
                 if ((await ServerIdentityCheck.FindRestartAsync(session, server) ?? objection()) is { } reason)
                     return reason;
@@ -110,14 +111,14 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         RunAsync(
             loser,
             CheckTimeout,
-            async (session, _) =>
+            async (session, login, _) =>
             {
                 if (
                     await ServerIdentityCheck.FindDifferenceAsync(session, loser) is not null
                     || await SettingsFence.ReadAsync(session) is not null
                 )
                     return null;
-                var access = await ReadAccessAsync(session, loser);
+                var access = await ReadAccessAsync(session, login, loser);
                 return access.MaySet && !await DatabaseClosure.IsAnyMarkedAsync(session)
                         ? $"The fence of {loser.Instance} was lifted."
                     : await DatabaseClosure.FindOpenAsync(session, access) is { } names
@@ -129,10 +130,8 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             cancellation
         );
 
-    Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, RepairTarget server) =>
-        lookup.FindConnectionForChanges(server) is { } login
-            ? DatabaseAccess.ReadAsync(session, login, lookup.FindManagedDatabases(server))
-            : throw new IOException("it was removed from the configuration");
+    Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, ConnectionSettings login, RepairTarget server) =>
+        DatabaseAccess.ReadAsync(session, login, lookup.FindManagedDatabases(server));
 
     static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
 
@@ -305,10 +304,10 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             : RunAsync(
                 loser,
                 FenceTimeout,
-                async (session, within) =>
+                async (session, login, within) =>
                     await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
                         ? new FenceResult.Refused(difference)
-                        : await change(session, await ReadAccessAsync(session, loser), within),
+                        : await change(session, await ReadAccessAsync(session, login, loser), within),
                 error => new FenceResult.Unknown($"{error} {Undo(loser)}"),
                 cancellation
             );
@@ -319,7 +318,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     async Task<T> RunAsync<T>(
         RepairTarget server,
         TimeSpan timeout,
-        Func<PostgresConnection, CancellationToken, Task<T>> run,
+        Func<PostgresConnection, ConnectionSettings, CancellationToken, Task<T>> run,
         Func<string, T> fail,
         CancellationToken cancellation
     )
@@ -330,7 +329,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         try
         {
             await using var session = await FencingSession.OpenAsync(settings, timeout, deadline.Token);
-            return await run(session, deadline.Token);
+            return await run(session, settings, deadline.Token);
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
