@@ -41,7 +41,7 @@ internal static class MaintenanceCommand
     public static Command Create(CliServices services) =>
         new CliCommand("maintenance", "Schedule maintenance windows, which mute notifications.", Examples)
         {
-            Add(services),
+            Subcommands.Add(services, "Schedule a maintenance window for a cluster.", SharedOptions.Cluster, AddAsync),
             Subcommands.List(services, "List maintenance windows.", "No maintenance windows."),
             Subcommands.End(
                 services,
@@ -50,26 +50,6 @@ internal static class MaintenanceCommand
                 "The IDs of the windows, or names of clusters."
             ),
         };
-
-    static CliCommand Add(CliServices services)
-    {
-        var times = new MuteTimeOptions(services.Time);
-        return new CliCommand("add", "Schedule a maintenance window for a cluster.", Examples)
-        {
-            Arguments = { SharedOptions.Cluster },
-            Options =
-            {
-                times.For,
-                times.Until,
-                times.From,
-                SharedOptions.MuteComment,
-                ServiceConnection.Options,
-                SharedOptions.Output,
-            },
-            Validators = { times.RequireEnd },
-            Action = new CommandAction(call => AddAsync(call, times), services),
-        };
-    }
 
     static Task<int> AddAsync(CommandCall call, MuteTimeOptions times)
     {

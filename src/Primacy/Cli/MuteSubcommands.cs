@@ -6,7 +6,7 @@ using Primacy.Web.Api;
 
 namespace Primacy.Cli;
 
-/// <summary>The subcommands that silences and maintenance windows share: list them, and end them.</summary>
+/// <summary>The subcommands that silences and maintenance windows share: add, list and end.</summary>
 /// <param name="path">The path of the API resource.</param>
 internal sealed class MuteSubcommands<T>(string path, string examples)
     where T : class
@@ -30,6 +30,32 @@ internal sealed class MuteSubcommands<T>(string path, string examples)
 
     /// <summary>The columns of the list.</summary>
     public required IReadOnlyList<(string Column, Func<T, string> Value)> Columns { get; init; }
+
+    public CliCommand Add(
+        CliServices services,
+        string description,
+        Argument subject,
+        Func<CommandCall, MuteTimeOptions, Task<int>> add,
+        params HelpSection[] sections
+    )
+    {
+        var times = new MuteTimeOptions(services.Time);
+        return new CliCommand("add", description, examples, sections)
+        {
+            Arguments = { subject },
+            Options =
+            {
+                times.For,
+                times.Until,
+                times.From,
+                SharedOptions.MuteComment,
+                ServiceConnection.Options,
+                SharedOptions.Output,
+            },
+            Validators = { times.RequireEnd },
+            Action = new CommandAction(call => add(call, times), services),
+        };
+    }
 
     public CliCommand List(CliServices services, string description, string emptyText) =>
         new("list", description, examples)
@@ -60,21 +86,26 @@ internal sealed class MuteSubcommands<T>(string path, string examples)
     {
         var (worst, type) = (ExitCodes.Success, ItemType(ApiJson.Readable));
         foreach (var name in names)
-        foreach (var id in await FindAsync(call, name))
         {
-            var request = ServiceRequest.Delete($"{path}/{Uri.EscapeDataString(id)}", call.GetValue(Reason));
-            var code = await call.Api.ShowAsync(request, type, (screen, _) => screen.Line($"{id} has ended"));
-            worst = Math.Max(worst, code);
+            if (await FindAsync(call, name) is not { } ids)
+                return ExitCodes.Failed;
+            foreach (var id in ids)
+            {
+                var request = ServiceRequest.Delete($"{path}/{Uri.EscapeDataString(id)}", call.GetValue(Reason));
+                var code = await call.Api.ShowAsync(request, type, (screen, _) => screen.Line($"{id} has ended"));
+                worst = Math.Max(worst, code);
+            }
         }
         return worst;
     }
 
-    /// <summary>Returns the IDs of the items of a cluster, or the name itself if it is an ID.</summary>
-    async Task<IReadOnlyList<string>> FindAsync(CommandCall call, string name)
+    /// <summary>Returns the IDs of the items of a cluster, or the name if it is an ID; null after an error.</summary>
+    async Task<IReadOnlyList<string>?> FindAsync(CommandCall call, string name)
     {
         if (Guid.TryParse(name, out _))
             return [name];
-        var all = await call.Api.GetAsync(path, ListType(ApiJson.Compact)) ?? [];
+        if (await call.Api.GetAsync(path, ListType(ApiJson.Compact)) is not { } all)
+            return null;
         string[] found = [.. all.Where(one => IsOf(one, name)).Select(IdOf)];
         // The service reports an unknown ID.
         return found.Length > 0 ? found : [name];

@@ -60,30 +60,10 @@ internal static class SilenceCommand
     public static Command Create(CliServices services) =>
         new CliCommand("silence", "Mute notifications for matching incidents.", Examples, Labels)
         {
-            Add(services),
+            Subcommands.Add(services, "Add a silence.", Matchers, AddAsync, Labels),
             Subcommands.List(services, "List silences.", "No silences."),
             Subcommands.End(services, "expire", "End silences now.", "The IDs of the silences, or names of clusters."),
         };
-
-    static CliCommand Add(CliServices services)
-    {
-        var times = new MuteTimeOptions(services.Time);
-        return new CliCommand("add", "Add a silence.", Examples, Labels)
-        {
-            Arguments = { Matchers },
-            Options =
-            {
-                times.For,
-                times.Until,
-                times.From,
-                SharedOptions.MuteComment,
-                ServiceConnection.Options,
-                SharedOptions.Output,
-            },
-            Validators = { times.RequireEnd },
-            Action = new CommandAction(call => AddAsync(call, times), services),
-        };
-    }
 
     static async Task<int> AddAsync(CommandCall call, MuteTimeOptions times)
     {

@@ -181,6 +181,17 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
         );
     }
 
+    [Theory]
+    [InlineData("silence", "expire")]
+    [InlineData("maintenance", "end")]
+    public async Task End_ByClusterWithoutAService_ReportsOneError(string command, string verb)
+    {
+        var run = await CliRun.Of([command, verb, "orders", "--server", "http://127.0.0.1:1"]);
+
+        Assert.Equal(1, run.Exit);
+        Assert.Single(run.Error.Split('\n'), line => line.StartsWith("primacy:", StringComparison.Ordinal));
+    }
+
     static string[] Silence => ["silence", "add", "cluster=orders", "--for", "1h", "-m", "x"];
 
     Task<CliRun> Call(params string[] arguments) =>
