@@ -159,14 +159,13 @@ sealed partial class WatchProcess : IDisposable
 
     public async Task HoldsAsync(Func<Task<bool>> condition, string what)
     {
-        var isMet = await Eventually.IsMetAsync(async () =>
+        var clock = Stopwatch.StartNew();
+        while (!await condition())
         {
-            if (await condition())
-                return true;
             Assert.False(_process.HasExited, $"The process ended while waiting until {what}:\n{Errors}");
-            return false;
-        });
-        Assert.True(isMet, $"Timed out waiting until {what}:\n{Errors}");
+            Assert.True(clock.Elapsed < TimeSpan.FromSeconds(60), $"Timed out waiting until {what}:\n{Errors}");
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, TestContext.Current.CancellationToken);
+        }
     }
 
     public void Dispose()
