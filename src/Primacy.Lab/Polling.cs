@@ -2,7 +2,11 @@ namespace Primacy.Lab;
 
 internal static class Polling
 {
-    static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(10);
+    const int PauseMinMilliseconds = 10;
+    const int PauseMaxMilliseconds = 200;
+
+    /// <summary>A condition that opens a connection would otherwise take most of a processor.</summary>
+    const int PausePerDuration = 4;
 
     /// <summary>Returns true when the condition is met before the timeout.</summary>
     public static async Task<bool> UntilAsync(
@@ -15,11 +19,14 @@ internal static class Polling
         var start = time.GetTimestamp();
         while (true)
         {
+            var asked = time.GetTimestamp();
             if (await condition())
                 return true;
             if (time.GetElapsedTime(start) >= timeout)
                 return false;
-            await Task.Delay(Interval, time, cancellationToken);
+            var pause = time.GetElapsedTime(asked).TotalMilliseconds * PausePerDuration;
+            pause = Math.Clamp(pause, PauseMinMilliseconds, PauseMaxMilliseconds);
+            await Task.Delay(TimeSpan.FromMilliseconds(pause), time, cancellationToken);
         }
     }
 

@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using Primacy.Lab;
 using Xunit;
 
 namespace Primacy.Tests;
@@ -7,17 +7,18 @@ namespace Primacy.Tests;
 static class Eventually
 {
     static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-    static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(10);
 
     public static Task Holds(Func<bool> condition, string what) => Holds(() => Task.FromResult(condition()), what);
 
-    public static async Task Holds(Func<Task<bool>> condition, string what)
-    {
-        var clock = Stopwatch.StartNew();
-        while (!await condition())
-        {
-            Assert.True(clock.Elapsed < Deadline, $"Timed out after {Deadline.TotalSeconds} s: {what}");
-            await Task.Delay(Interval, TimeProvider.System, TestContext.Current.CancellationToken);
-        }
-    }
+    public static async Task Holds(Func<Task<bool>> condition, string what) =>
+        Assert.True(await IsMetAsync(condition), $"Timed out after {Deadline.TotalSeconds} s: {what}");
+
+    /// <summary>Returns false if the deadline has passed.</summary>
+    public static Task<bool> IsMetAsync(Func<Task<bool>> condition) =>
+        Polling.UntilAsync(
+            async () => await condition(),
+            Deadline,
+            TimeProvider.System,
+            TestContext.Current.CancellationToken
+        );
 }

@@ -7,23 +7,22 @@ using Xunit.v3;
 
 namespace Primacy.Tests;
 
-/// <summary>Starts the classes with a category first, so that no long one runs on its own at the end.</summary>
+/// <summary>Starts the slow classes first, so that none of them is left to run alone at the end.</summary>
 public sealed class SlowTestsFirst : ITestCollectionOrderer
 {
-    static readonly HashSet<string?> Slow =
-    [
-        .. typeof(SlowTestsFirst)
-            .Assembly.GetTypes()
-            .Where(type => type.GetCustomAttributes<TraitAttribute>().Any(trait => trait.Name == "Category"))
-            .Select(type => type.FullName),
-    ];
-
-    /// <summary>The name of a class's own collection contains the name of the class.</summary>
-    public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)
-        where T : ITestCollection =>
+    public IReadOnlyCollection<TCollection> OrderTestCollections<TCollection>(
+        IReadOnlyCollection<TCollection> testCollections
+    )
+        where TCollection : ITestCollection =>
         [
-            .. testCollections
-                .OrderByDescending(collection => collection.TestCollectionDisplayName.Split(' ').Any(Slow.Contains))
-                .ThenBy(collection => collection.UniqueID, StringComparer.Ordinal),
+            .. DefaultTestCollectionOrderer
+                .Instance.OrderTestCollections(testCollections)
+                .OrderByDescending(one => IsSlow(one)),
         ];
+
+    /// <summary>The name of a collection of one class is "Test collection for CLASS (id: ID)".</summary>
+    static bool IsSlow(ITestCollection collection) =>
+        collection.TestCollectionDisplayName.Split(' ') is [_, _, _, var name, ..]
+        && typeof(SlowTestsFirst).Assembly.GetType(name) is { } type
+        && type.GetCustomAttributes<TraitAttribute>().Any(trait => trait.Value is "Slow" or "Mechanisms");
 }

@@ -10,6 +10,21 @@ namespace Primacy.Tests.Cli;
 /// <summary>The output and the exit code of a command.</summary>
 sealed record CliRun(int Exit, string Out, string Error)
 {
+    static readonly AsyncLocal<ClusterSnapshot[]> Snapshots = new();
+
+    // Commands share static options, which keep a list of all their commands. So each further command line takes
+    // longer to create, and is never freed.
+    static readonly RootCommand LabRoot = LabCommand.CreateRoot();
+    static readonly RootCommand Root = CommandLine.Create(
+        new CliServices
+        {
+            Environment = TestEnvironment.Nothing,
+            Time = TimeProvider.System,
+            Watch = (source, _) => Task.FromResult(source.Load() is LoadedConfiguration.Valid ? 0 : 1),
+            Check = (cluster, _, _) => Task.FromResult(Snapshots.Value!.Single(one => one.Cluster == cluster.Name)),
+        }
+    );
+
     /// <summary>
     /// Runs a command in this process, with a fake environment and the given snapshots as results of probes.
     /// </summary>
@@ -17,20 +32,13 @@ sealed record CliRun(int Exit, string Out, string Error)
     {
         using var output = new StringWriter();
         using var error = new StringWriter();
-        var services = new CliServices
-        {
-            Environment = TestEnvironment.Nothing,
-            Time = TimeProvider.System,
-            Watch = (source, _) => Task.FromResult(source.Load() is LoadedConfiguration.Valid ? 0 : 1),
-            Check = (cluster, _, _) => Task.FromResult(snapshots.Single(snapshot => snapshot.Cluster == cluster.Name)),
-        };
-        var exit = await CommandLine.RunAsync(RootFor([.. arguments], services), [.. arguments], output, error);
+        Snapshots.Value = snapshots;
+        var exit = await CommandLine.RunAsync(RootFor([.. arguments]), [.. arguments], output, error);
         return new CliRun(exit, output.ToString(), error.ToString());
     }
 
     /// <summary>Returns the command line of the program that runs a command: primacy or primacy-lab.</summary>
-    internal static RootCommand RootFor(string[] arguments, CliServices services) =>
-        LabProgram.Handles(arguments) ? LabCommand.CreateRoot() : CommandLine.Create(services);
+    internal static RootCommand RootFor(string[] arguments) => LabProgram.Handles(arguments) ? LabRoot : Root;
 
     internal static Task<CliRun> Of(string arguments) =>
         Of(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries));

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using Primacy.Cli;
 using Primacy.Configuration;
 using Primacy.Configuration.Yaml;
 using Primacy.Tests.Cli;
@@ -103,24 +102,11 @@ public sealed partial class ManualExampleTests
 
     [Theory]
     [MemberData(nameof(PagesWithCommands))]
-    public void Commands_AreAccepted(string page)
-    {
-        var services = new CliServices
-        {
-            Environment = TestEnvironment.Nothing,
-            Time = TimeProvider.System,
-            Watch = (_, _) => Task.FromResult(0),
-            Check = (_, _, _) => throw new UnreachableException(),
-        };
-
+    public void Commands_AreAccepted(string page) =>
         Assert.All(
             ManualText.Commands(page),
-            command =>
-                Assert.Empty(
-                    Cli.CliRun.RootFor([.. command], services).Parse(command).Errors.Select(error => error.Message)
-                )
+            command => Assert.Empty(Cli.CliRun.RootFor([.. command]).Parse(command).Errors.Select(one => one.Message))
         );
-    }
 
     /// <summary>Writes an example with the files that it names, below a directory.</summary>
     internal static async Task WriteWithFilesAsync(string example, TemporaryDirectory directory)

@@ -159,13 +159,14 @@ sealed partial class WatchProcess : IDisposable
 
     public async Task HoldsAsync(Func<Task<bool>> condition, string what)
     {
-        var clock = Stopwatch.StartNew();
-        while (!await condition())
+        var isMet = await Eventually.IsMetAsync(async () =>
         {
+            if (await condition())
+                return true;
             Assert.False(_process.HasExited, $"The process ended while waiting until {what}:\n{Errors}");
-            Assert.True(clock.Elapsed < TimeSpan.FromSeconds(60), $"Timed out waiting until {what}:\n{Errors}");
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, TestContext.Current.CancellationToken);
-        }
+            return false;
+        });
+        Assert.True(isMet, $"Timed out waiting until {what}:\n{Errors}");
     }
 
     public void Dispose()

@@ -43,18 +43,7 @@ public sealed class LabFixture : IAsyncLifetime
 
 internal static class LabPolling
 {
-    static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
-    public static async Task UntilAsync(Func<Task<bool>> condition) =>
-        Assert.True(
-            await Polling.UntilAsync(
-                async () => await condition(),
-                Deadline,
-                TimeProvider.System,
-                TestContext.Current.CancellationToken
-            ),
-            $"the condition was not met within {Deadline.TotalSeconds} s"
-        );
+    public static Task UntilAsync(Func<Task<bool>> condition) => Eventually.Holds(condition, "a state of the lab");
 
     /// <summary>Waits long enough that a working connection would have responded.</summary>
     public static async Task StaysSilentAsync(Task pending) =>

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Time.Testing;
-using Primacy.Cli;
 using Primacy.Configuration;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Tidy;
@@ -76,13 +75,12 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public void CommandLine_OfEarlierRelease_IsAccepted(string release)
     {
-        var services = CliServices.Create(reload: null);
         var missing = new List<string>();
         foreach (var help in Directory.GetFiles(new ReleaseSample(release)["help"]).Select(File.ReadAllText))
         {
             // "primacy incidents show <INCIDENT> [options]"
             var words = Usage().Match(help).Groups[1].Value.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-            Command? command = Cli.CliRun.RootFor(words, services);
+            Command? command = Cli.CliRun.RootFor(words);
             foreach (var word in words)
                 command = command?.Subcommands.FirstOrDefault(one => one.Name == word);
             if (command is null)
