@@ -24,7 +24,8 @@ internal sealed record WalServerInfo
 
     const string TimelineSql = """
         WITH recovery AS MATERIALIZED (SELECT pg_is_in_recovery() AS standby)
-        SELECT CASE WHEN standby THEN (SELECT received_tli FROM pg_stat_wal_receiver)::text
+        SELECT CASE WHEN standby THEN (SELECT received_tli FROM pg_stat_wal_receiver
+                                        WHERE status <> 'waiting' OR current_setting('restore_command') = '')::text
                     ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8::text END
           FROM recovery
         """;
@@ -66,7 +67,7 @@ internal sealed record WalServerInfo
         };
     }
 
-    /// <summary>Queries the timeline as an ordinary role; null on a standby without a WAL receiver.</summary>
+    /// <summary>Queries the timeline as an ordinary role; null on a standby whose WAL receiver does not show it.</summary>
     public static async Task<TimelineId?> ReadTimelineAsync(PostgresConnection server)
     {
         var row = await server.QueryRowAsync(TimelineSql);

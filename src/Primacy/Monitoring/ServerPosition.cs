@@ -34,7 +34,8 @@ internal sealed record ServerPosition(
     public ServerState ApplyTo(ServerState details) =>
         details with
         {
-            Timeline = Timeline,
+            // A waiting receiver keeps its last timeline while replay continues from an archive, perhaps on the next.
+            Timeline = details.HasArchive && Receiver.Status is "waiting" ? null : Timeline,
             Lsn = Lsn,
             IsReadOnly = IsReadOnly,
             ReceivedLsn = Role is ServerRole.Standby ? Received : null,

@@ -39,6 +39,18 @@ public sealed class EvidenceRequestsTests
     }
 
     [Fact]
+    public void History_is_read_again_if_a_standby_on_an_old_timeline_has_advanced_and_does_not_stream()
+    {
+        _cluster.Look("a primary tl=2 lsn=0/5100 recovered=0/5000", "b standby tl=1 lsn=0/4000 of=a");
+        _cluster.Look("lineage a tl=2 from=1@0/5000", "lineage b tl=1");
+        Assert.Empty(_cluster.Look("b standby tl=1 lsn=0/7000 of=a status=waiting").EvidenceRequests);
+
+        var requests = Enumerable.Range(0, 12).SelectMany(_ => _cluster.Look().EvidenceRequests);
+
+        Assert.Equal([new EvidenceRequest.ReadHistory(B)], requests.Distinct());
+    }
+
+    [Fact]
     public void Conflicting_primaries_are_compared_from_the_presumed_fork()
     {
         _cluster.Look("a primary tl=3 lsn=0/5000", "b standby of=a");

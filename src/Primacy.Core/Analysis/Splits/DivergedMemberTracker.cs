@@ -82,21 +82,31 @@ internal static class DivergedMemberTracker
         if (old == current)
             return IsRival(primary, member) ? Rival(view, primary, member) : null;
         var fork = view.HistoryOf(primary)?.SwitchPointOf(old) ?? primary.State.RecoveryEnd;
-        return fork is { } at && LsnOf(member) > at && branchPrimary != primary.Id
-            ? Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, at)
-            : null;
+        if (fork is not { } at || LsnOf(member) <= at)
+            return null;
+        if (branchPrimary == primary.Id)
+        {
+            // Either it has switched since its timeline was last seen, or it was seen in a failing attempt to follow.
+            if (CertainTimelineOf(view, member) != old)
+                return null;
+            branchPrimary = null;
+        }
+        return Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, at);
     }
 
-    /// <summary>
-    /// A standby without a WAL receiver reports no timeline, and may change it through an archive. That of its history
-    /// is certain as long as its position has not changed.
-    /// </summary>
+    /// <summary>A standby without a WAL receiver reports no timeline, and may change it through an archive.</summary>
     static TimelineId? TimelineOf(ClusterView view, Member member) =>
         member.State is { Timeline: null } state
         && (state.HasArchive || member.KnownTimeline is null)
-        && view.HistoryOf(member) is { Timeline: { } read } history
-            ? (history.At >= member.LastKnown?.LsnAdvancedAt ? read : null)
+        && view.HistoryOf(member) is { Timeline: { } }
+            ? CertainTimelineOf(view, member)
             : member.KnownTimeline;
+
+    /// <summary>The timeline of a history is certain as long as the position has not changed.</summary>
+    static TimelineId? CertainTimelineOf(ClusterView view, Member member) =>
+        view.HistoryOf(member) is { } history && history.At >= member.LastKnown?.LsnAdvancedAt
+            ? history.Timeline
+            : null;
 
     /// <summary>Returns the primary that the member followed when the divergence was found.</summary>
     static InstanceId? KnownPrimary(ClusterView view, Member primary, Member member) =>

@@ -36,9 +36,9 @@ internal static class EvidenceRequests
         && (history.MissingPrivileges.Count == 0 || (view.At - history.At).Duration() < RetryAfter)
         && !MayHaveSwitched(view, member, history);
 
-    /// <summary>Checks for a standby that was on an old timeline, and has since advanced through an archive.</summary>
+    /// <summary>Checks for a standby that was on an old timeline, and has advanced since but does not stream.</summary>
     static bool MayHaveSwitched(ClusterView view, Member member, TimelineHistory history) =>
-        member.State is { Timeline: null, HasArchive: true }
+        member.State is { Role: ServerRole.Standby, Upstream: not { IsStreaming: true } }
         && history.At < member.LastKnown?.LsnAdvancedAt
         && view.At - history.At > RereadAfter
         && view.Primaries.Any(primary => primary.State!.Timeline > history.Timeline);
