@@ -67,7 +67,7 @@ internal sealed record WalServerInfo
         };
     }
 
-    /// <summary>Queries the timeline as an ordinary role; null on a standby whose WAL receiver does not show it.</summary>
+    /// <summary>Queries the timeline as an ordinary role; null on a standby if no WAL receiver shows it.</summary>
     public static async Task<TimelineId?> ReadTimelineAsync(PostgresConnection server)
     {
         var row = await server.QueryRowAsync(TimelineSql);

@@ -49,9 +49,10 @@ public sealed class AlertRulesTests
 
     /// <summary>
     /// Checks the unit tests by mutating each alert: they must fail if it never fires, always fires, or fires without
-    /// its delay.
+    /// its delay. eng/mutate runs this.
     /// </summary>
     [Theory]
+    [Trait("Category", "Mutation")]
     [MemberData(nameof(Names))]
     public async Task The_unit_tests_fail_if_an_alert_never_fires_always_fires_or_fires_too_early(string name)
     {

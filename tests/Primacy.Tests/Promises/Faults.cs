@@ -60,6 +60,35 @@ internal static class Faults
         cluster.Members.Remove(1);
     }
 
+    /// <summary>
+    /// Node 3 streams the old timeline to its end, and restores the first segment of the new one. The archive does not
+    /// answer the request for the second until the returned file exists.
+    /// </summary>
+    public static async Task<string> SwitchThroughArchiveAsync(PromiseCluster cluster)
+    {
+        var data = cluster.Lab.Instances[1].DataDirectory;
+        await cluster.SetAsync(
+            3,
+            "restore_command",
+            $"case %f in 00000002*01) cp {data}/pg_wal/%f %p;; "
+                + $"00000002*02) while test -d {data} -a ! -e {data}/go; do sleep 0.1; done; false;; *) false;; esac"
+        );
+        await cluster.SetAsync(3, "recovery_prefetch", "off");
+        await cluster.Lab.StopAsync(3);
+        await cluster.RunAsync(1, "INSERT INTO reports VALUES (1)");
+        await cluster.ReplayedAsync(2);
+        await cluster.Lab.KillAsync(1);
+        await cluster.Lab.PromoteAsync(2);
+        cluster.Primary = 2;
+        cluster.Members.Remove(1);
+        await cluster.RunAsync(2, "INSERT INTO reports VALUES (2)");
+        await cluster.RunAsync(2, "INSERT INTO reports VALUES (3); SELECT pg_switch_wal()");
+        await cluster.Lab.FollowAsync(3, 2);
+        await cluster.Lab.StartAsync(3);
+        await cluster.UntilAsync(3, "2 IN (SELECT id FROM reports)");
+        return $"{data}/go";
+    }
+
     /// <summary>Node 3 is not declared, and has the name of node 2.</summary>
     public static async Task ImpersonateAsync(PromiseCluster cluster)
     {

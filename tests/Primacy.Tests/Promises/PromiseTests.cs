@@ -137,32 +137,12 @@ public sealed class PromiseTests
     public async Task StandbyThatSwitchesTimelineThroughArchive_HasNotDiverged()
     {
         await using var cluster = await PromiseCluster.StartAsync(PostgresSource.DownloadedMajor, 3);
-        var data = cluster.Lab.Instances[1].DataDirectory;
-        // The archive has the first segment of the new timeline, and takes its time over the second.
-        await cluster.SetAsync(
-            3,
-            "restore_command",
-            $"case %f in 00000002*01) cp {data}/pg_wal/%f %p;; "
-                + $"00000002*02) while test -d {data} -a ! -e {data}/go; do sleep 0.1; done; false;; *) false;; esac"
-        );
-        await cluster.SetAsync(3, "recovery_prefetch", "off");
-        await cluster.Lab.StopAsync(3);
-        await cluster.RunAsync(1, "INSERT INTO reports VALUES (1)");
-        await cluster.ReplayedAsync(2);
-        await cluster.Lab.KillAsync(1);
-        await cluster.Lab.PromoteAsync(2);
-        cluster.Primary = 2;
-        cluster.Members.Remove(1);
-        await cluster.RunAsync(2, "INSERT INTO reports VALUES (2)");
-        await cluster.RunAsync(2, "INSERT INTO reports VALUES (3); SELECT pg_switch_wal()");
-        await cluster.Lab.FollowAsync(3, 2);
-        await cluster.Lab.StartAsync(3);
-        await cluster.UntilAsync(3, "2 IN (SELECT id FROM reports)");
+        var release = await Faults.SwitchThroughArchiveAsync(cluster);
         await cluster.UntilAsync(3, "(SELECT status = 'waiting' AND received_tli = 1 FROM pg_stat_wal_receiver)");
 
         Assert.Empty((await cluster.CheckAsync()).View.DivergedMembers);
 
-        await File.WriteAllTextAsync(Path.Combine(data, "go"), "", TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(release, "", TestContext.Current.CancellationToken);
         await cluster.UntilAsync(3, "(SELECT array_agg(id ORDER BY id) FROM reports) = '{1,2,3}'");
     }
 
