@@ -27,4 +27,5 @@ jobs:
       - name: Test
         run: |
           git config --system --add safe.directory '*'
-          .ci/run
+          # The runners have cgroup v2.
+          .ci/run --no-kubelet

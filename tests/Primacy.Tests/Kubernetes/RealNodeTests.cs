@@ -11,6 +11,7 @@ namespace Primacy.Tests.Kubernetes;
 /// left to <c>bench/kubernetes-story</c>.
 /// </summary>
 [Trait("Category", "Slow")]
+[Trait("Category", "Kubelet")]
 public sealed class RealNodeTests
 {
     /// <summary>The two splits share one installation, which takes as long as each of them.</summary>
