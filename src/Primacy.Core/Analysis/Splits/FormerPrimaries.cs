@@ -44,6 +44,12 @@ internal static class FormerPrimaries
             At = previous.SeenAt,
             StartedAt = previous.StartedAt,
             HistoryWrittenAt = HistoryOf(view, previous),
+            // A rebuild may be proven before the member streams, which removes the record that has these.
+            Postmasters = view
+                .DivergedMembers.FirstOrDefault(one =>
+                    one.Instance == previous.Instance && one.Postmasters?.StartedAt == previous.StartedAt
+                )
+                ?.Postmasters,
         };
 
     /// <summary>Returns the value read from the postmaster that wrote the WAL.</summary>
