@@ -82,7 +82,7 @@ tests:
                 is rewound or replaced.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries
 
-  - name: The original alert fires after five minutes
+  - name: TwoOrMorePrimaries fires after five minutes
     interval: 15s
     input_series:
       - series: primacy_build_info{job="primacy",instance="w1"}

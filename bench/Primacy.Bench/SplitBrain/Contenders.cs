@@ -9,21 +9,21 @@ internal sealed class Contenders : IDisposable
 {
     public const string PrimacyPath = "primacy";
 
-    public const string OriginalPath = "original";
+    public const string PrometheusPath = "prometheus";
 
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     readonly HttpClient _http = new();
     readonly Uri _primacyPage;
     readonly ChildProcess _primacy;
-    readonly OriginalSetup _original;
+    readonly PrometheusSetup _prometheus;
 
-    Contenders(Uri primacyPage, ChildProcess primacy, OriginalSetup original) =>
-        (_primacyPage, _primacy, _original) = (primacyPage, primacy, original);
+    Contenders(Uri primacyPage, ChildProcess primacy, PrometheusSetup prometheus) =>
+        (_primacyPage, _primacy, _prometheus) = (primacyPage, primacy, prometheus);
 
     public long PrimacyBytes => _primacy.ResidentBytes;
 
-    public long OriginalBytes => _original.ResidentBytes;
+    public long PrometheusBytes => _prometheus.ResidentBytes;
 
     public static Contenders Start(Peers peers, LabCluster lab, WebhookReceiver receiver, string directory)
     {
@@ -43,13 +43,17 @@ internal sealed class Contenders : IDisposable
         ];
         var environment = new Dictionary<string, string> { ["PGPASSWORD"] = lab.Password };
         var primacy = new ChildProcess("primacy", Executable(), arguments, environment);
-        var original = OriginalSetup.Start(
+        var prometheus = PrometheusSetup.Start(
             peers,
             directory,
             lab.Instances.Select(i => DataSource(lab, i)),
-            receiver.UrlFor(OriginalPath)
+            receiver.UrlFor(PrometheusPath)
         );
-        return new(new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}")), primacy, original);
+        return new(
+            new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}")),
+            primacy,
+            prometheus
+        );
     }
 
     /// <summary>Waits until both sides monitor all instances.</summary>
@@ -66,30 +70,30 @@ internal sealed class Contenders : IDisposable
     }
 
     /// <summary>Measures the CPU time per probe and per scrape without any events.</summary>
-    public async Task<(Cost Primacy, Cost Original)> MeasureAsync(TimeSpan window)
+    public async Task<(Cost Primacy, Cost Prometheus)> MeasureAsync(TimeSpan window)
     {
         // Excludes just-in-time compilation and the first garbage collection, which do not matter for a long-running
         // process.
         await Task.Delay(TimeSpan.FromSeconds(90), TimeProvider.System);
         var (probes, scrapes) = (await ProbesAsync(), await ScrapesAsync());
-        var (primacy, exporters) = (_primacy.Cpu, _original.ExportersCpu);
+        var (primacy, exporters) = (_primacy.Cpu, _prometheus.ExportersCpu);
         await Task.Delay(window, TimeProvider.System);
-        (primacy, exporters) = (_primacy.Cpu - primacy, _original.ExportersCpu - exporters);
+        (primacy, exporters) = (_primacy.Cpu - primacy, _prometheus.ExportersCpu - exporters);
         // Reading the number of scrapes causes a scrape itself, the last one after the measurement.
-        scrapes += _original.Exporters.Count;
+        scrapes += _prometheus.Exporters.Count;
         return (new(primacy, await ProbesAsync() - probes), new(exporters, await ScrapesAsync() - scrapes));
     }
 
     public void ThrowIfAnyIsGone()
     {
         _primacy.ThrowIfGone();
-        _original.ThrowIfAnyIsGone();
+        _prometheus.ThrowIfAnyIsGone();
     }
 
     public void Dispose()
     {
         _primacy.Dispose();
-        _original.Dispose();
+        _prometheus.Dispose();
         _http.Dispose();
     }
 
@@ -110,11 +114,11 @@ internal sealed class Contenders : IDisposable
     /// <summary>Returns the number of probes: poll cycles times instances.</summary>
     async Task<double> ProbesAsync() =>
         await MetricsPage.SumAsync(_http, new Uri(_primacyPage, "/metrics"), "primacy_cycles_total")
-        * _original.Exporters.Count;
+        * _prometheus.Exporters.Count;
 
     async Task<double> ScrapesAsync()
     {
-        var sums = _original.ExporterMetrics.Select(page =>
+        var sums = _prometheus.ExporterMetrics.Select(page =>
             MetricsPage.SumAsync(_http, page, "pg_exporter_scrapes_total")
         );
         return (await Task.WhenAll(sums)).Sum();

@@ -8,20 +8,20 @@ internal static class Report
     public static string Line(Round round) =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"  round {round.Number, 2}, node-{round.Promoted} promoted: Primacy {Milliseconds(round.Primacy)}, original {Milliseconds(round.Original)}"
+            $"  round {round.Number, 2}, node-{round.Promoted} promoted: Primacy {Milliseconds(round.Primacy)}, Prometheus {Milliseconds(round.Prometheus)}"
         );
 
     public static void Print(
         IEnumerable<string> versions,
         List<Round> rounds,
         Cost primacy,
-        Cost original,
+        Cost prometheus,
         Contenders contenders
     )
     {
-        var (ours, theirs) = (Sorted(rounds, r => r.Primacy), Sorted(rounds, r => r.Original));
-        var cheaper = original.MicrosecondsEach / primacy.MicrosecondsEach;
-        var smaller = (double)contenders.OriginalBytes / contenders.PrimacyBytes;
+        var (ours, theirs) = (Sorted(rounds, r => r.Primacy), Sorted(rounds, r => r.Prometheus));
+        var cheaper = prometheus.MicrosecondsEach / primacy.MicrosecondsEach;
+        var smaller = (double)contenders.PrometheusBytes / contenders.PrimacyBytes;
         Console.WriteLine(
             string.Create(
                 CultureInfo.InvariantCulture,
@@ -29,16 +29,16 @@ internal static class Report
                 3 instances, {rounds.Count} promotions; {Environment.ProcessorCount} cores
                 {string.Join(", ", versions)}
 
-                                                       Primacy   original, fastest settings     ratio
+                                                       Primacy   Prometheus, fastest settings   ratio
                 webhook after pg_promote, median    {Milliseconds(Median(ours)), 10}   {Milliseconds(
                     Median(theirs)
                 ), 10}   {Ratio(Median(theirs), Median(ours)), 19}
                 webhook after pg_promote, worst     {Milliseconds(ours[^1]), 10}   {Milliseconds(
                     theirs[^1]
                 ), 10}   {Ratio(theirs[^1], ours[^1]), 19}
-                CPU per probe or scrape             {primacy.MicrosecondsEach, 7:0} µs   {original.MicrosecondsEach, 7:0} µs   {cheaper, 19:0.0}
+                CPU per probe or scrape             {primacy.MicrosecondsEach, 7:0} µs   {prometheus.MicrosecondsEach, 7:0} µs   {cheaper, 19:0.0}
                 resident memory                     {Megabytes(contenders.PrimacyBytes), 10}   {Megabytes(
-                    contenders.OriginalBytes
+                    contenders.PrometheusBytes
                 ), 10}   {smaller, 19:0.0}
                 splits caught                       {rounds.Count, 10}   {rounds.Count, 10}
                 """

@@ -5,7 +5,7 @@ using Primacy.Lab;
 namespace Primacy.Bench.SplitBrain;
 
 /// <summary>
-/// Compares Primacy with its default settings to the original setup with its fastest ones, on the same servers and
+/// Compares Primacy with its default settings to Prometheus with its fastest ones, on the same servers and
 /// promotions.
 /// </summary>
 internal sealed class SplitBrainBench(
@@ -39,7 +39,7 @@ internal sealed class SplitBrainBench(
     async Task<int> RunAsync()
     {
         await contenders.ReadyAsync(Deadline);
-        var (primacy, original) = await contenders.MeasureAsync(TimeSpan.FromSeconds(options.WindowSeconds));
+        var (primacy, prometheus) = await contenders.MeasureAsync(TimeSpan.FromSeconds(options.WindowSeconds));
         var quiet = receiver.Arrivals.Count;
         var rounds = new List<Round>();
         for (var number = 1; number <= options.Rounds; number++)
@@ -47,7 +47,7 @@ internal sealed class SplitBrainBench(
             rounds.Add(await RunRoundAsync(number));
             Console.Error.WriteLine(Report.Line(rounds[^1]));
         }
-        Report.Print([$"PostgreSQL {lab.PostgresVersion}", .. peers.Versions], rounds, primacy, original, contenders);
+        Report.Print([$"PostgreSQL {lab.PostgresVersion}", .. peers.Versions], rounds, primacy, prometheus, contenders);
         var unexpected =
             quiet + receiver.Arrivals.Count(a => a.AlertName is not ("MultiplePrimaries" or "TwoPrimaries"));
         if (unexpected > 0)
@@ -64,12 +64,12 @@ internal sealed class SplitBrainBench(
         await lab.PromoteAsync(standby);
         var promoted = Stopwatch.GetTimestamp();
         var primacy = await receiver.WaitAsync(Contenders.PrimacyPath, "firing", began, Deadline);
-        var original = await receiver.WaitAsync(Contenders.OriginalPath, "firing", began, Deadline);
+        var prometheus = await receiver.WaitAsync(Contenders.PrometheusPath, "firing", began, Deadline);
         await lab.RejoinAsync(standby, primaryNumber: 1);
         await receiver.WaitAsync(Contenders.PrimacyPath, "resolved", promoted, Deadline);
-        await receiver.WaitAsync(Contenders.OriginalPath, "resolved", promoted, Deadline);
+        await receiver.WaitAsync(Contenders.PrometheusPath, "resolved", promoted, Deadline);
         contenders.ThrowIfAnyIsGone();
-        return new Round(number, standby, Since(primacy), Since(original));
+        return new Round(number, standby, Since(primacy), Since(prometheus));
 
         TimeSpan Since(Arrival arrival) =>
             TimeSpan.FromSeconds((arrival.Timestamp - promoted) / (double)Stopwatch.Frequency);

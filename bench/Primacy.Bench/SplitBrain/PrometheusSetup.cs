@@ -7,7 +7,7 @@ namespace Primacy.Bench.SplitBrain;
 /// The setup that Primacy replaces: a postgres_exporter with a custom query for each instance, Prometheus with a rule
 /// that counts primaries, and Alertmanager. All intervals are as short as possible.
 /// </summary>
-internal sealed class OriginalSetup : IDisposable
+internal sealed class PrometheusSetup : IDisposable
 {
     const string Queries = """
         pg_replication:
@@ -34,7 +34,7 @@ internal sealed class OriginalSetup : IDisposable
 
     readonly List<ChildProcess> _all = [];
 
-    OriginalSetup() { }
+    PrometheusSetup() { }
 
     public List<ChildProcess> Exporters { get; } = [];
 
@@ -44,9 +44,9 @@ internal sealed class OriginalSetup : IDisposable
 
     public long ResidentBytes => _all.Sum(p => p.ResidentBytes);
 
-    public static OriginalSetup Start(Peers peers, string directory, IEnumerable<string> dataSources, Uri webhook)
+    public static PrometheusSetup Start(Peers peers, string directory, IEnumerable<string> dataSources, Uri webhook)
     {
-        var setup = new OriginalSetup();
+        var setup = new PrometheusSetup();
         var queries = Write(directory, "queries.yaml", Queries);
         foreach (var dataSource in dataSources)
             setup.StartExporter(peers, queries, dataSource);
