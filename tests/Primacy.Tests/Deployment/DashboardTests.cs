@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Primacy.Analysis;
 using Primacy.Tests.Tidy;
 using Xunit;
 using YamlDotNet.RepresentationModel;
@@ -13,6 +15,23 @@ public sealed class DashboardTests
     const int CannotFetch = 3;
 
     public static TheoryData<string> Names => [.. Dashboard.All.Select(dashboard => dashboard.Name)];
+
+    [Fact]
+    public void Exactly_the_critical_verdicts_are_red()
+    {
+        var pattern = Assert.Single(
+            from panel in Dashboard.All.SelectMany(dashboard => dashboard.Drawn)
+            from rule in panel["fieldConfig"]?["overrides"]?.AsArray() ?? []
+            where Dashboard.Text(rule!["matcher"]!, "id") == "byRegexp"
+            where rule!["properties"]!.ToJsonString().Contains("\"color\":\"red\"", StringComparison.Ordinal)
+            select Dashboard.Text(rule!["matcher"]!, "options").Trim('/')
+        );
+
+        Assert.Equal(
+            VerdictCodes.All.Where(code => code.Severity is Severity.Critical),
+            VerdictCodes.All.Where(code => Regex.IsMatch($"orders {code.Slug}", pattern))
+        );
+    }
 
     [Theory]
     [MemberData(nameof(Names))]

@@ -10,6 +10,7 @@ public sealed class FolderDependencyTests
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy", "Hosting", "Monitoring")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Web", "Live", "Pages")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Configuration", "Yaml", "Libpq")]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Metrics", "Scraping", "Collectors")]
     [InlineData(typeof(ClusterStateMachine), "Primacy", "Incidents", "Analysis")]
     public void Folders_HaveNoCyclicDependencies(Type ofProject, string root, string knownUser, string knownUsed)
     {
