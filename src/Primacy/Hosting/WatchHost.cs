@@ -300,7 +300,9 @@ internal sealed partial class WatchHost : IAsyncDisposable
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
         services.AddLoop<DivergenceMonitor>((monitor, stop) => monitor.RunAsync(stop));
-        services.AddHostedService<RepairService>();
+        services.AddHostedService<RepairMetrics>();
+        services.AddSingleton<RepairService>();
+        services.AddLoop<RepairService>((repairs, stop) => repairs.RunAsync(stop));
     }
 
     static ClusterWatcher CreateWatcher(IServiceProvider provider, ClusterOptions cluster) =>
