@@ -25,11 +25,11 @@ internal static class UntrustedText
 {
     const int LengthMax = 200;
 
-    /// <summary>Replaces control characters by spaces and limits the length.</summary>
+    /// <summary>Replaces hidden characters by spaces and limits the length.</summary>
     public static string Sanitize(string text)
     {
         var line = text.Length <= LengthMax ? text : string.Concat(text.AsSpan(0, LengthMax), "…");
-        return string.Concat(line.Select(c => char.IsControl(c) ? ' ' : c));
+        return HiddenCharacters.ReplaceWithSpaces(line);
     }
 
     /// <summary>Sanitizes a host name; null if it is empty.</summary>

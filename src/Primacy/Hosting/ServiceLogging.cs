@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
-using Primacy.Notifications.Messages;
 
 namespace Primacy.Hosting;
 
@@ -86,9 +85,7 @@ internal sealed class LogLineFormatter(TimeProvider time, bool isForSystemd, boo
     {
         if (message.Length > MessageLengthMax)
             message = $"{message.AsSpan(0, MessageLengthMax)}…";
-        return message.Any(c => TextSanitizer.IsHidden(c))
-            ? new string([.. message.Select(c => TextSanitizer.IsHidden(c) ? ' ' : c)])
-            : message;
+        return HiddenCharacters.ReplaceWithSpaces(message);
     }
 
     /// <summary>Returns the priority of syslog(3).</summary>

@@ -31,11 +31,7 @@ internal static class SqlText
             .ToString();
 
     /// <summary>Returns a comment on one line, whatever the text contains.</summary>
-    public static string Comment(string text) => $"-- {ToSingleLine(text)}";
-
-    /// <summary>Replaces line breaks and other control characters, which names may contain.</summary>
-    public static string ToSingleLine(string text) =>
-        string.Concat(text.Select(letter => char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter));
+    public static string Comment(string text) => $"-- {HiddenCharacters.ReplaceWithSpaces(text)}";
 
     /// <summary>Returns a literal of positions, which consist of digits and need no escapes.</summary>
     public static string TidArray(IEnumerable<RowPosition> positions)

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Unicode;
-using Primacy.Notifications.Messages;
 
 namespace Primacy.Web;
 
@@ -35,7 +34,7 @@ internal sealed unsafe class VisibleHtmlEncoder : HtmlEncoder
 
     public override bool WillEncode(int unicodeScalar) => s_html.WillEncode(unicodeScalar) || IsReplaced(unicodeScalar);
 
-    static bool IsReplaced(int scalar) => scalar is not ('\n' or '\r' or '\t') && TextSanitizer.IsHidden(scalar);
+    static bool IsReplaced(int scalar) => scalar is not ('\n' or '\r' or '\t') && HiddenCharacters.Contains(scalar);
 }
 
 /// <summary>
@@ -71,7 +70,7 @@ internal sealed unsafe class VisibleJsonEncoder : JavaScriptEncoder
         s_relaxed.WillEncode(unicodeScalar) || IsEscapedHere(unicodeScalar);
 
     /// <summary>The relaxed encoder escapes ASCII's control characters, and all beyond the first 65,536.</summary>
-    static bool IsEscapedHere(int scalar) => scalar is > 0x7F and <= char.MaxValue && TextSanitizer.IsHidden(scalar);
+    static bool IsEscapedHere(int scalar) => scalar is > 0x7F and <= char.MaxValue && HiddenCharacters.Contains(scalar);
 }
 
 /// <summary>The search that both encoders share.</summary>

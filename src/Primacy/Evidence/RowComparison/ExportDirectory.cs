@@ -56,7 +56,7 @@ internal sealed class ExportDirectory
     {
         using var file = new ExportFile(this, "not-covered", "txt");
         foreach (var gap in result.Gaps)
-            file.WriteLine(SqlText.ToSingleLine(gap));
+            file.WriteLine(HiddenCharacters.ReplaceWithSpaces(gap));
     }
 
     /// <summary>Returns a subdirectory, which is created with its first file.</summary>

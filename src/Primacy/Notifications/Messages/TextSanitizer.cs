@@ -14,19 +14,8 @@ internal static class TextSanitizer
 
     const char Ellipsis = '…';
 
-    /// <summary>
-    /// Returns true for characters that move a cursor, start a new line or are invisible, some of which reverse the
-    /// reading direction. Pages, JSON, terminals, messages and the log all use this definition.
-    /// </summary>
-    public static bool IsHidden(int codePoint) =>
-        CharUnicodeInfo.GetUnicodeCategory(codePoint)
-            is UnicodeCategory.Control
-                or UnicodeCategory.Format
-                or UnicodeCategory.LineSeparator
-                or UnicodeCategory.ParagraphSeparator;
-
     /// <summary>Returns true for characters that <see cref="ToSingleLine"/> may remove or replace.</summary>
-    public static bool IsUnsafe(char c) => IsHidden(c) || char.IsSurrogate(c);
+    public static bool IsUnsafe(char c) => HiddenCharacters.Contains(c) || char.IsSurrogate(c);
 
     /// <summary>Returns the text as one sanitized line of at most <paramref name="most"/> characters.</summary>
     public static string ToSingleLine(string text, int most)
@@ -37,7 +26,7 @@ internal static class TextSanitizer
             if (Rune.GetUnicodeCategory(rune) is UnicodeCategory.Format)
                 continue;
             // Control characters and line breaks become a single space.
-            var shown = IsHidden(rune.Value) ? new Rune(' ') : rune;
+            var shown = HiddenCharacters.Contains(rune.Value) ? new Rune(' ') : rune;
             if (shown.Value == ' ' && (line.Length == 0 || line[^1] == ' '))
                 continue;
             if (line.Length + shown.Utf16SequenceLength > most - 1)
