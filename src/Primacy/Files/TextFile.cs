@@ -17,8 +17,9 @@ internal static class TextFile
         var text = File.ReadAllText(path);
         if (text.Contains('\0', StringComparison.Ordinal))
             throw new IOException(HasZeroBytes);
-        return IndexOfUndecoded(text) is var index and >= 0
-            ? throw new IOException($"line {text.AsSpan(0, index).Count('\n') + 1} {NotUtf8}")
-            : text;
+        var index = IndexOfUndecoded(text);
+        if (index >= 0)
+            throw new IOException($"line {text.AsSpan(0, index).Count('\n') + 1} {NotUtf8}");
+        return text;
     }
 }

@@ -94,10 +94,11 @@ internal sealed class WalStream(PostgresConnection connection)
         return connection.SendAsync();
     }
 
-    async ValueTask<char> ReadMessageAsync() =>
-        await connection.ReadMessageAsync() is var type and not 'E'
-            ? type
-            : throw ServerErrorException.Parse(connection.Message.Span);
+    async ValueTask<char> ReadMessageAsync()
+    {
+        var type = await connection.ReadMessageAsync();
+        return type == 'E' ? throw ServerErrorException.Parse(connection.Message.Span) : type;
+    }
 }
 
 internal enum WalStreamMessage

@@ -92,11 +92,11 @@ internal static class ServerAddressReader
     /// The environment is used only if neither host nor hostaddr is configured. Unlike in libpq, a PGHOSTADDR that is
     /// left over in a shell never redirects configured hosts.
     /// </summary>
-    static (Setting? Host, Setting? Address) HostAndAddress(ConnectionLayers layers) =>
-        (layers.FindExplicit("host"), layers.FindExplicit("hostaddr")) is var (host, address)
-        && (host ?? address) is { }
-            ? (host, address)
-            : (layers.Find("host"), layers.Find("hostaddr"));
+    static (Setting? Host, Setting? Address) HostAndAddress(ConnectionLayers layers)
+    {
+        var (host, address) = (layers.FindExplicit("host"), layers.FindExplicit("hostaddr"));
+        return host is null && address is null ? (layers.Find("host"), layers.Find("hostaddr")) : (host, address);
+    }
 
     static int[]? Ports(ConnectionLayers layers, int count, Problems problems)
     {
@@ -123,7 +123,8 @@ internal static class ServerAddressReader
     /// </summary>
     static (string Host, string? Port) SplitPort(string text)
     {
-        if (text.StartsWith('[') && text.IndexOf(']', StringComparison.Ordinal) is var close and > 0)
+        var close = text.IndexOf(']', StringComparison.Ordinal);
+        if (text.StartsWith('[') && close > 0)
         {
             var rest = text[(close + 1)..];
             return rest.StartsWith(':')

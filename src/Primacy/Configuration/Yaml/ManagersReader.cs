@@ -69,7 +69,7 @@ internal sealed class ManagersReader(
             return null;
         reader.Require("urls", "a list such as [http://db1:8008, http://db2:8008]");
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
-        if (username is null != passwordFile is null)
+        if ((username is null) != (passwordFile is null))
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
         var (certificate, key) = (reader.TakePath("cert"), reader.TakeText("key"));
         if (key is { } && certificate is null)

@@ -47,7 +47,7 @@ internal static class WebReader
                 web.Problems.Add(reader.At, "'name' is required: the owner of the token, for the audit log");
             else if (tokens.Exists(one => one.Name == name.Value))
                 web.Problems.Add(name.At, $"duplicate token of '{name.Value}'");
-            else if (file is null == variable is null)
+            else if ((file is null) == (variable is null))
                 web.Problems.Add(
                     reader.At,
                     $"the token of '{name.Value}' requires either 'file' or 'variable' (an environment variable)"

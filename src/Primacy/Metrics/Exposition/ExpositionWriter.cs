@@ -197,7 +197,8 @@ internal static class MetricNumber
     /// <summary>Writes a number and returns the number of bytes.</summary>
     public static int Write(Span<byte> output, double value)
     {
-        if (Math.Abs(value) <= WholeMax && (long)value is var whole && whole == value)
+        var whole = (long)value;
+        if (Math.Abs(value) <= WholeMax && whole == value)
             return Text(whole, output);
         if (double.IsFinite(value))
             return Text(value, output);

@@ -24,8 +24,9 @@ internal sealed class EmailNotifier(EmailOptions options, NotifierContext contex
         using var deadline = new CancellationTokenSource(options.Timeout, context.Time);
         try
         {
-            if (_tokens is not null && await _tokens.ReadAsync() is var (token, failure))
+            if (_tokens is not null)
             {
+                var (token, failure) = await _tokens.ReadAsync();
                 if (failure is not null)
                     return failure;
                 password = token;

@@ -24,16 +24,19 @@ internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Sta
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [
             ("detected", RepairStepState.Done),
-            (
-                "fenced",
-                Status.IsContained ? RepairStepState.Done
-                : StateOf("fence") is var fence and not RepairStepState.Done ? fence
-                : default
-            ),
+            ("fenced", StateOfFence()),
             ("data saved", StateOf("complete-branch")),
             ("rejoined", Run?.State is RepairRunState.Verified ? RepairStepState.Done : StateOf("rejoin")),
             ("verified", StateOf("verify")),
         ];
+
+    RepairStepState StateOfFence()
+    {
+        if (Status.IsContained)
+            return RepairStepState.Done;
+        var step = StateOf("fence");
+        return step is RepairStepState.Done ? RepairStepState.Waiting : step;
+    }
 
     RepairStepState StateOf(string step) => Run?.Steps.FirstOrDefault(one => one.Slug == step)?.State ?? default;
 }
