@@ -13,9 +13,6 @@ internal sealed record ExpectedNotification(string Slug)
     /// <summary>The cause, which must be reported as proven; null if the verdict has none.</summary>
     public SubKind? Kind { get; init; }
 
-    /// <summary>True if the probes were too far apart to prove the cause.</summary>
-    public bool MayBeUnproven { get; init; }
-
     /// <summary>The recommended primary; null if there must be none.</summary>
     public string? Keep { get; init; }
 
@@ -46,7 +43,7 @@ internal sealed record ExpectedNotification(string Slug)
     public bool Matches(ReceivedNotification notification) =>
         notification.IsFiring
         && notification.Alert == Alert
-        && (notification.Kind is null || (notification.Kind == Kind && (notification.IsKindProven || MayBeUnproven)))
+        && (notification.Kind is null || (notification.Kind == Kind && notification.IsKindProven))
         && notification.Keep == Keep
         && IsUndecidable == (notification.Keep is null && notification.KeepReason is not null)
         && Texts.All(words => notification.Text.Contains(words, StringComparison.Ordinal));

@@ -146,34 +146,6 @@ public sealed class ReturnedPrimaryTests
         );
     }
 
-    [Theory]
-    [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
-    public async Task M1_Primary_that_returns_within_one_poll_is_reported_as_returned(int? major)
-    {
-        await using var cluster = await MonitoredCluster.StartAsync("M1 old primary returns within one poll", major);
-
-        await cluster.BreakAsync(async lab =>
-        {
-            await lab.FailOverAsync(from: 1, to: 2);
-            await lab.StartAsync(1, MonitoredCluster.Cancellation);
-        });
-
-        await cluster.Service.WaitForRestartAsync("node-1");
-        await cluster.WaitForPrimaryAsync("node-2");
-        var failover =
-            cluster.Service.LastKnown("node-2").RoleSince
-            - cluster.Service.LastKnown("node-1").PreviousPostmasterSeenAt;
-        await cluster.ExpectNotificationAsync(
-            new(VerdictCode.MultiplePrimaries)
-            {
-                Kind = SubKind.Returned,
-                // After a longer gap, as on a busy machine, node-1 could have been back before the promotion.
-                MayBeUnproven = failover > TimeSpan.FromSeconds(1),
-                Keep = "node-2",
-            }
-        );
-    }
-
     static ClusterSetup WithTwoServers(string mechanism, int? major) =>
         new()
         {

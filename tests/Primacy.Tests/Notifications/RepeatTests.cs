@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Time.Testing;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications;
@@ -11,7 +10,10 @@ namespace Primacy.Tests.Notifications;
 
 public sealed class RepeatTests : IAsyncLifetime
 {
-    readonly FakeTimeProvider _time = new(TestIncidents.Start.AddHours(1));
+    /// <summary>Shorter than the idle interval of a worker, whose timer therefore shows the next repeat.</summary>
+    static readonly TimeSpan Interval = TimeSpan.FromSeconds(50);
+
+    readonly TimerTrackingClock _time = new(TestIncidents.Start.AddHours(1));
     readonly OutboxHarness _harness;
     HttpTestReceiver? _target;
 
@@ -33,11 +35,10 @@ public sealed class RepeatTests : IAsyncLifetime
     {
         Run();
         await FireAsync();
-        _time.Advance(TimeSpan.FromMinutes(55));
 
-        Assert.True(await TimeUntilSentAsync(2) >= TimeSpan.FromMinutes(5));
+        await AssertSentAfterAsync(Interval, number: 2);
         Assert.Contains("[STILL FIRING] orders", Target.Posts[1].Body, StringComparison.Ordinal);
-        await AdvanceUntilSentAsync(3);
+        await AssertSentAfterAsync(Interval, number: 3);
         Assert.Single(_harness.Records);
     }
 
@@ -53,7 +54,7 @@ public sealed class RepeatTests : IAsyncLifetime
         // Growing numbers cause no notification, but the journal has them.
         _harness.Append(new IncidentEvent(IncidentEventKind.Opened, TestIncidents.Start, grown));
 
-        await AdvanceUntilSentAsync(2);
+        await AssertSentAfterAsync(Interval, number: 2);
         Assert.Contains("grown apart further", Target.Posts[1].Body, StringComparison.Ordinal);
     }
 
@@ -62,13 +63,12 @@ public sealed class RepeatTests : IAsyncLifetime
     {
         Run();
         await FireAsync();
-        _time.Advance(TimeSpan.FromMinutes(40));
+        var downtime = TimeSpan.FromSeconds(30);
         await _harness.StopAsync();
+        _time.Advance(downtime);
         Run();
-        _time.Advance(TimeSpan.FromMinutes(19));
-        Assert.Single(Target.Posts);
 
-        Assert.InRange(await TimeUntilSentAsync(2), TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(30));
+        await AssertSentAfterAsync(Interval - downtime, number: 2);
     }
 
     [Fact]
@@ -109,11 +109,15 @@ public sealed class RepeatTests : IAsyncLifetime
         Run();
         await FireAsync();
         Target.Behavior = ReceiverBehavior.FailsTemporarily;
-        var before = Target.Attempts;
-        await Eventually.Holds(() => Advanced(() => Target.Attempts > before), "a repetition fails");
-        Target.Behavior = ReceiverBehavior.Accepts;
+        await _time.WaitForTimerAsync(Interval, Interval);
+        _time.Advance(Interval);
+        await _time.WaitForTimerAsync(RetryPolicy.InitialDelay / 2, RetryPolicy.InitialDelay);
+        Assert.Equal((2, 1), (Target.Attempts, Target.Posts.Count));
 
-        Assert.InRange(await TimeUntilSentAsync(2), TimeSpan.Zero, TimeSpan.FromMinutes(30));
+        Target.Behavior = ReceiverBehavior.Accepts;
+        _time.Advance(RetryPolicy.InitialDelay);
+
+        await Eventually.Holds(() => Target.Posts.Count == 2, "the repeat is sent");
     }
 
     void Run() => _harness.Run(Options(), TestRouting.Clusters);
@@ -122,7 +126,7 @@ public sealed class RepeatTests : IAsyncLifetime
         new()
         {
             Receivers = [new Receiver("chat", Target.Options(OutboxHarness.UnreachedTimeout))],
-            Routes = [new AlertRoute { Receivers = ["chat"], RepeatInterval = TimeSpan.FromHours(1) }],
+            Routes = [new AlertRoute { Receivers = ["chat"], RepeatInterval = Interval }],
         };
 
     async Task<Incident> FireAsync()
@@ -136,28 +140,11 @@ public sealed class RepeatTests : IAsyncLifetime
         return firing;
     }
 
-    Task AdvanceUntilSentAsync(int count) =>
-        Eventually.Holds(() => Advanced(() => Target.Posts.Count >= count), $"{count} notifications are sent");
-
-    /// <summary>
-    /// Advances the clock until the given number of notifications has been sent and returns the time that took. The
-    /// clock advances in small steps, because the outbox sets its timers concurrently.
-    /// </summary>
-    async Task<TimeSpan> TimeUntilSentAsync(int count)
+    async Task AssertSentAfterAsync(TimeSpan delay, int number)
     {
-        var from = _time.GetUtcNow();
-        await Eventually.Holds(
-            () => Advanced(() => Target.Posts.Count >= count, seconds: 1),
-            $"{count} notifications are sent"
-        );
-        return _time.GetUtcNow() - from;
-    }
-
-    bool Advanced(Func<bool> condition, int seconds = 60)
-    {
-        if (condition())
-            return true;
-        _time.Advance(TimeSpan.FromSeconds(seconds));
-        return false;
+        await _time.WaitForTimerAsync(delay, delay);
+        Assert.Equal(number - 1, Target.Posts.Count);
+        _time.Advance(delay);
+        await Eventually.Holds(() => Target.Posts.Count == number, $"notification {number} is sent");
     }
 }

@@ -81,8 +81,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         await fixture.Lab.RejoinAsync(2, 1, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "resolved") > 0, "the resolution is notified");
 
-        Assert.Single(Keys(receiver, "firing"));
-        Assert.Subset(Keys(receiver, "firing").ToHashSet(), Keys(receiver, "resolved").ToHashSet());
+        Assert.Equal(Assert.Single(Keys(receiver, "firing")), Assert.Single(Keys(receiver, "resolved")));
     }
 
     [Fact]
@@ -100,7 +99,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         );
         var leader = replicas.All[await replicas.GetLeaderAsync()];
         await replicas.LeaderMissesAsync();
-        // On a busy machine, another replica would step in for the leader.
+        // The leader must be the replica that sends.
         WatchProcess[] others = [.. replicas.All.Except([leader])];
         Array.ForEach(others, other => other.Freeze());
         await fixture.Lab.PromoteAsync(2, TestContext.Current.CancellationToken);
@@ -133,19 +132,17 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
             fixture,
             receiver
         );
-        await replicas.GetLeaderAsync();
+        var leader = replicas.All[await replicas.GetLeaderAsync()];
         await replicas.LeaderMissesAsync();
 
         await fixture.Lab.PromoteAsync(2, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "firing") > 0, "the split is notified");
         // The split must last until the other replicas have probed, too.
-        await Task.WhenAll(replicas.All.Select(WaitUntilDeliveredAsync));
-        Assert.Contains(true, await Task.WhenAll(replicas.All.Select(HasRecordedDeliveryOfAnotherAsync)));
+        await Task.WhenAll(replicas.All.Except([leader]).Select(WaitForDeliveryOfAnotherAsync));
         await fixture.Lab.RejoinAsync(2, 1, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "resolved") > 0, "the resolution is notified");
 
-        Assert.Single(Keys(receiver, "firing"));
-        Assert.Subset(Keys(receiver, "firing").ToHashSet(), Keys(receiver, "resolved").ToHashSet());
+        Assert.Equal(Assert.Single(Keys(receiver, "firing")), Assert.Single(Keys(receiver, "resolved")));
     }
 
     [Fact]
@@ -173,17 +170,15 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
         Assert.DoesNotContain("multiple-primaries", replicas.All[0].Errors, StringComparison.Ordinal);
     }
 
-    /// <summary>Any replica may be the sender: it steps in if the leader takes more than two seconds.</summary>
-    static Task WaitUntilDeliveredAsync(WatchProcess replica) =>
+    static Task WaitForDeliveryOfAnotherAsync(WatchProcess replica) =>
         replica.HoldsAsync(
             async () =>
-                replica.Errors.Contains(Notified, StringComparison.Ordinal)
-                || await HasRecordedDeliveryOfAnotherAsync(replica),
-            "it has sent the notification or recorded that another replica has"
+                (await replica.GetAsync("/api/v1/deliveries") ?? "").Contains(
+                    "sent by primacy-",
+                    StringComparison.Ordinal
+                ),
+            "it has recorded the delivery of another replica"
         );
-
-    static async Task<bool> HasRecordedDeliveryOfAnotherAsync(WatchProcess replica) =>
-        (await replica.GetAsync("/api/v1/deliveries") ?? "").Contains("sent by primacy-", StringComparison.Ordinal);
 
     static void Lose(ReplicaProcesses replicas, int number, Loss loss)
     {

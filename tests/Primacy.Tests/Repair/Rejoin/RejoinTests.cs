@@ -171,8 +171,13 @@ public sealed class RejoinTests
         var server = new RejoinedServer(lab);
         Assert.SkipUnless(server.HasPrograms, "the programs of this version do not include pg_rewind");
         Assert.Contains("not of the same cluster", await server.RunAsync(1, other, 1, 1), StringComparison.Ordinal);
-        Assert.Contains("is not a primary", await server.RunAsync(1, 2, 1), StringComparison.Ordinal);
-        Assert.Contains("this data directory itself", await server.RunAsync(1, 1, 1), StringComparison.Ordinal);
+        // The dry runs of other releases recognise exactly these two texts.
+        Assert.Contains(" is not a primary", await server.RunAsync(1, 2, 1), StringComparison.Ordinal);
+        Assert.Contains(
+            "the server in this data directory itself",
+            await server.RunAsync(1, 1, 1),
+            StringComparison.Ordinal
+        );
         Assert.True(await lab.QueryScalarAsync<bool>(1, "SELECT NOT pg_is_in_recovery()", Cancellation));
     }
 }
