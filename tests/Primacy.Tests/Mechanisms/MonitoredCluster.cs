@@ -87,6 +87,30 @@ internal sealed class MonitoredCluster : IAsyncDisposable
     public Task WaitForReportAsync(Func<ManagerReport, bool> condition, string what) =>
         Service.WaitForReportAsync(condition, what);
 
+    /// <summary>
+    /// Lets a standby stream from the declared address of a primary, and waits until that was observed. Through the
+    /// lab's proxy, a probe during a promotion can find a stream that no member lists. Only the WAL then proves the
+    /// fork, which cannot be read from a primary that refuses connections.
+    /// </summary>
+    public async Task FollowByDeclaredAddressAsync(int standby, int primary)
+    {
+        var port = Lab.Instances[primary - 1].Port;
+        var conninfo = await Lab.QueryScalarAsync<string>(
+            standby,
+            $"SELECT quote_literal(current_setting('primary_conninfo') || ' port={port}')",
+            Cancellation
+        );
+        await Lab.ExecuteAsync(standby, $"ALTER SYSTEM SET primary_conninfo = {conninfo}", Cancellation);
+        await Lab.ExecuteAsync(standby, "SELECT pg_reload_conf()", Cancellation);
+        var (name, followed) = (_setup.Members[standby - 1], _setup.Members[primary - 1]);
+        await Service.WaitForAsync(
+            () =>
+                Service.Newest!.View[new InstanceId(name)]?.State?.Upstream?.Port == port
+                && Service.LastKnown(name).FollowedPrimary?.Name == followed,
+            $"{name} follows {followed} at port {port}"
+        );
+    }
+
     /// <summary>Inserts rows as a client, independently of simulated network faults.</summary>
     public Task InsertOrdersAsync(int number, int count = 20) =>
         Lab.ExecuteAsync(

@@ -81,6 +81,7 @@ public sealed class ReturnedPrimaryTests
     public async Task M11_Smart_shutdown_with_open_sessions_does_not_prevent_a_split(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("M11 smart shutdown, sessions commit on", major);
+        await cluster.FollowByDeclaredAddressAsync(standby: 2, primary: 1);
         await using var session = await OpenSession.OnAsync(cluster.Lab, 1);
         await cluster.Lab.FollowAsync(3, 2, MonitoredCluster.Cancellation);
         await cluster.WaitUntilHealthyAsync();
@@ -102,6 +103,7 @@ public sealed class ReturnedPrimaryTests
     public async Task M11_Hanging_shutdown_with_open_sessions_does_not_prevent_a_split(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("M11 hung stop, sessions commit on", major);
+        await cluster.FollowByDeclaredAddressAsync(standby: 2, primary: 1);
         await using var session = await OpenSession.OnAsync(cluster.Lab, 1);
         await cluster.Lab.FollowAsync(3, 2, MonitoredCluster.Cancellation);
         await cluster.WaitUntilHealthyAsync();
