@@ -11,9 +11,9 @@ internal sealed class RepairMetrics(
     RepairAutomation automation,
     RepairReadinessMonitor readiness,
     IMeterFactory meters
-) : IHostedService
+)
 {
-    public Task StartAsync(CancellationToken cancellationToken)
+    public void Observe()
     {
         var meter = meters.Create("Primacy");
         meter.CreateObservableGauge(
@@ -31,10 +31,7 @@ internal sealed class RepairMetrics(
             MeasureObjections,
             description: "1 for each reason why automatic repair does not act now."
         );
-        return Task.CompletedTask;
     }
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     IEnumerable<Measurement<long>> MeasureReadiness() =>
         from cluster in lookup.Clusters

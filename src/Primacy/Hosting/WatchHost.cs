@@ -300,8 +300,11 @@ internal sealed partial class WatchHost : IAsyncDisposable
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
         services.AddLoop<DivergenceMonitor>((monitor, stop) => monitor.RunAsync(stop));
-        services.AddHostedService<RepairMetrics>();
-        services.AddSingleton<RepairService>();
+        services.AddSingleton(provider =>
+        {
+            ActivatorUtilities.CreateInstance<RepairMetrics>(provider).Observe();
+            return ActivatorUtilities.CreateInstance<RepairService>(provider);
+        });
         services.AddLoop<RepairService>((repairs, stop) => repairs.RunAsync(stop));
     }
 
