@@ -186,6 +186,11 @@ public sealed class RepairEndToEndTests(ServiceLab fixture) : IClassFixture<Serv
         await fixture.Lab.PromoteAsync(2, Cancellation);
         foreach (var number in (int[])[1, 2])
             await WriteAsync(number);
+        // Until then, the sessions that promoted and wrote can decide which primary is kept.
+        await Eventually.Holds(
+            () => service.Newest?.Assessment.Split?.Split?.Sides is [{ ClientCommits: 1 }, { ClientCommits: 1 }],
+            "the commit of each side is counted"
+        );
     }
 
     /// <summary>Writes to the only user database.</summary>
@@ -195,7 +200,7 @@ public sealed class RepairEndToEndTests(ServiceLab fixture) : IClassFixture<Serv
             fixture.Lab.ConnectionString(number, LabCluster.SuperuserRole, "shop") + ";Pooling=false"
         );
         await client.OpenAsync(Cancellation);
-        await using var write = new NpgsqlCommand("CREATE TABLE IF NOT EXISTS written ()", client);
+        await using var write = new NpgsqlCommand($"CREATE TABLE written_{Guid.NewGuid():N} ()", client);
         await write.ExecuteNonQueryAsync(Cancellation);
     }
 }
