@@ -127,7 +127,8 @@ internal static class ProbeQuery
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
     /// session and all of Primacy, the signs of HA managers, the wait of replay, and some addresses of clients. It
-    /// costs a server 6 µs per session. Managers and the caller of pg_promote are not clients.
+    /// costs a server 6 µs per session. Managers and the caller of pg_promote are not clients. Nor is a session that
+    /// is logging in, which PostgreSQL 18 and later list without a name: it may be Primacy's own.
     /// </summary>
     public const string Clients = $"""
         SELECT count(*) FILTER (WHERE is_application)::int4,
@@ -145,7 +146,7 @@ internal static class ProbeQuery
                                     FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' ')
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id, backend_type <> 'startup' AS is_client,
                        backend_type <> 'startup' AND application_name <> current_setting('application_name')
-                           AND wait_event IS DISTINCT FROM 'Promote'
+                           AND state <> 'starting' AND wait_event IS DISTINCT FROM 'Promote'
                            AND NOT {DatabaseQueries.IsManagerSession} AS is_application
                   FROM pg_stat_activity) AS session
          WHERE backend_type IN ('client backend', 'startup')

@@ -148,6 +148,36 @@ public sealed class ProbeStateTests
         );
     }
 
+    /// <summary>PostgreSQL 18 lists them without a name, so they could be those of Primacy or of a manager.</summary>
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Probe_Clients_ExcludeSessionsThatAreLoggingIn(int? major)
+    {
+        await using var servers = await ProbeLab.StartAsync(major);
+        var probe = servers.Probe(1);
+        await Eventually.Holds(
+            async () => (await probe.ObserveStateAsync()).Clients == 0,
+            "the lab's own sessions have ended"
+        );
+        int? duringLogin = null;
+        var builder = new Npgsql.NpgsqlDataSourceBuilder(servers.Lab.ConnectionString(1));
+        builder.ConnectionStringBuilder.Password = null;
+        builder.UsePasswordProvider(
+            _ => throw new NotSupportedException(),
+            async (_, _) =>
+            {
+                // The server has asked for the password, and waits for it.
+                duringLogin = (await probe.ObserveStateAsync()).Clients;
+                return servers.Lab.Password;
+            }
+        );
+        await using var source = builder.Build();
+
+        await using var client = await source.OpenConnectionAsync(Cancellation);
+
+        Assert.Equal((0, 1), (duringLogin, (await probe.ObserveStateAsync()).Clients));
+    }
+
     /// <summary>
     /// Settings of the monitoring role and its connection do not apply to other clients.
     /// </summary>

@@ -137,8 +137,6 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
 
         await fixture.Lab.PromoteAsync(2, TestContext.Current.CancellationToken);
         await Eventually.Holds(() => Count(receiver, "firing") > 0, "the split is notified");
-        // Only an identical update counts as sent. Without a commit, the sessions that each replica sees would decide.
-        await fixture.Lab.ExecuteAsync(1, "CREATE TABLE only_on_node_1 ()", TestContext.Current.CancellationToken);
         // The split must last until the other replicas have probed, too.
         await Task.WhenAll(replicas.All.Except([leader]).Select(WaitForDeliveryOfAnotherAsync));
         await fixture.Lab.RejoinAsync(2, 1, TestContext.Current.CancellationToken);
