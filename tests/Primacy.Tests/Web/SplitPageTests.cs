@@ -97,6 +97,35 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
         );
     }
 
+    [Fact]
+    public async Task Update_OfManyTexts_DoesNotLayOutThePageForEach()
+    {
+        var page = await OpenAsync();
+        var session = await page.Context.NewCDPSessionAsync(page);
+        await session.SendAsync("Performance.enable");
+        await page.EvaluateAsync(
+            """
+            window.updates = 0;
+            new MutationObserver(() => window.updates++)
+                .observe(document.body, { childList: true, characterData: true, attributes: true, subtree: true })
+            """
+        );
+        var before = await CountLayoutsAsync();
+
+        await Eventually.Holds(() => page.EvaluateAsync<bool>("window.updates >= 20"), "the page is updated 20 times");
+
+        var layouts = await CountLayoutsAsync() - before;
+        // One more may be due from before the first update.
+        Assert.InRange(layouts, 1, await page.EvaluateAsync<int>("window.updates") + 1);
+
+        async Task<int> CountLayoutsAsync()
+        {
+            var metrics = (await session.SendAsync("Performance.getMetrics"))!.Value.GetProperty("metrics");
+            var count = metrics.EnumerateArray().Single(one => one.GetProperty("name").ValueEquals("LayoutCount"));
+            return count.GetProperty("value").GetInt32();
+        }
+    }
+
     async Task<IPage> OpenAsync()
     {
         var page = await browser.Open($"{_server.Url}clusters/orders");

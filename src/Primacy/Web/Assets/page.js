@@ -33,7 +33,9 @@ function received(message) {
     return message;
 }
 
-const isSelected = node => !getSelection().isCollapsed && getSelection().containsNode(node, true);
+// Read once before each update: the browser lays out a changed page to answer a question about the selection.
+let hasSelection = false;
+const isSelected = node => hasSelection && getSelection().containsNode(node, true);
 const keyOf = node => `${node.nodeName} ${node.dataset?.keep ?? node.classList?.[0] ?? ""}`;
 
 // The newest content of fragments that could not be applied fully, because their text is selected.
@@ -138,6 +140,7 @@ for (const end of ["pointerup", "pointercancel"])
 
 function refresh() {
     if (performance.now() - pressedAt < pressMaxMilliseconds) return;
+    hasSelection = !getSelection().isCollapsed;
     waiting.splice(0).forEach(change);
     postponed.forEach((next, before) => update(before, next));
     count();
@@ -151,13 +154,18 @@ function change(message) {
     isFirst = false;
 }
 
+// Assigning the same text would draw the page again.
+function write(element, text) {
+    if (element.textContent !== text) element.textContent = text;
+}
+
 function count() {
     const silent = performance.now() - heardAt;
     const isLost = silent > silentAfterMilliseconds || source.readyState === EventSource.CLOSED
         || (source.readyState === EventSource.CONNECTING && silent > 1500);
     document.body.classList.toggle("lost", isLost);
     live.classList.toggle("on", !isLost);
-    live.textContent = isLost ? "" : "live";
+    write(live, isLost ? "" : "live");
     document.title = isLost ? "(?) Primacy" : title;
     if (isLost && lost.hidden) {
         const since = new Date(Date.now() - silent).toLocaleTimeString();
@@ -165,7 +173,7 @@ function count() {
     }
     lost.hidden = !isLost;
     for (const age of document.querySelectorAll("[data-at]"))
-        if (!age.textContent || !isSelected(age)) age.textContent = elapsed(now() - Number(age.dataset.at));
+        if (!age.textContent || !isSelected(age)) write(age, elapsed(now() - Number(age.dataset.at)));
     for (const card of document.querySelectorAll("[data-looked]:not([data-looked=''])"))
         card.classList.toggle("old", now() - Number(card.dataset.looked) > Number(card.dataset.oldAfter));
 }
