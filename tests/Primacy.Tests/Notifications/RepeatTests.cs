@@ -43,6 +43,23 @@ public sealed class RepeatTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Idle_worker_that_wakes_up_repeats_nothing_early()
+    {
+        const int WakeUps = 3;
+        var idle = ReceiverWorker.IdleInterval;
+        _harness.Run(Options((WakeUps * idle) + Interval), TestRouting.Clusters);
+        await FireAsync();
+
+        for (var i = 0; i < WakeUps; i++)
+        {
+            await _time.WaitForTimerAsync(idle, idle);
+            _time.Advance(idle);
+        }
+
+        await AssertSentAfterAsync(Interval, number: 2);
+    }
+
+    [Fact]
     public async Task Repeat_contains_the_current_findings()
     {
         Run();
@@ -122,11 +139,11 @@ public sealed class RepeatTests : IAsyncLifetime
 
     void Run() => _harness.Run(Options(), TestRouting.Clusters);
 
-    NotificationOptions Options() =>
+    NotificationOptions Options(TimeSpan? interval = null) =>
         new()
         {
             Receivers = [new Receiver("chat", Target.Options(OutboxHarness.UnreachedTimeout))],
-            Routes = [new AlertRoute { Receivers = ["chat"], RepeatInterval = Interval }],
+            Routes = [new AlertRoute { Receivers = ["chat"], RepeatInterval = interval ?? Interval }],
         };
 
     async Task<Incident> FireAsync()
