@@ -12,6 +12,13 @@ internal static class HiddenCharacters
                 or UnicodeCategory.LineSeparator
                 or UnicodeCategory.ParagraphSeparator;
 
-    public static string ReplaceWithSpaces(string text) =>
-        text.Any(c => Contains(c)) ? new string([.. text.Select(c => Contains(c) ? ' ' : c)]) : text;
+    /// <summary>A text that is longer than the limit is cut, and ends with an ellipsis.</summary>
+    public static string ReplaceWithSpaces(string text, int lengthMax = int.MaxValue)
+    {
+        if (text.Length > lengthMax)
+            text = $"{text.AsSpan(0, lengthMax)}…";
+        return text.Any(c => Contains(c) || char.IsSurrogate(c))
+            ? string.Concat(text.EnumerateRunes().Select(rune => Contains(rune.Value) ? " " : rune.ToString()))
+            : text;
+    }
 }

@@ -12,6 +12,7 @@ public sealed class HiddenCharactersTests
     [InlineData(0x200B)]
     [InlineData(0x2028)]
     [InlineData(0x202E)]
+    [InlineData(0xE0041)]
     public void HiddenCharacter_InSqlCommentOrAnswerOfManager_BecomesSpace(int codePoint)
     {
         var text = $"café{char.ConvertFromUtf32(codePoint)}orders";

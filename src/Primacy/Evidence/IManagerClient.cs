@@ -26,11 +26,7 @@ internal static class UntrustedText
     const int LengthMax = 200;
 
     /// <summary>Replaces hidden characters by spaces and limits the length.</summary>
-    public static string Sanitize(string text)
-    {
-        var line = text.Length <= LengthMax ? text : string.Concat(text.AsSpan(0, LengthMax), "…");
-        return HiddenCharacters.ReplaceWithSpaces(line);
-    }
+    public static string Sanitize(string text) => HiddenCharacters.ReplaceWithSpaces(text, LengthMax);
 
     /// <summary>Sanitizes a host name; null if it is empty.</summary>
     public static string? SanitizeHost(string? host) => string.IsNullOrWhiteSpace(host) ? null : Sanitize(host);

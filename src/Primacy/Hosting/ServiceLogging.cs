@@ -81,12 +81,7 @@ internal sealed class LogLineFormatter(TimeProvider time, bool isForSystemd, boo
     /// Names and reasons from users and servers can contain line breaks, terminal escape sequences and bidirectional
     /// control characters, with which a forged log entry could be made.
     /// </summary>
-    static string ToOneLine(string message)
-    {
-        if (message.Length > MessageLengthMax)
-            message = $"{message.AsSpan(0, MessageLengthMax)}…";
-        return HiddenCharacters.ReplaceWithSpaces(message);
-    }
+    static string ToOneLine(string message) => HiddenCharacters.ReplaceWithSpaces(message, MessageLengthMax);
 
     /// <summary>Returns the priority of syslog(3).</summary>
     public static int PriorityOf(LogLevel level) => Describe(level).Priority;

@@ -1,6 +1,5 @@
 using System.Text;
 using Primacy.Files;
-using Primacy.Postgres;
 using Primacy.RowComparison;
 
 namespace Primacy.Evidence.RowComparison;
