@@ -6,46 +6,64 @@ namespace Primacy.Lab.Servers;
 
 /// <summary>
 /// Picks free ports below the ephemeral range, from which the kernel could assign the port of a stopped server to a
-/// client. Ports that were picked are remembered, so that none is picked twice before its server listens.
+/// client. Nor does another picker take such a port, even in another process or container: each picks from blocks that
+/// it reserves with a UDP socket on their first port.
 /// </summary>
-internal static class PortPicker
+internal sealed class PortPicker : IDisposable
 {
     const int Lowest = 20_000;
     const int AttemptsMax = 1_000;
+    const int BlockSize = 32;
 
-    /// <summary>The number of remembered ports, which is more than all concurrent labs of a process use.</summary>
-    const int RememberedMax = 4_096;
+    /// <summary>These have more ports than all concurrent labs of a process use.</summary>
+    const int BlocksMax = 128;
 
-    static readonly Lock Picking = new();
-    static readonly Queue<int> Remembered = new();
+    static readonly PortPicker OfThisProcess = new();
 
-    /// <summary>Returns free ports that neither belong to a lab nor were picked recently by this process.</summary>
-    public static IReadOnlyList<int> Pick(int count, IReadOnlyCollection<int> owned)
-    {
-        lock (Picking)
-        {
-            var ports = Pick(count, [.. owned, .. Remembered]);
-            foreach (var port in ports)
-                Remembered.Enqueue(port);
-            while (Remembered.Count > RememberedMax)
-                Remembered.Dequeue();
-            return ports;
-        }
-    }
+    readonly Lock _picking = new();
+    readonly Queue<UdpClient> _reservations = new();
+    readonly Queue<int> _unused = new();
 
-    static int[] Pick(int count, HashSet<int> owned)
+    /// <summary>Returns free ports that neither belong to a lab nor were picked recently.</summary>
+    public static IReadOnlyList<int> Pick(int count, IReadOnlyCollection<int> owned) =>
+        [.. Enumerable.Range(0, count).Select(_ => OfThisProcess.Next(owned))];
+
+    public int Next(IReadOnlyCollection<int> owned)
     {
         var limit = Math.Max(EphemeralStart(), Lowest + 1_000);
-        var ports = new HashSet<int>();
-        for (var attempt = 0; ports.Count < count && attempt < AttemptsMax; attempt++)
+        lock (_picking)
         {
-            var port = Random.Shared.Next(Lowest, limit);
-            if (!owned.Contains(port) && IsFree(IPAddress.Loopback, port))
-                ports.Add(port);
+            for (var attempt = 0; attempt < AttemptsMax; attempt++)
+            {
+                if (!_unused.TryDequeue(out var port))
+                    TryReserve(Lowest + (Random.Shared.Next((limit - Lowest) / BlockSize) * BlockSize));
+                else if (!owned.Contains(port) && IsFree(IPAddress.Loopback, port))
+                    return port;
+            }
         }
-        return ports.Count == count
-            ? [.. ports]
-            : throw new LabException($"Cannot find {count} free TCP ports between {Lowest} and {limit}.");
+        throw new LabException($"Cannot find a free TCP port between {Lowest} and {limit}.");
+    }
+
+    public void Dispose()
+    {
+        foreach (var reservation in _reservations)
+            reservation.Dispose();
+    }
+
+    void TryReserve(int first)
+    {
+        try
+        {
+            _reservations.Enqueue(new UdpClient(new IPEndPoint(IPAddress.Loopback, first)));
+        }
+        catch (SocketException)
+        {
+            return;
+        }
+        for (var port = first + 1; port < first + BlockSize; port++)
+            _unused.Enqueue(port);
+        if (_reservations.Count > BlocksMax)
+            _reservations.Dequeue().Dispose();
     }
 
     /// <summary>
