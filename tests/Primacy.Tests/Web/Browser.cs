@@ -1,4 +1,5 @@
 using Microsoft.Playwright;
+using Primacy.Tests.Tidy;
 using Xunit;
 using Xunit.Sdk;
 
@@ -7,7 +8,7 @@ namespace Primacy.Tests.Web;
 /// <summary>Debian's Chromium without its user interface, started once for all tests of a class.</summary>
 public sealed class Browser : IAsyncLifetime
 {
-    const string Chromium = "/usr/bin/chromium-headless-shell";
+    const string PythonModules = "/usr/lib/python3/dist-packages";
 
     /// <summary>On a busy machine, Playwright's default of five seconds is too short.</summary>
     const float PatienceMilliseconds = 60_000;
@@ -16,16 +17,21 @@ public sealed class Browser : IAsyncLifetime
     IBrowser? _browser;
     ITest? _test;
 
+    static bool IsInstalled =>
+        File.Exists("/usr/bin/chromium-headless-shell")
+        && Directory.Exists(PythonModules)
+        && Directory.EnumerateFiles(PythonModules, "seccomp.*").Any();
+
     public async ValueTask InitializeAsync()
     {
-        if (!File.Exists(Chromium))
+        if (!IsInstalled)
             return;
         Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
         _playwright = await Playwright.CreateAsync();
         _browser = await _playwright.Chromium.LaunchAsync(
             new BrowserTypeLaunchOptions
             {
-                ExecutablePath = Chromium,
+                ExecutablePath = Path.Combine(Repository.Root, "eng", "chromium"),
                 Headless = true,
                 Timeout = 2 * PatienceMilliseconds,
                 Args =
@@ -62,7 +68,7 @@ public sealed class Browser : IAsyncLifetime
     /// <param name="scheme">The preferred colour scheme.</param>
     public async Task<IPage> Open(string url, bool javaScript = true, ColorScheme scheme = ColorScheme.Light)
     {
-        Assert.SkipWhen(_browser is null, $"{Chromium} is not installed (Debian: chromium-headless-shell)");
+        Assert.SkipWhen(_browser is null, "Debian's chromium-headless-shell or python3-seccomp is not installed");
         // The pages of the previous test would go on updating themselves.
         if (_test != TestContext.Current.Test)
             await Task.WhenAll(_browser.Contexts.Select(previous => previous.CloseAsync()));
@@ -76,8 +82,27 @@ public sealed class Browser : IAsyncLifetime
             }
         );
         context.SetDefaultTimeout(PatienceMilliseconds);
+        LogErrors(context, TestContext.Current.TestOutputHelper);
         var page = await context.NewPageAsync();
         await page.GotoAsync(url);
         return page;
+    }
+
+    static void LogErrors(IBrowserContext context, ITestOutputHelper? output)
+    {
+        context.RequestFailed += (_, request) => Log($"{request.Url}: {request.Failure}");
+        context.WebError += (_, error) => Log(error.Error);
+
+        void Log(string line)
+        {
+            try
+            {
+                output?.WriteLine(line);
+            }
+            catch (InvalidOperationException)
+            {
+                // The page has outlived its test.
+            }
+        }
     }
 }
