@@ -187,6 +187,7 @@ function connect() {
     source.addEventListener("tick", event => { received(JSON.parse(event.data)); refresh(); });
 }
 
+lost.hidden = true;
 connect();
 setInterval(() => { if (source.readyState === EventSource.CLOSED) connect(); }, 2000);
 setInterval(refresh, 250);

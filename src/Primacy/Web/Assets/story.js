@@ -36,4 +36,5 @@ async function beat() {
     if (!isOver) setTimeout(beat, everyMilliseconds);
 }
 
+lost.hidden = true;
 beat();
