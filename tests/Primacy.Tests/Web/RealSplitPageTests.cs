@@ -62,14 +62,8 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
             await Expect(cluster.Locator(".sides-now tbody tr").Last.Locator(".addresses"))
                 .ToHaveTextAsync("127.0.0.1");
         }
-        await LooksGoodAsync(wall, "wall");
-        await LooksGoodAsync(cluster, "cluster");
-        await cluster.SetViewportSizeAsync(390, 844);
-        await cluster.Locator("#incidents h2").ClickAsync();
-        await cluster.Locator("#incidents a").First.ClickAsync();
-        await Expect(cluster.Locator("h1")).ToHaveTextAsync("orders: Multiple primaries");
-        await LooksGoodAsync(cluster, "incident");
-        await cluster.GotoAsync($"{watcher.Address}clusters/orders");
+        await LooksGoodAsync(watcher.Address!);
+        await cluster.ReloadAsync();
         await ShowsTheSplitAsync(cluster);
         await Expect(cluster.Locator("#roles .switched")).ToHaveTextAsync("2");
 
@@ -83,19 +77,31 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
         await fixture.Lab.RejoinAsync(2, 1, Cancellation);
     }
 
-    /// <summary>Checks a page at phone and desktop widths, in light and dark mode.</summary>
-    static async Task LooksGoodAsync(IPage page, string title)
+    /// <summary>Checks the pages at phone and desktop widths, in light and dark mode.</summary>
+    async Task LooksGoodAsync(Uri service)
     {
         foreach (var (width, height) in ((int, int)[])[(390, 844), (1280, 900)])
         foreach (var scheme in (ColorScheme[])[ColorScheme.Light, ColorScheme.Dark])
         {
+            var page = await browser.Open($"{service}", scheme: scheme);
             await page.SetViewportSizeAsync(width, height);
-            await page.EmulateMediaAsync(new() { ColorScheme = scheme });
-            var name = $"real-{title}-{width}-{scheme}";
-            await Axe.Show(page, name);
-            await Axe.Accept(page);
-            Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), name);
+            await LooksGoodAsync(page, $"wall-{width}-{scheme}");
+            await page.GotoAsync($"{service}clusters/orders");
+            await ShowsTheSplitAsync(page);
+            await LooksGoodAsync(page, $"cluster-{width}-{scheme}");
+            await page.Locator("#incidents h2").ClickAsync();
+            await page.Locator("#incidents a").First.ClickAsync();
+            await Expect(page.Locator("h1")).ToHaveTextAsync("orders: Multiple primaries");
+            await LooksGoodAsync(page, $"incident-{width}-{scheme}");
+            await page.CloseAsync();
         }
+    }
+
+    static async Task LooksGoodAsync(IPage page, string name)
+    {
+        await Axe.Show(page, $"real-{name}");
+        await Axe.Accept(page);
+        Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), name);
     }
 
     static async Task ShowsTheSplitAsync(IPage page)
