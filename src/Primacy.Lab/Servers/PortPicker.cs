@@ -9,7 +9,7 @@ namespace Primacy.Lab.Servers;
 /// client. Nor does another picker take such a port, even in another process or container: each picks from blocks that
 /// it reserves with a UDP socket on their first port.
 /// </summary>
-internal sealed class PortPicker : IDisposable
+internal sealed class PortPicker(int? limit = null) : IDisposable
 {
     const int Lowest = 20_000;
     const int AttemptsMax = 1_000;
@@ -20,6 +20,7 @@ internal sealed class PortPicker : IDisposable
 
     static readonly PortPicker OfThisProcess = new();
 
+    readonly int _limit = limit ?? Math.Max(EphemeralStart(), Lowest + 1_000);
     readonly Lock _picking = new();
     readonly Queue<UdpClient> _reservations = new();
     readonly Queue<int> _unused = new();
@@ -30,18 +31,17 @@ internal sealed class PortPicker : IDisposable
 
     public int Next(IReadOnlyCollection<int> owned)
     {
-        var limit = Math.Max(EphemeralStart(), Lowest + 1_000);
         lock (_picking)
         {
             for (var attempt = 0; attempt < AttemptsMax; attempt++)
             {
                 if (!_unused.TryDequeue(out var port))
-                    TryReserve(Lowest + (Random.Shared.Next((limit - Lowest) / BlockSize) * BlockSize));
+                    TryReserve(Lowest + (Random.Shared.Next((_limit - Lowest) / BlockSize) * BlockSize));
                 else if (!owned.Contains(port) && IsFree(IPAddress.Loopback, port))
                     return port;
             }
         }
-        throw new LabException($"Cannot find a free TCP port between {Lowest} and {limit}.");
+        throw new LabException($"Cannot reserve a port from {Lowest} to {_limit} for TCP and UDP. Stop other labs.");
     }
 
     public void Dispose()

@@ -9,8 +9,8 @@ public sealed class PortPickerTests
     [Fact]
     public void Next_PickersThatShareOnlyTheNetwork_NeverReturnTheSamePort()
     {
-        using PortPicker one = new(),
-            other = new();
+        using PortPicker one = new(limit: 32_768),
+            other = new(limit: 32_768);
 
         int[] ports = [.. Enumerable.Range(0, 1_500).SelectMany(_ => (int[])[one.Next([]), other.Next([])])];
 
