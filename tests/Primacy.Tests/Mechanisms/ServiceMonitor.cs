@@ -55,6 +55,11 @@ internal sealed class ServiceMonitor : IAsyncDisposable
         try
         {
             monitor._watcher = await monitor.WatchAsync(cluster);
+            // A cluster is also healthy with a standby that has not answered yet, if the primary lists it.
+            await monitor.WaitForAsync(
+                () => monitor.Newest is { IsComplete: true } now && now.View.Members.All(m => m.State is not null),
+                "every member has answered"
+            );
             await monitor.WaitUntilHealthyAsync();
             return monitor;
         }
