@@ -101,6 +101,9 @@ internal sealed record ServerState
     /// <summary>True if a fence or closed databases keep clients from writing.</summary>
     public bool IsFenced => ClosedDatabases is not null || FenceSettings is not null;
 
+    /// <summary>True if a person has approved its fence. The journal does not store this.</summary>
+    public bool IsFenceChosen { get; init; }
+
     /// <summary>The HA managers whose library or sessions are on the server.</summary>
     public HaManagers Managers { get; init; }
 

@@ -43,7 +43,18 @@ internal sealed record FenceRequest(RepairTarget Loser, ActionAvailability.Possi
 {
     /// <summary>The members whose pods are deleted with the loser's.</summary>
     public EquatableArray<RepairTarget> Companions { get; init; }
+
+    /// <summary>True if a person has chosen the loser, so that a quorum does not lift the fence.</summary>
+    public bool IsChosen { get; init; }
+
+    public RouterMove? MoveRouter { get; init; }
 }
+
+/// <summary>
+/// Moves pgpool off a server before a fence ends its sessions, which pgpool would take for a failure of its primary.
+/// If the move fails, the sessions stay.
+/// </summary>
+internal delegate Task<StepResult> RouterMove();
 
 internal abstract record FenceResult
 {

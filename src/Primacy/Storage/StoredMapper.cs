@@ -122,6 +122,7 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ServerState.Sessions))]
     [MapperIgnoreTarget(nameof(ServerState.Setup))]
+    [MapperIgnoreTarget(nameof(ServerState.IsFenceChosen))]
     private static partial ServerState ToState(StoredServerState stored);
 
     [MapPropertyFromSource(nameof(LastKnownState.Awaits), Use = nameof(ToAwaited))]

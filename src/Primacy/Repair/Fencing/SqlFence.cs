@@ -82,6 +82,16 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             cancellation
         );
 
+    /// <summary>Returns true if clients override the fence, so that it has to be tightened.</summary>
+    public Task<bool> MaintainAsync(RepairTarget loser, ObjectionCheck objection, CancellationToken cancellation) =>
+        RunAsync(
+            loser,
+            CheckTimeout,
+            (session, _, _) => SettingsFence.IsHoldingAsync(session),
+            _ => false,
+            cancellation
+        );
+
     /// <summary>Lifts the fence of a server of any role. Returns null on success, and otherwise the error.</summary>
     /// <param name="opensAll">True to open all closed databases if none has Primacy's mark.</param>
     /// <param name="objection">Returns why nothing may be done at the moment.</param>
@@ -195,7 +205,9 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         RepairTarget loser,
         ObjectionCheck objection,
         CancellationToken cancellation,
-        ActionAvailability.Possible? approved = null
+        ActionAvailability.Possible? approved = null,
+        bool isChosen = false,
+        RouterMove? moveRouter = null
     ) =>
         ChangeAsync(
             loser,
@@ -210,6 +222,8 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                     );
                 if (objection() is { } reason)
                     return new FenceResult.Refused(reason);
+                if (moveRouter is not null)
+                    await moveRouter();
                 return access.MaySet
                     ? await SetAsync(session, loser, access, objection, within)
                     : await CloseAsync(session, loser, access, objection, within);
