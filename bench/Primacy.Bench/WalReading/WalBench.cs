@@ -2,10 +2,10 @@ using System.Diagnostics;
 using CliWrap;
 using Npgsql;
 using Primacy.Bench.Repairs;
-using Primacy.Evidence.RowComparison;
 using Primacy.Lab;
 using Primacy.Postgres;
 using Primacy.Repair.Branches;
+using Primacy.Rows;
 using Primacy.Topology;
 
 namespace Primacy.Bench.WalReading;

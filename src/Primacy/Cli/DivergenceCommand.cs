@@ -2,12 +2,13 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
-using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

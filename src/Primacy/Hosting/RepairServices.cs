@@ -1,5 +1,4 @@
 using Primacy.Configuration;
-using Primacy.Evidence.RowComparison;
 using Primacy.Incidents;
 using Primacy.Kubernetes.Events;
 using Primacy.Monitoring;
@@ -11,6 +10,8 @@ using Primacy.Repair.Fencing;
 using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;
 using Primacy.Repair.Routers;
+using Primacy.Rows;
+using Primacy.Rows.Reading;
 using Primacy.Storage;
 using Primacy.Web.Api;
 

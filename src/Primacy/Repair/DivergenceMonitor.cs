@@ -1,9 +1,10 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
-using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Repair;

@@ -1,8 +1,8 @@
 using Primacy.Analysis;
-using Primacy.Evidence.RowComparison;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Repair.Fencing;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;

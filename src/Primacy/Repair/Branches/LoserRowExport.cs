@@ -1,6 +1,6 @@
 using System.Globalization;
-using Primacy.Evidence.RowComparison;
 using Primacy.Incidents;
+using Primacy.Rows;
 
 namespace Primacy.Repair.Branches;
 

@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using Primacy.Evidence;
-using Primacy.Evidence.RowComparison;
-using Primacy.Evidence.RowDecoding;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Rows.Decoding;
+using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Branches;

@@ -1,8 +1,8 @@
 using System.Formats.Tar;
 using System.IO.Compression;
-using Primacy.Evidence.RowComparison;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
+using Primacy.Rows;
 
 namespace Primacy.Repair.Branches;
 

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using Primacy.Evidence.RowComparison;
 using Primacy.Incidents;
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 
 namespace Primacy.Repair.Branches;
 

@@ -1,5 +1,5 @@
-using Primacy.Evidence.RowComparison;
 using Primacy.Postgres;
+using Primacy.Rows.Reading;
 
 namespace Primacy.Repair.Fencing;
 

@@ -1,7 +1,8 @@
 using Primacy.Analysis;
-using Primacy.Evidence.RowComparison;
 using Primacy.Postgres;
 using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
 
 namespace Primacy.Repair.Rejoin;
 

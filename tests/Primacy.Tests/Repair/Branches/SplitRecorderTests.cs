@@ -1,11 +1,11 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
-using Primacy.Evidence.RowComparison;
 using Primacy.Hosting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
+using Primacy.Rows;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

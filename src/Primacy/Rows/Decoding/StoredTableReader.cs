@@ -1,0 +1,102 @@
+using Primacy.Postgres;
+using Primacy.RowDecoding;
+using Primacy.Wal;
+
+namespace Primacy.Rows.Decoding;
+
+/// <summary>Reads the names and layouts of the relations that WAL names by their files.</summary>
+internal static class StoredTableReader
+{
+    const string DatabasesSql = """
+        SELECT oid::int8, datname::text, encoding = pg_char_to_encoding('UTF8') FROM pg_database WHERE datallowconn
+        """;
+
+    /// <summary>12 is the OID of the language of built-in functions.</summary>
+    const string OutputSql = "(SELECT prosrc FROM pg_proc WHERE oid = t.typoutput AND prolang = 12)";
+
+    const string TypesSql = $"""
+        SELECT t.oid::int8, {OutputSql}, t.typlen::int4, t.typalign::text
+          FROM pg_type AS t WHERE t.typarray <> 0 AND t.typtype <> 'c'
+        """;
+
+    const string LabelsSql = "SELECT oid::int8, enumlabel::text FROM pg_enum";
+
+    /// <summary>A dropped column has no type, but keeps its length and alignment.</summary>
+    const string ColumnsSql = $"""
+        SELECT a.attname::text, {OutputSql}, a.attlen::int4, a.attalign::text, a.attisdropped,
+               c.oid::int8, n.nspname || '.' || c.relname, c.relkind::text, has_table_privilege(c.oid, 'SELECT'),
+               coalesce(nullif(c.reltablespace, 0), d.dattablespace)::int8, file::int8
+          FROM pg_class AS c
+          CROSS JOIN coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid)) AS file
+          JOIN pg_namespace AS n ON n.oid = c.relnamespace
+          JOIN pg_database AS d ON d.datname = current_database()
+          JOIN pg_attribute AS a ON a.attrelid = c.oid AND a.attnum > 0
+          LEFT JOIN pg_type AS t ON t.oid = a.atttypid
+         WHERE c.relpersistence = 'p' AND file = ANY
+        """;
+
+    const uint FirstOidOfUsers = 16384;
+
+    /// <summary>Returns the relations of those files that a server has.</summary>
+    public static async Task<Dictionary<RelationFile, StoredTable>> ReadAsync(
+        ConnectionSettings server,
+        IReadOnlySet<RelationFile> files,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        var tables = new Dictionary<RelationFile, StoredTable>();
+        await using var first = await PostgresConnection.OpenAsync(server, timeout, cancellation);
+        var databases = await new RowReader(first)
+            .ReadAllAsync(DatabasesSql)
+            .Select(row => (Oid: (uint)row.GetInt64(0), Name: row.GetString(1), IsUtf8: row.GetBoolean(2)))
+            .ToListAsync(cancellation);
+        foreach (var (oid, name, isUtf8) in databases.IntersectBy(files.Select(file => file.Database), one => one.Oid))
+        {
+            var settings = server with { Database = name };
+            await using var connection = await PostgresConnection.OpenAsync(settings, timeout, cancellation);
+            var values = await ReadTypesAsync(connection, isUtf8, cancellation);
+            var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
+            var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
+            await foreach (var row in new RowReader(connection).ReadAllAsync(sql).WithCancellation(cancellation))
+            {
+                var file = new RelationFile((uint)row.GetInt64(9), oid, (uint)row.GetInt64(10));
+                if (!tables.TryGetValue(file, out var table))
+                    table = tables[file] = ReadTable(row, name, values);
+                table.Columns.Add(new(row.GetString(0), ReadType(row), row.GetBoolean(4)));
+            }
+        }
+        return tables;
+    }
+
+    static async Task<ValuePrinter> ReadTypesAsync(
+        PostgresConnection connection,
+        bool isUtf8,
+        CancellationToken cancellation
+    ) =>
+        new(
+            await new RowReader(connection)
+                .ReadAllAsync(TypesSql)
+                .ToDictionaryAsync(row => (uint)row.GetInt64(0), ReadType, null, cancellation),
+            await new RowReader(connection)
+                .ReadAllAsync(LabelsSql)
+                .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1), null, cancellation),
+            isUtf8
+        );
+
+    static StoredTable ReadTable(ResultRow row, string database, ValuePrinter values)
+    {
+        var oid = (uint)row.GetInt64(5);
+        var kind = row.GetString(7) switch
+        {
+            "t" => StoredTableKind.Toast,
+            "r" when oid >= FirstOidOfUsers => StoredTableKind.Table,
+            "r" when row.GetString(6) == "pg_catalog.pg_largeobject" => StoredTableKind.Table,
+            _ => StoredTableKind.Other,
+        };
+        return new(database, oid, row.GetString(6), kind, values) { IsReadable = row.GetBoolean(8) };
+    }
+
+    static StoredType ReadType(ResultRow row) =>
+        new(row.Text(1) ?? "", row.GetInt32(2), 1 << "csid".IndexOf(row.GetString(3)[0], StringComparison.Ordinal));
+}

@@ -1,0 +1,99 @@
+using System.Text;
+using Primacy.Files;
+using Primacy.RowComparison;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>
+/// A new directory for rows of clients, which only Primacy's user can read. Existing files are never overwritten.
+/// </summary>
+internal sealed class ExportDirectory
+{
+    const int NameBytesMax = 180;
+
+    ExportDirectory(string path) => Path = path;
+
+    public string Path { get; }
+
+    /// <exception cref="IOException">The directory exists or cannot be created.</exception>
+    public static ExportDirectory Create(string path)
+    {
+        var full = System.IO.Path.GetFullPath(path);
+        EnsureIsNew(path);
+        PrivateDirectory.Create(full);
+        return new ExportDirectory(full);
+    }
+
+    /// <summary>
+    /// Runs an export. The directory gets its name when all files are finished, since a statement that is cut off may
+    /// have lost its condition.
+    /// </summary>
+    public static async Task<DataDivergence> WriteAsync(string path, Func<ExportDirectory, Task<DataDivergence>> export)
+    {
+        EnsureIsNew(path);
+        var target = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
+        var partial = $"{target}.partial";
+        if (Directory.Exists(partial))
+            throw new IOException($"'{partial}' is an unfinished export. Delete it, or name another directory.");
+        var directory = Create(partial);
+        try
+        {
+            var result = await export(directory);
+            directory.WriteGaps(result);
+            Directory.Move(partial, target);
+            return result;
+        }
+        catch
+        {
+            Directory.Delete(partial, recursive: true);
+            throw;
+        }
+    }
+
+    /// <summary>Lists what an export lacks, if anything.</summary>
+    void WriteGaps(DataDivergence result)
+    {
+        using var file = new ExportFile(this, "not-covered", "txt");
+        foreach (var gap in result.Gaps)
+            file.WriteLine(HiddenCharacters.ReplaceWithSpaces(gap));
+    }
+
+    /// <summary>Returns a subdirectory, which is created with its first file.</summary>
+    public ExportDirectory Enter(string name) => new(System.IO.Path.Combine(Path, Escape(name)));
+
+    /// <summary>Creates a file.</summary>
+    public StreamWriter CreateFile(string name, string extension)
+    {
+        PrivateDirectory.Create(Path);
+        var path = System.IO.Path.Combine(Path, $"{Escape(name)}.{extension}");
+        var file = new BufferedStream(PrivateFile.Create(path), 64 << 10);
+        return new StreamWriter(file, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false), 8 << 10);
+    }
+
+    static void EnsureIsNew(string path)
+    {
+        if (System.IO.Path.Exists(path))
+            throw new IOException($"'{path}' already exists. Name a new directory.");
+    }
+
+    /// <summary>
+    /// Returns a file name that is unique for the text: other characters than letters, digits, and - _ . inside of the
+    /// name become %XX. Names that would be too long end with a checksum.
+    /// </summary>
+    internal static string Escape(string text)
+    {
+        var name = new StringBuilder();
+        foreach (var one in Encoding.UTF8.GetBytes(text))
+        {
+            var letter = (char)one;
+            if (char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' || (letter == '.' && name.Length > 0))
+                name.Append(letter);
+            else
+                name.Append('%').Append(Convert.ToHexString([one]));
+        }
+        if (name.Length <= NameBytesMax)
+            return name.ToString();
+        var checksum = Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+        return $"{name.ToString(0, NameBytesMax)}%{checksum[..16]}";
+    }
+}

@@ -1,0 +1,67 @@
+using System.Globalization;
+using Primacy.RowComparison;
+using Primacy.Rows.Reading;
+using Primacy.Wal;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>A side whose rows are exported.</summary>
+/// <param name="Session">A session in the exported database.</param>
+internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session)
+{
+    public string Name => Wal.Instance.Name;
+
+    public TransactionLog Log => Wal.Changes.Log!;
+}
+
+/// <summary>A table on one side of an export.</summary>
+/// <param name="Changes">Its changes on this side.</param>
+/// <param name="Rows">Reads its rows; null if this side does not have the table.</param>
+internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, RowSource? Rows)
+{
+    public RelationFile File { get; } = Changes.Relation?.File ?? default;
+
+    public FileHistory? History { get; } = Side.Log.Files.GetValueOrDefault(Changes.Relation?.File ?? default);
+
+    public bool HasChangedRows => Rows is { } && Changes.Inserted + Changes.Updated + Changes.Deleted > 0;
+
+    /// <summary>Returns the present position of a changed row of the fork; null if it was removed.</summary>
+    public RowPosition? FindPosition(RowPosition origin) => Changes.IsEmptied ? null : Changes.RowsOfFork?.Find(origin);
+
+    /// <summary>Returns the changes of a row of the fork; null if it was removed with its file.</summary>
+    public RowHistory? FindHistory(RowPosition origin) =>
+        FindPosition(origin) is { } at ? History?.Find(at)
+        : !Changes.IsEmptied && History is { } file && file.Deleted.TryGetValue(origin, out var row) ? row
+        : null;
+
+    /// <summary>Returns the last transaction that changed a row.</summary>
+    public CommittedTransaction? FindTransaction(RowHistory? row) =>
+        row is { } known ? Side.Log.Transactions[known.Transaction] : null;
+}
+
+/// <summary>One side's version of a row that both have changed, or of a clashing key.</summary>
+/// <param name="Values">Null if the table does not have the row any more.</param>
+internal sealed record ConflictingRow(ExportedTable Table, string?[]? Values, RowHistory? History)
+{
+    static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
+    static readonly TimeSpan StampAgeMax = TimeSpan.FromMinutes(1);
+
+    /// <summary>inserted, updated, deleted, or moved to another partition.</summary>
+    public string Change =>
+        (Values, History) switch
+        {
+            (null, { IsMoved: true }) => "moved",
+            (null, _) => "deleted",
+            (_, { Origin.Value: > 0 }) => "updated",
+            _ => "inserted",
+        };
+
+    /// <summary>Returns a value if it is the time of the row's last change, as in a column updated_at.</summary>
+    public DateTimeOffset? ReadStamp(RowColumn column, string? value) =>
+        column.IsTimestamp
+        && Table.FindTransaction(History) is { } last
+        && DateTimeOffset.TryParse(value, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
+        && (Epoch.AddTicks(last.At * TimeSpan.TicksPerMicrosecond) - time).Duration() < StampAgeMax
+            ? time
+            : null;
+}

@@ -1,0 +1,111 @@
+using System.Globalization;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+using Primacy.Rows.Reading;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>Writes rows as JSON. Numbers and booleans are JSON values, all others PostgreSQL's text.</summary>
+internal static class RowJson
+{
+    public static JsonWriterOptions Options { get; } =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
+
+    /// <summary>The last time of a commit; neighbouring rows mostly have the same.</summary>
+    [ThreadStatic]
+    static (long At, JsonEncodedText Text)? s_committed;
+
+    public static JsonEncodedText Encode(string text) => JsonEncodedText.Encode(text, Options.Encoder);
+
+    /// <summary>Returns the properties of a line of the changes of one side.</summary>
+    public static Action<Utf8JsonWriter> Change(
+        string change,
+        (RowSource Table, string?[]? Values) old,
+        (RowSource Table, string?[]? Values) row,
+        CommittedTransaction? transaction
+    ) =>
+        json =>
+        {
+            json.WriteString("change"u8, change);
+            if (old.Values is { })
+                WriteRow(json, "old", old.Table.Columns, old.Values);
+            if (row.Values is { })
+                WriteRow(json, "new", row.Table.Columns, row.Values);
+            WriteTransaction(json, transaction);
+        };
+
+    /// <summary>Returns the properties of a line of the conflicts.</summary>
+    /// <param name="fork">The known values at the fork; null for different rows with the same key.</param>
+    public static Action<Utf8JsonWriter> Conflict(Dictionary<string, string?>? fork, params ConflictingRow[] sides) =>
+        json =>
+        {
+            json.WriteString("same", fork is null ? "key" : "row");
+            json.WriteStartObject("sides");
+            foreach (var (table, values, _) in sides)
+                WriteRow(json, table.Side.Name, table.Rows?.Columns ?? [], values);
+            json.WriteEndObject();
+            if (fork is { })
+            {
+                var known = sides
+                    .SelectMany(side => side.Table.Rows?.Columns ?? [])
+                    .IntersectBy(fork.Keys, column => column.Name)
+                    .ToArray();
+                WriteRow(json, "fork", known, [.. known.Select(column => fork[column.Name])]);
+            }
+            json.WriteStartObject("changes");
+            foreach (var side in sides)
+            {
+                json.WriteStartObject(side.Table.Side.Name);
+                json.WriteString("row", side.Change);
+                WriteTransaction(json, side.Table.FindTransaction(side.History));
+                json.WriteEndObject();
+            }
+            json.WriteEndObject();
+        };
+
+    static void WriteTransaction(Utf8JsonWriter json, CommittedTransaction? transaction)
+    {
+        if (transaction is not { } known)
+            return;
+        json.WriteNumber("transaction"u8, known.Id);
+        if (s_committed is not { } last || last.At != known.At)
+            s_committed = last = (known.At, Encode(ValuePrinter.PrintTimestamp(known.At) ?? ""));
+        json.WriteString("committed"u8, last.Text);
+    }
+
+    static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
+    {
+        json.WritePropertyName(name);
+        if (row is null)
+        {
+            json.WriteNullValue();
+            return;
+        }
+        json.WriteStartObject();
+        for (var i = 0; i < columns.Count; i++)
+        {
+            json.WritePropertyName(columns[i].JsonName);
+            WriteValue(json, row[i], columns[i].IsNumberOrBoolean);
+        }
+        json.WriteEndObject();
+    }
+
+    public static void WriteValue(Utf8JsonWriter json, string? value, bool isNumberOrBoolean)
+    {
+        if (value is null)
+            json.WriteNullValue();
+        else if (!isNumberOrBoolean)
+            json.WriteStringValue(value);
+        else if (value is "t" or "f")
+            json.WriteBooleanValue(value == "t");
+        else if (long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n) && n != 0)
+            json.WriteNumberValue(n);
+        // NaN and Infinity are no JSON numbers.
+        else if (char.IsAsciiDigit(value[^1]))
+            json.WriteRawValue(value);
+        else
+            json.WriteStringValue(value);
+    }
+}

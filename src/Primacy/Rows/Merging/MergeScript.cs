@@ -1,0 +1,162 @@
+using System.Globalization;
+using System.Text;
+using Primacy.Postgres;
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+using Primacy.Rows.Exporting;
+using Primacy.Wal;
+
+namespace Primacy.Rows.Merging;
+
+/// <summary>
+/// Writes the psql script that carries the transactions of one side to the other. It consists of the changed rows, and
+/// of fixed SQL that decides about them when it runs, since the other side goes on writing until then.
+/// </summary>
+/// <param name="added">The columns that are merged by their difference, as TABLE.COLUMN.</param>
+internal sealed class MergeScript(
+    ExportDirectory directory,
+    ExportedSide from,
+    ExportedSide to,
+    IReadOnlyList<string> added
+) : IDisposable
+{
+    /// <summary>Ends the data of COPY.</summary>
+    public const string EndOfData = @"\.";
+
+    readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
+
+    /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
+    readonly Dictionary<int, string> _held = [];
+    readonly List<string> _incomplete = [];
+    int _tables;
+    int _rows;
+    bool _isStarted;
+    bool _isFinished;
+
+    /// <summary>Returns the name of a new table for changes.</summary>
+    public string NameTable() => $"merge_rows_{++_tables}";
+
+    /// <summary>Returns the first fields of a new change: its number and its group.</summary>
+    public (int Number, int Group) NumberRow(RowHistory row) => (++_rows, from.Log.FindGroup(row.Transaction));
+
+    public void Hold(RowHistory row, string reason) => _held.TryAdd(from.Log.FindGroup(row.Transaction), reason);
+
+    /// <summary>Holds back all transactions that changed a file.</summary>
+    public void Hold(RelationFile file, string reason)
+    {
+        foreach (var transaction in from.Log.Files.GetValueOrDefault(file)?.Transactions ?? [])
+            _held.TryAdd(from.Log.FindGroup(transaction), reason);
+    }
+
+    /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
+    public void HoldReferences(CatalogRelation table) => _incomplete.Add(SqlText.QuoteName(table));
+
+    public void WriteLine(string line)
+    {
+        if (!_isStarted)
+            Start();
+        _file.WriteLine(line);
+    }
+
+    /// <summary>Writes a line of the data of a COPY that has begun.</summary>
+    public void WriteData(StringBuilder line) => _file.WriteLine(line);
+
+    /// <summary>Writes the end, unless the side has changed no rows.</summary>
+    /// <param name="database">The relations of this side.</param>
+    /// <param name="hasDefinitions">False if its changes of catalogs concern only temporary objects.</param>
+    public async Task FinishAsync(CatalogDatabase database, bool hasDefinitions)
+    {
+        var known = database.Relations.Select(relation => relation.File).ToHashSet();
+        foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
+            Hold(file, "changed a table that was dropped, truncated or rewritten");
+        // A transaction that was prepared before the fork can be committed on both sides.
+        var shared = to.Log.Transactions.Where(one => one.BeganBeforeFork).Select(one => one.Id).ToHashSet();
+        foreach (var (number, transaction) in from.Log.Transactions.Index())
+        {
+            if (transaction.Database == database.Oid && shared.Contains(transaction.Id))
+                _held[from.Log.FindGroup(number)] = $"transaction {transaction.Id} was committed on both sides";
+        }
+        if (!_isStarted && _held.Count == 0)
+            return;
+        var defining = database
+            .Relations.Where(relation => hasDefinitions && relation is { Schema: "pg_catalog", IsTable: false })
+            .SelectMany(catalog => from.Log.Files.GetValueOrDefault(catalog.File)?.Transactions ?? [])
+            .ToHashSet();
+        Copy(
+            "merge_transactions",
+            from.Log.Transactions.Index()
+                .Where(one => one.Item.Database == database.Oid)
+                .Select(one =>
+                    Line(
+                        from.Log.FindGroup(one.Index),
+                        one.Item.Id,
+                        ValuePrinter.PrintTimestamp(one.Item.At),
+                        one.Item.ChangesFiles || defining.Contains(one.Index)
+                    )
+                )
+        );
+        Copy("merge_incomplete", _incomplete.Select(name => Line(name)));
+        Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
+        Copy(
+            "merge_sequences (name, value)",
+            (await from.Session.ReadSequencesAsync())
+                .Where(sequence => sequence.IsReadable)
+                .Select(sequence => Line(SqlText.QuoteName(sequence.Schema, sequence.Name), sequence.Value))
+        );
+        WriteLine(Read("MergeSteps"));
+        WriteLine(Read("MergeRun"));
+        _isFinished = true;
+    }
+
+    public void Dispose()
+    {
+        using var file = _file;
+        if (_isStarted && !_isFinished)
+            file.WriteLine("DO $$ BEGIN RAISE 'the export of this database failed; see not-covered.txt'; END $$;");
+    }
+
+    void Start()
+    {
+        _isStarted = true;
+        var (database, server) = (from.Session.Name, from.Wal.Server);
+        var timeline = server.Timeline == to.Wal.Server.Timeline ? null : server.Timeline?.Value;
+        var name = ExportDirectory.Escape($"merge.{database}.{from.Name}");
+        WriteLine(SqlText.Comment($"Carries the transactions of {from.Name} in the database {database} to {to.Name}."));
+        WriteLine(Read("MergeSetup"));
+        WriteLine($"\\set keys_file {name}.keys.csv\n\\set held_file {name}.held.csv");
+        string?[] target =
+        [
+            database,
+            from.Name,
+            server.System,
+            server.StartedAt.ToString("O", CultureInfo.InvariantCulture),
+            timeline?.ToString("X8", CultureInfo.InvariantCulture),
+        ];
+        WriteLine(
+            $"CALL pg_temp.check_target({string.Join(", ", target.Select(SqlText.QuoteLiteral))}, "
+                + $"{SqlText.ArrayOf(added, "text")});"
+        );
+    }
+
+    void Copy(string table, IEnumerable<string> lines)
+    {
+        WriteLine($"COPY {table} FROM STDIN;");
+        foreach (var line in lines)
+            WriteLine(line);
+        WriteLine(EndOfData);
+    }
+
+    static string Line(params object?[] values) =>
+        string.Join(
+            '\t',
+            values.Select(one =>
+                SqlText.CopyValue(one is null ? null : Convert.ToString(one, CultureInfo.InvariantCulture))
+            )
+        );
+
+    static string Read(string name)
+    {
+        using var reader = new StreamReader(typeof(MergeScript).Assembly.GetManifestResourceStream($"sql/{name}.sql")!);
+        return reader.ReadToEnd();
+    }
+}

@@ -1,0 +1,161 @@
+using Primacy.Analysis;
+using Primacy.Evidence;
+using Primacy.Postgres;
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Rows.Reading;
+
+/// <summary>Reads the WAL that one side has written since the fork.</summary>
+/// <param name="logsTransactions">True to keep the transaction of each change, as an export needs it.</param>
+internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logsTransactions)
+{
+    /// <summary>How far to go back before the fork for transactions that were in progress there.</summary>
+    const ulong BytesBeforeForkMax = 1 << 30;
+
+    readonly List<string> _gaps = [];
+    WalReader _reader = null!;
+    Lsn _start;
+
+    public InstanceId Instance => server.Instance;
+
+    public ConnectionSettings Settings => server.Settings;
+
+    public WalServerInfo Server => server.Info!;
+
+    public BranchChanges Changes { get; private set; } = null!;
+
+    /// <summary>True if every change since the fork is known.</summary>
+    public bool IsComplete => !FindGaps().Any();
+
+    /// <summary>Reads the WAL that the server has flushed so far.</summary>
+    /// <param name="fork">The last common position of the sides.</param>
+    /// <param name="available">The start of a segment that the server had a moment ago; null for its last.</param>
+    /// <param name="cancellation">Ends reading with an exception.</param>
+    public async Task ReadAsync(Lsn fork, Lsn? available, CancellationToken cancellation)
+    {
+        var segment = server.Info!.SegmentBytes;
+        var start = new Lsn(fork.Value - fork.Value % segment);
+        var readable = available ?? new Lsn(Server.FlushedLsn.Value - Server.FlushedLsn.Value % segment);
+        var (step, isLast, oldest) = (segment, false, segment);
+        while (await TryReadAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
+        {
+            if (result == ReadResult.NeedsEarlierStart)
+                readable = start;
+            else if (isLast && start == readable)
+                throw new InvalidDataException($"its WAL from {start} on was removed while it was read");
+            else
+                // The last step may have skipped WAL that is still there.
+                (oldest, step) = (
+                    readable > fork ? readable.Value : Math.Min(start.Value + segment, readable.Value),
+                    segment
+                );
+            start = new Lsn(Math.Max(readable.Value - Math.Min(step, readable.Value), oldest));
+            step *= 2;
+            isLast = start.Value == oldest || fork.BytesSince(start) >= BytesBeforeForkMax;
+        }
+        if (start > fork)
+            _gaps.Add($"{Instance} has already removed its WAL between {fork} and {start}.");
+    }
+
+    /// <summary>Reads on, so that the changes of a database match what a session with a snapshot sees.</summary>
+    public async Task ReadToAsync(DatabaseSession session, CancellationToken cancellation)
+    {
+        Changes.RestrictTo(session.Oid, session.Snapshot);
+        server.ExtendTo(await session.WaitForFlushAsync(cancellation));
+        await ReadOnAsync(isLast: true, cancellation);
+    }
+
+    /// <summary>
+    /// Reads the WAL again for versions of rows. The image of their page may be as old as the last checkpoint before
+    /// the fork, so reading starts earlier and earlier while any is missing.
+    /// </summary>
+    /// <param name="begin">Returns a replay of the versions that are still missing.</param>
+    public async Task ReplayAsync(Func<RowReplay> begin, CancellationToken cancellation)
+    {
+        var segment = Server.SegmentBytes;
+        // In segments before the start: the farthest that was read, and the nearest that is known to be missing.
+        var (read, missing) = (-1L, (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment) + 1);
+        while (read + 1 < missing && server.Error is null && begin() is { IsDone: false } replay)
+        {
+            var back = Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
+            var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
+            try
+            {
+                while (!replay.IsDone && reader.Error is null && await server.ReadIntoAsync(reader, cancellation))
+                    replay.AddAll(reader);
+                read = replay.HasCheckpoint ? missing : back;
+            }
+            catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
+            {
+                missing = back;
+            }
+            catch (Exception e) when (e is IndexOutOfRangeException or ArgumentException)
+            {
+                // The server was built with another size of pages. The versions stay unknown.
+                read = missing;
+            }
+            await server.StopStreamAsync();
+        }
+    }
+
+    /// <summary>Returns what could not be read, one sentence each.</summary>
+    public IEnumerable<string> FindGaps()
+    {
+        foreach (var gap in _gaps)
+            yield return gap;
+        if ((server.Error ?? _reader.Error) is { } error)
+            yield return $"The WAL of {Instance} was read up to {Changes.To} only: {error}.";
+        if (Changes.IsOverLimit)
+            yield return $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted.";
+        if (Changes.CommitsWithUnknownStart > 0)
+            yield return $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
+                + "may have begun before its oldest WAL.";
+        if (Changes.UnreadableRecords > 0)
+            yield return $"{Instance} wrote {HumanReadable.Count(Changes.UnreadableRecords, "WAL record")} "
+                + "with an unknown layout.";
+    }
+
+    async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)
+    {
+        await server.StopStreamAsync();
+        Changes = new BranchChanges(start, fork, sizeMax) { Log = logsTransactions ? new(sizeMax) : null };
+        (_start, _reader) = (start, new WalReader(start));
+        try
+        {
+            return await ReadOnAsync(isLast, cancellation);
+        }
+        catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
+        {
+            return ReadResult.WalRemoved;
+        }
+    }
+
+    async Task<ReadResult> ReadOnAsync(bool isLast, CancellationToken cancellation)
+    {
+        var result = ReadResult.Done;
+        while (!Changes.IsOverLimit && _reader.Error is null && await server.ReadIntoAsync(_reader, cancellation))
+        {
+            Changes.AddAll(_reader);
+            if (isLast || Changes.CommitsWithUnknownStart == 0)
+                continue;
+            result = ReadResult.NeedsEarlierStart;
+            break;
+        }
+        await server.StopStreamAsync();
+        return result;
+    }
+
+    enum ReadResult
+    {
+        Done,
+
+        /// <summary>A committed transaction had begun before the start position.</summary>
+        NeedsEarlierStart,
+
+        /// <summary>The server no longer has the WAL at the start position.</summary>
+        WalRemoved,
+    }
+}

@@ -1,0 +1,97 @@
+using CliWrap.Buffered;
+using Npgsql;
+using Primacy.Lab;
+using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Monitoring;
+using Xunit;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>Two servers with several databases, and their export. Server 1 loses, and server 2 is kept.</summary>
+internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
+{
+    public const int Lost = 1;
+    public const int Kept = 2;
+
+    readonly TemporaryDirectory _directory = new();
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public WalEvidenceLab Servers => servers;
+
+    public string FindFile(string database, string name, string export = "rows") =>
+        _directory[$"{export}/{database}/{name}"];
+
+    /// <summary>Runs each statement in its own transaction, and returns the first value of the last one.</summary>
+    public async Task<string> RunAsync(int number, string database, params IEnumerable<string> statements)
+    {
+        await using var session = await servers.ConnectAsync(number, database);
+        object? result = null;
+        foreach (var statement in statements)
+        {
+            await using var command = new NpgsqlCommand(statement, session) { AllResultTypesAreUnknown = true };
+            result = await command.ExecuteScalarAsync(Cancellation);
+        }
+        return result as string ?? "";
+    }
+
+    /// <summary>Returns all rows of a query in one line, sorted.</summary>
+    public Task<string> ListAsync(int number, string database, string query) =>
+        RunAsync(
+            number,
+            database,
+            $"SELECT string_agg(q::text, ' ' ORDER BY q::text COLLATE \"C\") FROM ({query}) AS q"
+        );
+
+    public Task<DataDivergence> ExportAsync(string export = "rows", params string[] added)
+    {
+        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout) { Added = added };
+        var sides = ((int[])[Lost, Kept]).Select(number =>
+            (
+                WalEvidenceLab.Id(number),
+                WalEvidenceLab.Settings(servers.Lab, number) with
+                {
+                    User = LabCluster.SuperuserRole,
+                }
+            )
+        );
+        return ExportDirectory.WriteAsync(
+            _directory[export],
+            directory => reader.ReadAsync([.. sides], directory, Cancellation)
+        );
+    }
+
+    /// <summary>Runs the merge script of the server that loses.</summary>
+    /// <param name="variables">Variables of psql as NAME=VALUE, separated by spaces.</param>
+    public Task<BufferedCommandResult> TryMergeAsync(
+        string database,
+        string variables = "",
+        string export = "rows",
+        int on = Kept
+    ) =>
+        LabPsql.RunAsync(
+            servers.Lab,
+            on,
+            database,
+            FindFile(database, "merge.node-1.sql", export),
+            [.. variables.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(one => $"--set={one}")],
+            Cancellation
+        );
+
+    /// <summary>Requires success without a warning, and returns the output.</summary>
+    public async Task<string> MergeAsync(string database, string variables = "", string export = "rows")
+    {
+        var result = await TryMergeAsync(database, variables, export);
+        Assert.True(result is { IsSuccess: true, StandardError: "" }, result.StandardError);
+        return result.StandardOutput;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _directory.Dispose();
+        await servers.DisposeAsync();
+    }
+}

@@ -1,0 +1,236 @@
+using System.Text.Json;
+using Primacy.Lab;
+using Primacy.RowComparison;
+using Primacy.Tests.Evidence;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>Runs merge scripts with psql. All cases share one split, and have a database each.</summary>
+[Trait("Category", "Slow")]
+public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixture<MergeScriptTests.Split>
+{
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
+
+    MergeLab Lab => split.Lab;
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task Merge_LeavesTheExpectedRows(string database)
+    {
+        var given = MergeCases.All[database];
+
+        var output = await Lab.MergeAsync(database, given.Variables);
+
+        Assert.Equal(
+            given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
+            await Lab.ListAsync(Kept, database, given.Query)
+        );
+        Assert.True(output.Contains(given.Printed, StringComparison.Ordinal), output);
+        Assert.DoesNotContain("MARKER", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Merge_WrongUseOrRowChangedSinceTheExport_StopsAndChangesNothing()
+    {
+        const string Database = "changed_later";
+        await AssertFailsAsync("already has these transactions", on: Lost);
+        await AssertFailsAsync("account.balanse is not a numeric column", "add=account.balanse");
+        await AssertFailsAsync("has no transaction 1", "skip=1");
+        await Lab.RunAsync(Kept, Database, "UPDATE account SET balance = 101 WHERE id = 2");
+        await AssertFailsAsync("a row of public.account was changed since the export");
+        Assert.Equal("(1,100.00) (2,101.00) (3,100.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
+
+        await Lab.MergeAsync(Database, "skip_changed=1");
+        Assert.Equal("(1,100.00) (2,101.00) (3,100.00) (4,0.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
+        var held = await File.ReadAllLinesAsync(
+            Lab.FindFile(Database, $"merge.{Database}.node-1.held.csv"),
+            Cancellation
+        );
+        var transfer = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM account WHERE id = 1");
+        Assert.StartsWith($"{transfer},20", held[1], StringComparison.Ordinal);
+        Assert.Contains(
+            "named in -v skip",
+            await Lab.MergeAsync(Database, $"skip={transfer}"),
+            StringComparison.Ordinal
+        );
+
+        await Lab.MergeAsync(Database, "add=account.balance");
+        Assert.Equal("(1,70.00) (2,131.00) (3,100.00) (4,0.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
+
+        async Task AssertFailsAsync(string message, string variables = "", int on = Kept)
+        {
+            var result = await Lab.TryMergeAsync(Database, variables, on: on);
+            Assert.Equal(3, result.ExitCode);
+            Assert.Contains(message, result.StandardError, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public async Task Merge_SecondExport_CarriesTheRestWithTheKeysOfTheFirst()
+    {
+        const string Database = "exported_again";
+        Assert.Contains("1 carried, 1 held back", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Equal(
+            ["table,column,old,new", "public.customer,id,11,12"],
+            await File.ReadAllLinesAsync(Lab.FindFile(Database, $"merge.{Database}.node-1.keys.csv"), Cancellation)
+        );
+
+        await Lab.ExportAsync("again", "account.balance");
+        var output = await Lab.MergeAsync(Database, export: "again");
+
+        Assert.Contains("1 carried, 0 held back, 1 carried by an earlier run", output, StringComparison.Ordinal);
+        Assert.Equal(
+            "(ann,paid) (bob,bob) (idle,) (old,first)",
+            await Lab.ListAsync(Kept, Database, "SELECT name, note FROM customer c LEFT JOIN orders ON customer = c.id")
+        );
+        Assert.Equal("(1,65.00) (2,130.00) (3,105.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
+    }
+
+    [Fact]
+    public async Task Export_FunctionsOfAnotherRole_AreNotCalled()
+    {
+        const string Database = "other_role";
+        var refused = await Lab.TryMergeAsync(Database);
+        var file = await LabPsql.RunAsync(
+            Lab.Servers.Lab,
+            Kept,
+            Database,
+            Lab.FindFile(Database, "public.t.node-1.sql"),
+            [],
+            Cancellation
+        );
+
+        Assert.Contains(
+            "public.checked uses functions of another role",
+            refused.StandardError,
+            StringComparison.Ordinal
+        );
+        Assert.Equal("", file.StandardError);
+        Assert.Equal("[1]", await Lab.RunAsync(Kept, Database, "SELECT j FROM t"));
+        Assert.Collection(
+            split
+                .Result.Gaps.Where(gap => !gap.Contains("customer", StringComparison.Ordinal))
+                .Order(StringComparer.Ordinal),
+            gap => Assert.Contains("casted_v_idx were not compared", gap, StringComparison.Ordinal),
+            gap =>
+                Assert.Contains("indexed were not compared, because a query could run", gap, StringComparison.Ordinal),
+            gap =>
+                Assert.Contains("indexed were not exported, because a query could run", gap, StringComparison.Ordinal)
+        );
+        foreach (var server in Lab.Servers.Lab.Instances)
+            Assert.DoesNotContain(
+                "ERROR:  it was called",
+                await File.ReadAllTextAsync(server.LogFile, Cancellation),
+                StringComparison.Ordinal
+            );
+        var trusted = await Lab.TryMergeAsync(Database, "trust_functions=1 skip_changed=1");
+        Assert.Contains("it was called", trusted.StandardError, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("cast_in_check", "public.yes()")]
+    [InlineData("query_in_check", "set_config(")]
+    public async Task Merge_CheckOfAnotherRoleRunsCodeIndirectly_Stops(string database, string function)
+    {
+        var refused = await Lab.TryMergeAsync(database, "dry_run=1");
+
+        Assert.Contains($"would run with your rights: {function}", refused.StandardError, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Merge_ParentTableWasNotExported_HoldsItsChildrenBack()
+    {
+        const string Database = "parent_not_exported";
+
+        var output = await Lab.MergeAsync(Database, "trust_functions=1");
+
+        Assert.Contains("refers to public.customer, which was not exported", output, StringComparison.Ordinal);
+        Assert.Equal("(first)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
+    }
+
+    [Fact]
+    public async Task Export_TablesWithSimilarNames_KeepsThemApart()
+    {
+        const string Database = "similar_names";
+        await Lab.MergeAsync(Database);
+
+        Assert.Equal(
+            ["b.c", "c", "log", "log_old"],
+            split.Result.Tables.Where(table => table.Database == Database).Select(table => table.Name)
+        );
+        Assert.Equal(
+            "(1,2,7,5)",
+            await Lab.ListAsync(
+                Kept,
+                Database,
+                """SELECT (TABLE a."b.c"), (TABLE "a.b".c), (SELECT sum(x) FROM log_old), (TABLE log)"""
+            )
+        );
+    }
+
+    [Fact]
+    public async Task Export_Conflicts_HaveTheirTransactionsAndValuesAtTheFork()
+    {
+        const string Database = "balances_are_added";
+        var line = await File.ReadAllTextAsync(Lab.FindFile(Database, "public.account.conflicts.jsonl"), Cancellation);
+        var conflict = JsonElement.Parse(line);
+        var change = conflict.GetProperty("changes").GetProperty("node-1");
+
+        Assert.Equal("""{"id":1,"balance":100.00}""", conflict.GetProperty("fork").GetRawText());
+        Assert.Equal(
+            await Lab.RunAsync(Lost, Database, "SELECT xmin FROM account WHERE id = 1"),
+            change.GetProperty("transaction").GetRawText()
+        );
+        Assert.Equal(
+            "t",
+            await Lab.RunAsync(
+                Lost,
+                Database,
+                $"SELECT '{change.GetProperty("committed")}' BETWEEN pg_postmaster_start_time() AND now()"
+            )
+        );
+        Assert.Contains(
+            "-- Left out: 1 row that both sides changed",
+            await File.ReadAllTextAsync(Lab.FindFile(Database, "public.account.node-1.sql"), Cancellation),
+            StringComparison.Ordinal
+        );
+    }
+
+    /// <summary>The servers after all cases were written and exported.</summary>
+    public sealed class Split : IAsyncLifetime
+    {
+        internal MergeLab Lab { get; private set; } = null!;
+
+        internal DataDivergence Result { get; private set; } = null!;
+
+        public async ValueTask InitializeAsync()
+        {
+            Lab = new MergeLab(await WalEvidenceLab.StartAsync());
+            await DivergenceReaderTests.ConfigureAsync(Lab.Servers, [], Kept, Lost);
+            var cases = MergeCases
+                .All.Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))
+                .Concat(MergeCases.Others)
+                .ToArray();
+            // Its files are copied, so that the WAL stays small.
+            var strategy = Lab.Servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
+            foreach (var (database, (fork, _, _)) in cases)
+            {
+                await Lab.Servers.RunAsync(Lost, $"CREATE DATABASE {database} {strategy}");
+                await Lab.RunAsync(Lost, database, fork.Split(" | "));
+            }
+            await Lab.Servers.SplitAsync(Kept);
+            foreach (var (database, (_, lost, kept)) in cases)
+            {
+                await Lab.RunAsync(Lost, database, lost.Split(" |"));
+                await Lab.RunAsync(Kept, database, kept.Split(" |"));
+            }
+            Result = await Lab.ExportAsync();
+        }
+
+        public ValueTask DisposeAsync() => Lab.DisposeAsync();
+    }
+}
