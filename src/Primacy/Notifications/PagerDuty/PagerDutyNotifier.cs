@@ -44,7 +44,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
             ["payload"] = new JsonObject
             {
                 ["summary"] = TextSanitizer.ToSingleLine(
-                    message.CustomTitle ?? $"{message.Subject}. {message.Problem}",
+                    message.CustomTitle ?? Summary(message),
                     SummaryMax
                 ),
                 ["source"] = incident.Cluster,
@@ -60,6 +60,11 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
             payload["client_url"] = link.AbsoluteUri;
         return payload;
     }
+
+    static string Summary(IncidentMessage message) =>
+        message.Subject.EndsWith(message.Problem, StringComparison.Ordinal)
+            ? message.Subject
+            : $"{message.Subject.TrimEnd('.')}. {message.Problem}";
 
     static JsonObject Details(IncidentMessage message)
     {
