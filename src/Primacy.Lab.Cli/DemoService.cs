@@ -113,6 +113,8 @@ internal sealed class DemoService : IAsyncDisposable
                 managers: none
                 repair:
                   mode: protect
+                  user: {LabCluster.RepairRole}
+                  passwordFile: {Quoted(LabInit.PasswordFileOf(lab))}
                   vetoTime: 0s
                   maxLostTransactions: 10000
                   {rejoin}

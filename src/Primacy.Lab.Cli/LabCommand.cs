@@ -146,6 +146,7 @@ internal static partial class LabCommand
                 var progress = new ConsoleProgress(call.Error);
                 await using var lab = await LabCluster.StartAsync(options, progress, call.Cancellation);
                 await lab.CreateShopAsync(primary: 1, call.Cancellation);
+                await lab.RunInitAsync(DemoService.Executable, LabCluster.MonitorRole, call.Cancellation);
                 lab.Keep();
                 Show(call.Output, await lab.StatusAsync(call.Cancellation));
             }),

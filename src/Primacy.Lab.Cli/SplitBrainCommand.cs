@@ -114,6 +114,8 @@ internal sealed class SplitBrainDemo(
         try
         {
             var program = DemoService.Executable;
+            await LabClients.PrepareAsync(lab, Primary, cancellation);
+            await lab.RunInitAsync(program, LabCluster.RepairRole, cancellation);
             var obstacle = await LabRejoinCommand.FindObstacleAsync(lab, program, cancellation);
             var service = new DemoService(lab, obstacle is null ? LabRejoinCommand.Create(lab, program) : []);
             output.WriteDetail($"PostgreSQL {lab.PostgresVersion}, monitored by Primacy. Web UI: {service.Address}");
@@ -128,8 +130,6 @@ internal sealed class SplitBrainDemo(
 
     public async Task RunAsync()
     {
-        await LabClients.PrepareAsync(lab, Primary, cancellation);
-        await lab.AllowFenceBySettingsAsync(Primary, cancellation);
         var stale = StartClients(Primary, count: 2);
         var healthy = await UntilVerdictAsync(VerdictCode.Healthy);
         await UntilCommittedAsync(stale);

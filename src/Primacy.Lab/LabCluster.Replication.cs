@@ -32,7 +32,9 @@ internal sealed partial class LabCluster
             .ToList();
         List<PostgresServer> copied = [server, .. followers.Where(IsReachable)];
 
-        await CopyHotAsync(primary, copied, cancellationToken);
+        // The session holds the WAL of the backup until the copies stream.
+        await using var session = await OpenAsync(primary.Instance.Number, cancellationToken);
+        await CopyHotAsync(session, primary, copied, cancellationToken);
         await Network.ChangeAsync(
             present =>
                 followers
@@ -87,12 +89,12 @@ internal sealed partial class LabCluster
         && !_directory.ReadRoutes().IsPartitioned(server.Instance.Number);
 
     async Task CopyHotAsync(
+        NpgsqlConnection connection,
         PostgresServer primary,
         IReadOnlyList<PostgresServer> copied,
         CancellationToken cancellationToken
     )
     {
-        await using var connection = await OpenAsync(primary.Instance.Number, cancellationToken);
         await Task.WhenAll(copied.Select(server => server.ClearAsync(cancellationToken)));
         string[] targets = [.. copied.Select(server => server.Instance.DataDirectory)];
         await BaseBackup.TakeAsync(connection, primary.Instance.DataDirectory, targets, _account, cancellationToken);

@@ -14,6 +14,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
 {
     public const string SuperuserRole = "postgres";
     public const string MonitorRole = "primacy";
+    public const string RepairRole = "primacy_repair";
 
     /// <summary>The owner of the clients' database.</summary>
     public const string ShopRole = "shop";
@@ -102,11 +103,11 @@ internal sealed partial class LabCluster : IAsyncDisposable
         }.ConnectionString;
 
     /// <summary>Returns a libpq connection string for all instances, through the proxy, without the password.</summary>
-    public string Conninfo()
+    public string Conninfo(string user = MonitorRole)
     {
         var hosts = string.Join(',', Instances.Select(instance => instance.Host));
         var ports = string.Join(',', Instances.Select(instance => instance.Port));
-        return $"host={hosts} port={ports} user={MonitorRole} dbname=postgres";
+        return $"host={hosts} port={ports} user={user} dbname=postgres";
     }
 
     /// <summary>Runs SQL as superuser, without the proxy.</summary>

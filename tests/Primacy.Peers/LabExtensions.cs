@@ -7,6 +7,17 @@ namespace Primacy.Peers;
 /// <summary>Faults and checks of labs that only tests and benchmarks use.</summary>
 internal static class LabExtensions
 {
+    /// <summary>Makes all servers retain old WAL. That can hide faults, so the caller states its reason.</summary>
+    public static async Task KeepWalAsync(this LabCluster lab)
+    {
+        foreach (var instance in lab.Instances)
+        {
+            var file = Path.Combine(instance.DataDirectory, "postgresql.conf");
+            await File.AppendAllTextAsync(file, "wal_keep_size = 512MB\n");
+            await lab.ExecuteAsync(instance.Number, "SELECT pg_reload_conf()");
+        }
+    }
+
     /// <summary>Starts a smart shutdown without waiting for it: existing sessions can still commit.</summary>
     public static void BeginSmartShutdown(this LabCluster lab, int number) =>
         lab.Answering(number).Processes.SendToPostmaster(UnixSignal.SmartShutdown);

@@ -282,9 +282,6 @@ internal sealed class PatroniCluster : IManagedCluster
                 postgresql:
                   use_pg_rewind: true
                   use_slots: true
-                  parameters:
-                    wal_keep_size: 256MB
-                    max_connections: 50
               initdb:
                 - encoding: UTF8
                 - locale: C

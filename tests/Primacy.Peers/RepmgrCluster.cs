@@ -203,6 +203,7 @@ internal sealed class RepmgrCluster : IManagedCluster
 
     string Data(int number) => _environment[$"data-{number}"];
 
+    /// <summary>Without slots, repmgr needs wal_keep_size to clone and to rewind.</summary>
     string Settings =>
         $"""
             listen_addresses = '127.0.0.1'

@@ -60,6 +60,7 @@ internal sealed class RejoinBench(LabCluster lab)
     /// <summary>Leaves the crashed loser in a template. Each side has changed 1,000 rows in as many blocks.</summary>
     async Task SplitAsync(int rows)
     {
+        // Plain pg_rewind needs the WAL before the fork, and copies all that is retained.
         string[] settings =
         [
             "wal_keep_size = '48MB'",

@@ -3,6 +3,7 @@ using CliWrap;
 using Npgsql;
 using Primacy.Bench.Repairs;
 using Primacy.Lab;
+using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Repair.Branches;
 using Primacy.Rows;
@@ -72,6 +73,8 @@ internal sealed class WalBench(LabCluster lab)
     static async Task RunAsync(int instances, Func<WalBench, Task> measure)
     {
         await using var lab = await LabCluster.StartAsync(new LabOptions { Name = "bench-wal", Instances = instances });
+        // The standby falls behind while the tables are loaded.
+        await lab.KeepWalAsync();
         Console.WriteLine($"PostgreSQL {lab.PostgresVersion}, {Environment.ProcessorCount} cores");
         var bench = new WalBench(lab);
         foreach (var instance in lab.Instances)

@@ -79,7 +79,7 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
         hot_standby = on
         wal_level = replica
         wal_log_hints = on
-        wal_keep_size = 256MB
+        wal_keep_size = 128MB
         max_wal_senders = 10
         wal_retrieve_retry_interval = 500ms
         log_timezone = 'UTC'

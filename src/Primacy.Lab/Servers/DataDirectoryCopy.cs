@@ -111,6 +111,10 @@ internal sealed class DataDirectoryCopy(ServerAccount account, bool isRunning)
 /// </summary>
 internal static class BaseBackup
 {
+    /// <summary>Otherwise the backup's checkpoint removes WAL that other standbys are still receiving.</summary>
+    const string HoldWal =
+        "SELECT pg_create_physical_replication_slot('lab_backup_' || pg_backend_pid(), true, temporary => true)";
+
     /// <summary>Copies one backup to several targets in parallel. The targets must not exist.</summary>
     public static async Task TakeAsync(
         NpgsqlConnection source,
@@ -121,6 +125,8 @@ internal static class BaseBackup
     )
     {
         var names = Names(source.PostgreSqlVersion.Major);
+        await using (var hold = new NpgsqlCommand(HoldWal, source))
+            await hold.ExecuteNonQueryAsync(cancellationToken);
         await using (var start = new NpgsqlCommand(names.Start, source))
             await start.ExecuteNonQueryAsync(cancellationToken);
         var copy = new DataDirectoryCopy(account, isRunning: true);

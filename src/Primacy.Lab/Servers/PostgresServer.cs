@@ -166,8 +166,8 @@ internal static class ServerConfiguration
         account.WriteFile(Path.Combine(instance.DataDirectory, "standby.signal"), "");
 
     /// <summary>
-    /// Settings for fast starts and fast failure detection, without durability. Dynamic shared memory is in the data
-    /// directory, so that a killed server leaves none behind.
+    /// PostgreSQL's defaults, except for less memory, no fsync and shorter waits in replication, so that many labs can
+    /// share a machine. Dynamic shared memory is in the data directory, so that a killed server leaves none behind.
     /// </summary>
     static string Settings(LabInstance instance) =>
         $"""
@@ -181,11 +181,7 @@ internal static class ServerConfiguration
             huge_pages = off
             jit = off
             fsync = off
-            wal_level = replica
-            max_wal_senders = 10
-            wal_keep_size = 512MB
             wal_sender_timeout = 10s
-            hot_standby = on
             wal_receiver_timeout = 10s
             wal_receiver_status_interval = 1s
             wal_retrieve_retry_interval = 100ms

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Peers;
 using Primacy.Tests.Lab;
 using Primacy.Topology;
 using Xunit;
@@ -185,6 +186,8 @@ public sealed class WalEvidenceFailureTests
     public async Task Compare_AfterCrash_AreTheSame()
     {
         await using var servers = await WalEvidenceLab.StartAsync();
+        // The checkpoint after the crash would remove the WAL that is compared.
+        await servers.Lab.KeepWalAsync();
         var first = await servers.CompareAsync(1, 2);
         var busy = servers.RunAsync(1, "INSERT INTO t SELECT generate_series(1, 20000000)");
         await LabPolling.UntilAsync(async () =>

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Npgsql;
 using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;
@@ -32,6 +33,9 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
             WalSegmentMebibytes = segmentMebibytes,
         };
         var lab = await LabCluster.StartAsync(options, null, Cancellation);
+        // Tests that choose a size are about reading across segments, which a checkpoint would remove.
+        if (segmentMebibytes is not null)
+            await lab.KeepWalAsync();
         await lab.ExecuteAsync(
             1,
             $"ALTER ROLE {LabCluster.MonitorRole} REPLICATION; CREATE TABLE t (x int)",

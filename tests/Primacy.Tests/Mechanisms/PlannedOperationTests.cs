@@ -1,3 +1,4 @@
+using Primacy.Peers;
 using Xunit;
 
 namespace Primacy.Tests.Mechanisms;
@@ -33,6 +34,8 @@ public sealed class PlannedOperationTests
     public async Task Crash_recovery_sends_no_notification(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("crash recovery of the primary", major);
+        // The checkpoint after the crash would remove WAL that a lagging standby still needs.
+        await cluster.Lab.KeepWalAsync();
         await cluster.InsertOrdersAsync(1, count: 100_000);
 
         await cluster.Lab.KillAsync(1, MonitoredCluster.Cancellation);
@@ -93,6 +96,8 @@ public sealed class PlannedOperationTests
     {
         Assert.SkipUnless(DebianTools.Exist, DebianTools.Missing);
         await using var cluster = await MonitoredCluster.StartAsync("pg_basebackup under way", DebianTools.Major);
+        // The backup's checkpoint would remove the segment that the standbys are receiving.
+        await cluster.Lab.KeepWalAsync();
         await cluster.InsertOrdersAsync(1, count: 100_000);
         using var target = new TemporaryDirectory();
 

@@ -2,6 +2,7 @@ using System.Data.Common;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.Monitoring;
+using Primacy.Peers;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;
 using Xunit;
@@ -38,6 +39,8 @@ internal sealed class PromiseCluster(ProbeLab servers) : IAsyncDisposable
     public static async Task<PromiseCluster> StartAsync(int? major, int instances)
     {
         var cluster = new PromiseCluster(await ProbeLab.StartAsync(major, instances));
+        // Removed WAL is a fault of its own, which the other faults must not cause by chance.
+        await cluster.Lab.KeepWalAsync();
         await cluster.RunAsync(1, "CREATE TABLE orders (id int); CREATE TABLE reports (id int)");
         foreach (var standby in cluster.Standbys)
             await cluster.ReplayedAsync(standby);

@@ -142,7 +142,7 @@ public sealed class DivergenceReaderTests
     [Fact]
     public async Task Read_OnlySequenceChanged_ListsIt()
     {
-        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 16);
         // The WAL that is read must not name the database for another reason.
         await servers.RunAsync(1, "CREATE SEQUENCE invoices", "SELECT pg_switch_wal()", "CHECKPOINT");
         await servers.SplitAsync(2);

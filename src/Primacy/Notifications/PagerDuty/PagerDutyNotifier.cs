@@ -43,10 +43,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
             ["dedup_key"] = incident.Key,
             ["payload"] = new JsonObject
             {
-                ["summary"] = TextSanitizer.ToSingleLine(
-                    message.CustomTitle ?? Summary(message),
-                    SummaryMax
-                ),
+                ["summary"] = TextSanitizer.ToSingleLine(message.CustomTitle ?? Summary(message), SummaryMax),
                 ["source"] = incident.Cluster,
                 ["severity"] = message.Severity,
                 ["timestamp"] = incident.Since.UtcDateTime.ToString("o", CultureInfo.InvariantCulture),

@@ -302,8 +302,9 @@ internal sealed class BranchRecorderLab : IAsyncDisposable
 
     public LabInstance Loser => Servers.Lab.Instances[0];
 
+    /// <summary>Starts a lab that retains its segments, so that the recorded ones can be compared with them.</summary>
     public static async Task<BranchRecorderLab> StartAsync(int? major = null, int instances = 1) =>
-        new(await WalEvidenceLab.StartAsync(major, instances));
+        new(await WalEvidenceLab.StartAsync(major, instances, segmentMebibytes: 16));
 
     /// <summary>Identifies the server as a plan does.</summary>
     public async Task<RepairTarget> GetTargetAsync()

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using CliWrap.Buffered;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
+using Primacy.Peers;
 using Primacy.Tests.Lab;
 using Xunit;
 
@@ -37,6 +38,8 @@ sealed class RejoinedServer(LabCluster lab)
             },
             cancellationToken: Cancellation
         );
+        // With such small segments, almost every checkpoint would remove WAL that pg_rewind or a standby needs.
+        await lab.KeepWalAsync();
         if (new RejoinedServer(lab).HasPrograms)
             return lab;
         await lab.DisposeAsync();
