@@ -31,6 +31,12 @@ internal sealed record RepairOptions
     /// <summary>An HA manager may replace data that clients have written, although it keeps no copy.</summary>
     public bool RejoinsWithoutCopy { get; init; }
 
+    /// <summary>A repair moves the sequences of the kept primary beyond those of the loser.</summary>
+    public bool MovesSequences { get; init; } = true;
+
+    /// <summary>The numbers that each sequence of a new primary skips; 0 for none.</summary>
+    public long SequenceGap { get; init; }
+
     /// <summary>The program and arguments that stop a server or its host; empty for none.</summary>
     public EquatableArray<string> StopCommand { get; init; }
 

@@ -18,10 +18,11 @@ internal sealed class InitCommand(CommandCall call)
     static readonly Option<string?> Webhook = Text("--webhook", "URL", "Send alerts to this webhook or to Slack.");
     static readonly Option<string?> Repair = Text("--repair", "MODE", "Select observe, propose (default) or protect.");
     static readonly Option<string?> Rows = Text("--rows", "yes|no", "Let Primacy read all tables. Default: yes.");
+    static readonly Option<string?> Sequences = Text("--sequences", "WHEN", "Move sequences ahead: repair (default), gap or no.");
 
     const string Examples = """
         primacy init 'host=db1 user=postgres' --apply
-            Find the members, ask three questions, write the files, create the roles, send a test alert
+            Find the members, ask four questions, write the files, create the roles, send a test alert
             and print a checklist. Exit with 0 if nothing is missing. A second run keeps all files.
         primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
             Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
@@ -38,7 +39,7 @@ internal sealed class InitCommand(CommandCall call)
         new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples)
         {
             Arguments = { Connection },
-            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows },
+            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows, Sequences },
             Action = new CommandAction(call => new InitCommand(call).RunAsync(), services),
         };
 
@@ -116,8 +117,21 @@ internal sealed class InitCommand(CommandCall call)
         var mode = await ChooseAsync(Repair, Modes, "propose", "observe", "protect");
         string[] answers = mode is "protect" ? ["yes"] : ["yes", "no"];
         var rows = await ChooseAsync(Rows, "May Primacy read all tables, to save the rows of a split?", answers);
-        await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes");
+        var sequences = await ChooseSequencesAsync(mode);
+        await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences);
         return files;
+    }
+
+    /// <summary>Scripts that set the other options work without this one.</summary>
+    async Task<string> ChooseSequencesAsync(string mode)
+    {
+        const string Question =
+            "Skip numbers of sequences, so that keys do not clash: in a repair, or also at each promotion (gap)?";
+        if (mode is "observe" && call.GetValue(Sequences) is "gap")
+            throw new SetupException("--sequences gap requires --repair propose or protect");
+        return call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
+            ? "repair"
+            : await ChooseAsync(Sequences, Question, "repair", "gap", "no");
     }
 
     async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)

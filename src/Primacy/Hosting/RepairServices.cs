@@ -12,6 +12,7 @@ using Primacy.Repair.Rejoiners;
 using Primacy.Repair.Routers;
 using Primacy.Rows;
 using Primacy.Rows.Reading;
+using Primacy.Repair.Sequences;
 using Primacy.Storage;
 using Primacy.Web.Api;
 
@@ -143,6 +144,7 @@ internal static class RepairServices
             branches,
             provider.GetRequiredService<TimeProvider>()
         ));
+        services.AddSingleton<SequenceMover>();
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());
         services.AddSingleton<IFence, CommandFence>();
         services.AddSingleton<IFence, CloudNativePgFence>();

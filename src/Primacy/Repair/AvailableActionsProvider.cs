@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Repair.Branches;
 using Primacy.Repair.Routers;
+using Primacy.Repair.Sequences;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -179,7 +180,8 @@ internal sealed record RepairTools(
     DivergenceMonitor? Divergences = null,
     LoserRowExport? Rows = null,
     ServerLookup? Lookup = null,
-    SavedData? Saved = null
+    SavedData? Saved = null,
+    SequenceMover? Sequences = null
 )
 {
     public IFence? FindFence(string? name) => Fences.FirstOrDefault(fence => fence.Name == name);

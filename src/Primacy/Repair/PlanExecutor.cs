@@ -250,6 +250,7 @@ internal sealed class PlanExecutor(
     async Task<StepResult> CountRowsAsync(CancellationToken stop)
     {
         var divergences = tools.Divergences;
+        var sequences = await MoveSequencesAsync(stop);
         var saved = await ExportRowsAsync(stop);
         if (saved is not null && feed.Newest.GetValueOrDefault(Run.Cluster) is { } snapshot)
             log.Write(snapshot, _plan.Case.Loser.Instance, saved);
@@ -267,8 +268,21 @@ internal sealed class PlanExecutor(
             : ["No count of the changed rows is available.", saved?.Summary];
         return new(
             !_plan.NeedsRows || saved is not { IsComplete: false },
-            string.Join(" ", sentences.OfType<string>())
+            string.Join(" ", sentences.Append(sequences?.Outcome).OfType<string>())
         );
+    }
+
+    /// <summary>
+    /// The result never stops a repair. A loser that is fenced by stopping it has to be read while it still accepts
+    /// writes, so there is little time.
+    /// </summary>
+    async Task<StepResult?> MoveSequencesAsync(CancellationToken stop)
+    {
+        if (tools.Sequences is not { } mover)
+            return null;
+        using var limit = new Deadline(_stoppedAt is null ? timeouts.Sequences : Timeout.InfiniteTimeSpan, time, stop);
+        ObjectionCheck objection = () => policy.FindObjection(Run.Cluster) ?? approved.Veto();
+        return await mover.MoveBeyondAsync(_plan.Case.Keep, _plan.Case.Loser, objection, limit.Token);
     }
 
     /// <summary>Returns null if clients can still write, or have written nothing.</summary>
@@ -434,6 +448,9 @@ internal sealed record RepairTimeouts
 
     /// <summary>For counting the changed rows once writes are blocked; the repair then continues anyway.</summary>
     public TimeSpan Rows { get; init; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>For moving sequences while the loser still accepts writes, which delays its fence.</summary>
+    public TimeSpan Sequences { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>From the end of the incident until the loser streams.</summary>
     public TimeSpan Verify { get; init; } = TimeSpan.FromMinutes(5);

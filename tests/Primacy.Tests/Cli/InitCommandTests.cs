@@ -78,7 +78,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
 
         var first = await InitAsync(
             Primary,
-            [$"{_receiver.Url}", "wrong", "protect", ""],
+            [$"{_receiver.Url}", "wrong", "protect", "", ""],
             "--apply",
             "--name",
             "orders"

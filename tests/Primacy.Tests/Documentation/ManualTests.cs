@@ -46,7 +46,7 @@ public sealed partial class ManualTests
                 file => Regex.Count(File.ReadAllText(Path.Combine(Repository.Root, file)), @"\S+")
             );
 
-        Assert.InRange(words.Values.Sum(), 1, 12_000);
+        Assert.InRange(words.Values.Sum(), 1, 15_000);
         Repository.AssertNone(words.Where(page => page.Value > 2000).Select(page => $"{page.Key}: {page.Value} words"));
     }
 

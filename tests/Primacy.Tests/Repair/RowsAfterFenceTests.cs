@@ -19,7 +19,7 @@ public sealed class RowsAfterFenceTests
         await using var servers = await WalEvidenceLab.StartAsync(instances: 3);
         await servers.RunAsync(1, "DROP TABLE t");
         await servers.Lab.CreateShopAsync(1, Cancellation);
-        await SellAsync(1, "CREATE TABLE sold (x int)");
+        await SellAsync(1, "CREATE TABLE sold (x int, id serial)");
         await servers.CatchUpAsync(1, 2, 3);
         await using var service = await RepairTestService.StartAsync(servers.Lab, state.Path, Cancellation);
         await service.HealthyAsync();
@@ -39,6 +39,8 @@ public sealed class RowsAfterFenceTests
         );
         Assert.Equal("node-2", run.Loser);
         Assert.Equal([1, 2], Assert.Single(service.Divergence!.Tables).Sides.Select(side => side.Inserted));
+        Assert.Contains("Moved 1 sequence of node-1", run.Steps[2].Outcome, StringComparison.Ordinal);
+        await SellAsync(1, "DO $$ BEGIN ASSERT nextval('sold_id_seq') = 3; END $$");
 
         async Task SellAsync(int number, string sql)
         {

@@ -17,7 +17,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
 
     public string Token => Path.Combine(directory, "admin.token");
 
-    public async Task WriteAsync(ClusterSurvey survey, string name, Uri? webhook, string mode, bool readsRows)
+    public async Task WriteAsync(ClusterSurvey survey, string name, Uri? webhook, string mode, bool readsRows, string sequences)
     {
         var (primary, kind) = (survey.Primary, webhook?.Host is WebhookReader.SlackHost ? "slack" : "webhook");
         var receivers = $"receivers: [{{ name: on-call, {kind}: {Quote(webhook?.OriginalString ?? "URL")} }}]";
@@ -50,6 +50,8 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
                 {{managers}}
                 repair:
                   mode: {{mode}}   # observe, propose or protect
+                  moveSequences: {{(sequences is "no" ? "false" : "true")}}   # beyond the loser's, in a repair
+                  sequenceGap: {{(sequences is "gap" ? 100_000 : 0)}}   # numbers to skip at each promotion
                   user: primacy_repair
                   passwordFile: {{name}}-repair.password{{(primary["has_patroni"] is "t" ? "" : Rejoin(primary))}}
             """;

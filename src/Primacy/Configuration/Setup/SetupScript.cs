@@ -42,6 +42,7 @@ internal sealed class SetupScript(SurveyedServer primary)
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
             await AddRoleAsync(repair.ApplyTo(own), "LOGIN", name => name == own.Database);
+        _statements.AddRange(await SequenceGrants.ListAsync(primary.Login, cluster, cancellation));
         Add($"GRANT pg_signal_backend TO {role};");
         if (Major >= 15)
         {

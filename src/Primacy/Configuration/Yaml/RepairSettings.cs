@@ -62,6 +62,8 @@ internal static class RepairSettings
                 keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,
             FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
+            MovesSequences = keys.TakeFlag("moveSequences") ?? defaults.MovesSequences,
+            SequenceGap = ReadGap(keys, "sequenceGap") ?? defaults.SequenceGap,
             StopCommand = ReadCommand(keys, "stopCommand", RepairCommand.ServerPlaceholders) ?? defaults.StopCommand,
             RejoinCommand = ReadCommand(keys, "rejoinCommand", RepairCommand.AllPlaceholders) ?? defaults.RejoinCommand,
             CheckCommand = ReadCommand(keys, "checkCommand", RepairCommand.ServerPlaceholders) ?? defaults.CheckCommand,
@@ -69,6 +71,16 @@ internal static class RepairSettings
                 keys.TakeDuration("rejoinTimeout", TimeSpan.FromSeconds(1), TimeSpan.FromDays(7))
                 ?? defaults.RejoinTimeout,
         };
+
+    static long? ReadGap(MappingReader keys, string key)
+    {
+        const long Largest = 1_000_000;
+        var accepted = $"a whole number from 0 to {Largest}";
+        var gap = keys.TakeNumber(key, 0L, accepted);
+        if (gap > Largest && keys.Take(key) is { } setting)
+            keys.Problems.Add(setting.At, $"'{key}' must be {accepted}, got {gap}");
+        return gap;
+    }
 
     static EquatableArray<TablePattern>? ReadTables(MappingReader keys, string key)
     {

@@ -1,0 +1,103 @@
+using System.Globalization;
+using Primacy.Postgres;
+
+namespace Primacy.Repair.Sequences;
+
+/// <summary>Reads the sequences of a database, and the limits that their columns set.</summary>
+internal static class SequenceCatalog
+{
+    /// <summary>
+    /// A sequence fills the column that owns it, those whose default calls it, and those with a foreign key to them.
+    /// Each column of a partition key, also in an expression, has an internal dependency on its table.
+    /// </summary>
+    const string Sql = """
+        WITH RECURSIVE filled (seqrelid, attrelid, attnum) AS (
+            SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON seqrelid = objid
+             WHERE classid = 'pg_class'::regclass AND refclassid = classid
+            UNION SELECT refobjid, adrelid, adnum FROM pg_depend JOIN pg_attrdef ON oid = objid
+             WHERE classid = 'pg_attrdef'::regclass AND refobjid <> adrelid
+            UNION SELECT seqrelid, conrelid, conkey[array_position(confkey, attnum::int2)]
+              FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
+        ), partition_keys AS (
+            SELECT pg_partition_root(partrelid)::oid, attname FROM pg_partitioned_table
+              JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = partrelid AND deptype = 'i'
+              JOIN pg_attribute ON attrelid = objid AND attnum = objsubid WHERE partstrat <> 'h'
+        ), limits AS (
+            SELECT seqrelid, min(CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS largest,
+                   bool_or((attrelid, attname) IN (TABLE partition_keys)) AS is_partition_key,
+                   bool_or(atttypid <> ALL ('{int2,int4,int8}'::regtype[]) OR (attrelid, attnum) IN
+                       (SELECT conrelid, unnest(conkey) FROM pg_constraint WHERE contype = 'c')) AS is_unknown
+              FROM filled JOIN pg_attribute USING (attrelid, attnum) GROUP BY 1
+        )
+        SELECT seqrelid, seqrelid::regclass, seqincrement,
+               CASE WHEN seqincrement > 0 THEN least(seqmax, largest) ELSE greatest(seqmin, -largest) END,
+               CASE WHEN is_readable THEN pg_sequence_last_value(seqrelid) END,
+               is_readable, has_sequence_privilege(seqrelid, 'USAGE, UPDATE'), seqcycle, is_partition_key, is_unknown
+          FROM pg_sequence JOIN pg_class ON oid = seqrelid LEFT JOIN limits USING (seqrelid),
+               has_sequence_privilege(seqrelid, 'SELECT, USAGE') AS is_readable
+         WHERE relpersistence = 'p' AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e')
+         ORDER BY 5 DESC NULLS LAST, 1
+        """;
+
+    /// <summary>Returns the sequences of applications, the most used first.</summary>
+    public static async Task<IReadOnlyList<SequenceState>> ReadAsync(PostgresConnection session) =>
+        [
+            .. from row in (await session.QueryAsync($"SET LOCAL jit = off; {Sql}")).Rows
+            select new SequenceState(Parse(row[0]), row[1] ?? "", Parse(row[2]), Parse(row[3]))
+            {
+                Last = row[4] is null ? null : Parse(row[4]),
+                IsReadable = row[5] is "t",
+                IsUsable = row[6] is "t",
+                Cycles = row[7] is "t",
+                IsPartitionKey = row[8] is "t",
+                HasUnknownRange = row[9] is "t",
+            },
+        ];
+
+    /// <summary>
+    /// Takes numbers from a sequence, and returns the last one. Unlike setval, nextval cannot move a sequence back
+    /// while clients use it. The rollback keeps the effect, waits for no standby, and is not a client's commit.
+    /// </summary>
+    public static async Task<long> DrawAsync(PostgresConnection session, SequenceState sequence, long count)
+    {
+        var last = sequence.Increment > 0 ? "max" : "min";
+        try
+        {
+            var row = await session.QueryRowAsync(
+                $"BEGIN; SELECT {last}(nextval({sequence.Oid}::oid)) FROM (SELECT generate_series(1, {count})) AS n; ROLLBACK"
+            );
+            return Parse(row[0]);
+        }
+        catch (ServerErrorException)
+        {
+            await session.QueryAsync("ROLLBACK");
+            throw;
+        }
+    }
+
+    static long Parse(string? number) => long.Parse(number ?? "", CultureInfo.InvariantCulture);
+}
+
+/// <summary>A sequence on one server.</summary>
+/// <param name="Name">The name with its schema, quoted where that is necessary.</param>
+/// <param name="End">The last value, in its direction, that it can give out and that fits its columns.</param>
+internal sealed record SequenceState(long Oid, string Name, long Increment, long End)
+{
+    /// <summary>The last value that it gave out; null if it is unreadable, or unused since its start.</summary>
+    public long? Last { get; init; }
+
+    public bool IsReadable { get; init; }
+
+    public bool IsUsable { get; init; }
+
+    public bool Cycles { get; init; }
+
+    /// <summary>True if it selects a partition by range or list, which may not exist for a later value.</summary>
+    public bool IsPartitionKey { get; init; }
+
+    /// <summary>True if one of its columns has a check, or is not a plain integer.</summary>
+    public bool HasUnknownRange { get; init; }
+
+    /// <summary>Counts the numbers that it gives out after one value, up to and including another one.</summary>
+    public long CountBetween(long from, long to) => long.CreateSaturating(((Int128)to - from) / Increment);
+}

@@ -1,0 +1,111 @@
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Sequences;
+
+/// <summary>Moves sequences of one primary ahead, a database at a time, and collects the outcome.</summary>
+internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
+{
+    /// <summary>The most numbers that are taken from a sequence, which takes a few seconds.</summary>
+    const long CountMax = 10_000_000;
+
+    const int NamesMax = 3;
+    const string LacksRight = "Primacy's role lacks a right, which 'primacy init' grants";
+
+    readonly HashSet<string> _moved = [];
+    readonly List<(string Name, string Reason)> _omitted = [];
+
+    public async Task PassAsync(PostgresConnection session, string database, IEnumerable<SequenceState> ofLoser)
+    {
+        var own = await SequenceCatalog.ReadAsync(session);
+        foreach (var (sequence, other) in own.Join(ofLoser, one => one.Name, one => one.Name, ValueTuple.Create))
+        {
+            if (!other.IsReadable)
+                Omit(NameOf(database, sequence), LacksRight);
+            else if (other.Last is { } target)
+                await PassAsync(session, database, sequence, target);
+        }
+    }
+
+    /// <summary>A gap takes at most a hundredth of the remaining numbers, as there may be many promotions.</summary>
+    public async Task LeaveGapAsync(PostgresConnection session, string database, long gap)
+    {
+        List<(SequenceState Sequence, long Count)> rests = [];
+        foreach (var sequence in await SequenceCatalog.ReadAsync(session))
+        {
+            if (sequence.Cycles || sequence.IsPartitionKey || sequence.HasUnknownRange)
+                continue;
+            if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
+                continue;
+            var count = Math.Min(gap, sequence.CountBetween(last, sequence.End) / 100);
+            // Clients write already, so every sequence gets a small part of its gap first.
+            await DrawAsync(session, database, sequence, count / 100);
+            rests.Add((sequence, count - count / 100));
+        }
+        foreach (var (sequence, count) in rests)
+            await DrawAsync(session, database, sequence, count);
+    }
+
+    public void Omit(string name, string reason) => _omitted.Add((name, reason.TrimEnd('.')));
+
+    /// <summary>Returns null if there was nothing to do.</summary>
+    /// <param name="distance">Completes "Moved 2 sequences of db2".</param>
+    public StepResult? ToResult(string distance)
+    {
+        List<string> sentences = [];
+        if (_moved.Except(_omitted.Select(one => one.Name)).Count() is var count and > 0)
+            sentences.Add($"Moved {count} {(count == 1 ? "sequence" : "sequences")} of {primary} {distance}.");
+        foreach (var names in _omitted.Distinct().GroupBy(one => one.Reason, one => one.Name))
+        {
+            var more = names.Count() > NamesMax ? $" and {names.Count() - NamesMax} more" : "";
+            sentences.Add($"Did not move {string.Join(", ", names.Take(NamesMax))}{more} on {primary}: {names.Key}.");
+        }
+        return sentences is [] ? null : new(_omitted is [], string.Join(" ", sentences));
+    }
+
+    async Task PassAsync(PostgresConnection session, string database, SequenceState sequence, long target)
+    {
+        if (sequence.Cycles || (sequence.Last is { } known && sequence.CountBetween(known, target) <= 0))
+            return;
+        if (sequence.IsPartitionKey)
+        {
+            Omit(NameOf(database, sequence), "a partition for later numbers may be missing");
+            return;
+        }
+        if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
+            return;
+        var count = sequence.CountBetween(last, target);
+        if (count > sequence.CountBetween(last, sequence.End) / 2)
+            Omit(NameOf(database, sequence), "that would take more than half of the remaining numbers");
+        else if (count > CountMax)
+            Omit(NameOf(database, sequence), $"the other side is more than {CountMax} numbers ahead");
+        else
+            await DrawAsync(session, database, sequence, count);
+    }
+
+    /// <summary>Returns the last number that was taken; null if none was.</summary>
+    async Task<long?> DrawAsync(PostgresConnection session, string database, SequenceState sequence, long count)
+    {
+        if (count <= 0)
+            return null;
+        var name = NameOf(database, sequence);
+        if ((sequence.IsUsable ? objection() : LacksRight) is { } reason)
+        {
+            Omit(name, reason);
+            return null;
+        }
+        try
+        {
+            var last = await SequenceCatalog.DrawAsync(session, sequence, count);
+            _moved.Add(name);
+            return last;
+        }
+        catch (ServerErrorException refused)
+        {
+            Omit(name, refused.MessageText);
+            return null;
+        }
+    }
+
+    static string NameOf(string database, SequenceState sequence) => $"{database}.{sequence.Name}";
+}

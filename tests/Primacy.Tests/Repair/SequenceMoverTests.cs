@@ -1,0 +1,199 @@
+using Npgsql;
+using Primacy.Configuration.Setup;
+using Primacy.Lab;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Repair.Sequences;
+using Primacy.Rows.Reading;
+using Primacy.Tests.Documentation;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
+using Primacy.Tests.Monitoring;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>Moves the sequences of node-2 beside node-1, with nothing but the grants of <c>init</c>.</summary>
+public sealed class SequenceMoverTests : IAsyncLifetime
+{
+    const string Schema = """
+        CREATE TABLE named (id int8 GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME "Odd; name"));
+        CREATE SEQUENCE down INCREMENT -5;
+        CREATE SEQUENCE ring MAXVALUE 100000000 CYCLE;
+        CREATE SEQUENCE narrow; CREATE TABLE narrows (id int2 DEFAULT nextval('narrow'));
+        CREATE TABLE parent (id bigserial PRIMARY KEY); CREATE TABLE child (parent int2 REFERENCES parent);
+        CREATE TABLE ranged (id serial) PARTITION BY RANGE ((id / 10));
+        CREATE TABLE hashed (id serial) PARTITION BY HASH (id);
+        CREATE TABLE nested (id serial, kind int) PARTITION BY LIST (kind);
+        CREATE TABLE nested_1 PARTITION OF nested FOR VALUES IN (1) PARTITION BY RANGE (id);
+        CREATE TABLE checked (id serial CHECK (id < 1000));
+        CREATE SEQUENCE code; CREATE TABLE codes (id text DEFAULT lpad(nextval('code')::text, 4, '0'));
+        CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50
+        """;
+
+    const string UseAll = "SELECT nextval(seqrelid) FROM pg_sequence, generate_series(1, 100)";
+
+    /// <summary>The next value of each sequence after the loser has taken 100 numbers, and after a gap.</summary>
+    static readonly (string Name, long Beyond, long AfterGap)[] Expected =
+    [
+        ("orders_id_seq", 102, 100_002),
+        ("\"Odd; name\"", 101, 100_002),
+        ("down", -501, -500_006),
+        ("ring", 1, 1),
+        ("narrow", 101, 329),
+        ("parent_id_seq", 101, 329),
+        ("ranged_id_seq", 1, 1),
+        ("hashed_id_seq", 101, 100_002),
+        ("nested_id_seq", 1, 1),
+        ("checked_id_seq", 101, 1),
+        ("code", 101, 1),
+        ("restarted", 150, 100_051),
+    ];
+
+    readonly ReservedSessions _reserved = new();
+    WalEvidenceLab _servers = null!;
+    ClusterOptions _cluster = null!;
+    RepairTarget _loser = null!;
+    RepairTarget _keep = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    LabCluster Lab => _servers.Lab;
+
+    SequenceMover Mover => new(new ServerLookup(() => [_cluster]), _reserved, TimeProvider.System);
+
+    public async ValueTask InitializeAsync()
+    {
+        _servers = await WalEvidenceLab.StartAsync(instances: 2);
+        await Lab.CreateShopAsync(1, Cancellation);
+        await _servers.RunAsync(1, "REVOKE shop FROM primacy; REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
+        await RunAsync(1, "CREATE TABLE orders (id serial PRIMARY KEY); SELECT setval('orders_id_seq', 1)");
+        _cluster = new ClusterOptions
+        {
+            Name = "orders",
+            Instances = [InstanceOf(1), InstanceOf(2)],
+            RepairOptions = new() { SequenceGap = 100_000 },
+        };
+        var superuser = SettingsOf(1) with { User = LabCluster.SuperuserRole };
+        foreach (var (database, sql) in await SequenceGrants.ListAsync(superuser, _cluster, Cancellation))
+            await RunAsync(1, sql, LabCluster.SuperuserRole, database);
+        await RunAsync(1, Schema);
+        await _servers.CatchUpAsync(1, 2);
+        await Lab.PromoteAsync(2, Cancellation);
+        (_loser, _keep) = (await TargetAsync(1), await TargetAsync(2));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _reserved.DisposeAsync();
+        await _servers.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task MoveBeyond_ClosedLoser_PassesItsNumbersOnce()
+    {
+        await RunAsync(1, UseAll);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await _reserved.ReserveAsync(SettingsOf(1), ["shop"], TimeProvider.System);
+            return _reserved.ProcessesOn(SettingsOf(1)).Any();
+        });
+        await _servers.RunAsync(1, "ALTER DATABASE shop ALLOW_CONNECTIONS false");
+
+        var (first, second) = (await MoveAsync(), await MoveAsync());
+
+        const string Omitted =
+            "Did not move shop.public.ranged_id_seq, shop.public.nested_id_seq on node-2: "
+            + "a partition for later numbers may be missing.";
+        Assert.Equal($"Moved 9 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
+        Assert.Equal(Omitted, second);
+        foreach (var (name, next, _) in Expected)
+            Assert.Equal((name, next), (name, await NextAsync(name)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Gap_OfPrimacyOrTheManual_FitsTheColumnsAndCommitsNothing(bool isHook)
+    {
+        var since = await RunAsync(2, "SELECT txid_current()");
+
+        if (isHook)
+            await RunAsync(2, ManualText.Pages["sequences"].Split("```")[1]["sql".Length..], LabCluster.MonitorRole);
+        else
+            Assert.True(await Mover.LeaveGapAsync(_keep, () => null, Cancellation) is { IsDone: true });
+
+        var aborted = $"SELECT bool_or(txid_status(x) = 'aborted') FROM generate_series({since}, txid_current()) AS x";
+        Assert.Equal(true, await RunAsync(2, aborted));
+        foreach (var (name, _, next) in Expected)
+            Assert.Equal((name, next), (name, await NextAsync(name)));
+    }
+
+    [Fact]
+    public async Task MoveBeyond_WhileClientsInsert_GivesOutNoNumberTwice()
+    {
+        for (var round = 0; round < 5; round++)
+        {
+            var target = await NextAsync("orders_id_seq") + 5000;
+            await RunAsync(1, $"SELECT setval('orders_id_seq', {target})");
+            var move = MoveAsync();
+            while (!move.IsCompleted)
+                await RunAsync(2, "INSERT INTO orders SELECT FROM generate_series(1, 1000)");
+            await move;
+            Assert.True(await NextAsync("orders_id_seq") > target);
+        }
+        await Assert.ThrowsAsync<PostgresException>(() =>
+            RunAsync(2, "SELECT setval('orders_id_seq', 1)", LabCluster.MonitorRole)
+        );
+    }
+
+    [Fact]
+    public async Task MoveBeyond_WithObstacles_NamesThemAndMovesTheRest()
+    {
+        await RunAsync(1, $"{UseAll}; SELECT setval('narrow', 32767), setval('down', -1000000000000)");
+        await RunAsync(2, "REVOKE USAGE ON code FROM primacy");
+
+        var vetoed = await Mover.MoveBeyondAsync(_keep, _loser, () => "Vetoed.", Cancellation);
+        var other = await Mover.LeaveGapAsync(_keep with { Timeline = _loser.Timeline }, () => null, Cancellation);
+        Assert.Matches("^Did not move .*: Vetoed", vetoed?.Outcome);
+        Assert.Matches("^Did not move .*: node-2 is on timeline", other?.Outcome);
+        Assert.Equal(2, await NextAsync("orders_id_seq"));
+
+        var outcome = await MoveAsync();
+        Assert.Matches("narrow on node-2: that would take more than half", outcome);
+        Assert.Matches("down on node-2: the other side is more than", outcome);
+        Assert.Matches("code on node-2: Primacy's role lacks a right", outcome);
+        Assert.Equal(102, await NextAsync("orders_id_seq"));
+
+        await Lab.KillAsync(1, Cancellation);
+        Assert.Matches("^Did not move all sequences of shop on node-2: node-1 cannot be read", await MoveAsync());
+
+        _cluster = _cluster with { RepairOptions = new() { MovesSequences = false } };
+        Assert.Null(await MoveAsync());
+        Assert.Null(await Mover.LeaveGapAsync(_keep, () => null, Cancellation));
+    }
+
+    async Task<string?> MoveAsync() => (await Mover.MoveBeyondAsync(_keep, _loser, () => null, Cancellation))?.Outcome;
+
+    async Task<long> NextAsync(string sequence) => Assert.IsType<long>(await RunAsync(2, $"SELECT nextval('{sequence}')"));
+
+    async Task<object?> RunAsync(int number, string sql, string role = LabCluster.ShopRole, string database = "shop")
+    {
+        await using var source = NpgsqlDataSource.Create(Lab.ConnectionString(number, role, database));
+        await using var command = source.CreateCommand(sql);
+        return await command.ExecuteScalarAsync(Cancellation);
+    }
+
+    ConnectionSettings SettingsOf(int number) => WalEvidenceLab.Settings(Lab, number);
+
+    InstanceOptions InstanceOf(int number) =>
+        new(new(WalEvidenceLab.Id(number), SettingsOf(number).Host, SettingsOf(number).Port), SettingsOf(number));
+
+    async Task<RepairTarget> TargetAsync(int number)
+    {
+        await using var probe = ProbeExtensions.Of(SettingsOf(number));
+        var (state, server) = (await probe.ObserveStateAsync(), InstanceOf(number).Instance);
+        return new("orders", server.Id, server.Host, server.Port, state.System, Assert.NotNull(state.Timeline), state.StartedAt);
+    }
+}
