@@ -42,6 +42,8 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
                 Performs planned switchovers and counts notifications. There must be none.
             bench/kubernetes-story [--kills 20] [--partitions 10] [--returns 0]
                 Measures the detection and the repair of a pod that returns as a second primary.
+            bench/merge [--application NAME,...] [--arm plain,prepared] [--seed 1] [--again yes] [--output artifacts/merge]
+                Merges splits of real applications, which judge the result. --again exports and merges a saved split. Needs root.
             bench/wal [parser|report|merge]
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.
             bench/repair [--runs 200] [--first 0] [--jobs 2]

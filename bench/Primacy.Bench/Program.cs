@@ -2,6 +2,7 @@ using System.Globalization;
 using BenchmarkDotNet.Running;
 using Primacy.Bench;
 using Primacy.Bench.KubernetesStory;
+using Primacy.Bench.Merges;
 using Primacy.Bench.ProbeCost;
 using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
@@ -20,6 +21,7 @@ return args switch
     ["scrape", .. var rest] => await ScrapeBench.RunAsync(ScrapeOptions.Parse(rest)),
     ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(SwitchoverOptions.Parse(rest)),
     ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
+    ["merge", .. var rest] => await MergeBench.RunAsync(rest),
     ["wal", .. var rest] => await WalBench.RunAsync(rest),
     ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
     ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),

@@ -18,7 +18,11 @@ internal sealed class InitCommand(CommandCall call)
     static readonly Option<string?> Webhook = Text("--webhook", "URL", "Send alerts to this webhook or to Slack.");
     static readonly Option<string?> Repair = Text("--repair", "MODE", "Select observe, propose (default) or protect.");
     static readonly Option<string?> Rows = Text("--rows", "yes|no", "Let Primacy read all tables. Default: yes.");
-    static readonly Option<string?> Sequences = Text("--sequences", "WHEN", "Move sequences ahead: repair (default), gap or no.");
+    static readonly Option<string?> Sequences = Text(
+        "--sequences",
+        "WHEN",
+        "Move sequences ahead: repair (default), gap or no."
+    );
 
     const string Examples = """
         primacy init 'host=db1 user=postgres' --apply

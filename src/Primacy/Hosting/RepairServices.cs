@@ -10,9 +10,9 @@ using Primacy.Repair.Fencing;
 using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;
 using Primacy.Repair.Routers;
+using Primacy.Repair.Sequences;
 using Primacy.Rows;
 using Primacy.Rows.Reading;
-using Primacy.Repair.Sequences;
 using Primacy.Storage;
 using Primacy.Web.Api;
 

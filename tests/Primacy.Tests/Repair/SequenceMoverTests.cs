@@ -176,7 +176,8 @@ public sealed class SequenceMoverTests : IAsyncLifetime
 
     async Task<string?> MoveAsync() => (await Mover.MoveBeyondAsync(_keep, _loser, () => null, Cancellation))?.Outcome;
 
-    async Task<long> NextAsync(string sequence) => Assert.IsType<long>(await RunAsync(2, $"SELECT nextval('{sequence}')"));
+    async Task<long> NextAsync(string sequence) =>
+        Assert.IsType<long>(await RunAsync(2, $"SELECT nextval('{sequence}')"));
 
     async Task<object?> RunAsync(int number, string sql, string role = LabCluster.ShopRole, string database = "shop")
     {
@@ -194,6 +195,14 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     {
         await using var probe = ProbeExtensions.Of(SettingsOf(number));
         var (state, server) = (await probe.ObserveStateAsync(), InstanceOf(number).Instance);
-        return new("orders", server.Id, server.Host, server.Port, state.System, Assert.NotNull(state.Timeline), state.StartedAt);
+        return new(
+            "orders",
+            server.Id,
+            server.Host,
+            server.Port,
+            state.System,
+            Assert.NotNull(state.Timeline),
+            state.StartedAt
+        );
     }
 }

@@ -41,13 +41,17 @@ internal static class SequenceGrants
             if (targets.Count == 0)
                 continue;
             if (row[1] is "f")
-                statements.Add((database, $"GRANT CONNECT ON DATABASE {SqlText.QuoteIdentifier(database)} TO {reader}, {mover};"));
+                statements.Add(
+                    (database, $"GRANT CONNECT ON DATABASE {SqlText.QuoteIdentifier(database)} TO {reader}, {mover};")
+                );
             var (schemas, owners) = (string.Join(", ", targets["schema"]), string.Join(", ", targets["owner"]));
             foreach (var (right, role) in new[] { ("SELECT", reader), ("USAGE", mover) })
             {
                 if (schemas is not "")
                     statements.Add((database, $"GRANT {right} ON ALL SEQUENCES IN SCHEMA {schemas} TO {role};"));
-                statements.Add((database, $"ALTER DEFAULT PRIVILEGES FOR ROLE {owners} GRANT {right} ON SEQUENCES TO {role};"));
+                statements.Add(
+                    (database, $"ALTER DEFAULT PRIVILEGES FOR ROLE {owners} GRANT {right} ON SEQUENCES TO {role};")
+                );
             }
         }
         return statements;
@@ -57,13 +61,19 @@ internal static class SequenceGrants
             var login = superuser with { Database = database };
             try
             {
-                await using var session = await PostgresConnection.OpenAsync(login, SurveyedServer.Timeout, cancellation);
+                await using var session = await PostgresConnection.OpenAsync(
+                    login,
+                    SurveyedServer.Timeout,
+                    cancellation
+                );
                 return (await session.QueryAsync(sql)).Rows;
             }
             catch (ServerErrorException refused)
             {
                 // pg_hba.conf may admit this login to some databases only. The rest of the setup works without them.
-                statements.Add((own.Database, SqlText.Comment($"No grants on the sequences of {database}: {refused.MessageText}")));
+                statements.Add(
+                    (own.Database, SqlText.Comment($"No grants on the sequences of {database}: {refused.MessageText}"))
+                );
                 return [];
             }
         }

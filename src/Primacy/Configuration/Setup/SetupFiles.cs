@@ -17,7 +17,14 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
 
     public string Token => Path.Combine(directory, "admin.token");
 
-    public async Task WriteAsync(ClusterSurvey survey, string name, Uri? webhook, string mode, bool readsRows, string sequences)
+    public async Task WriteAsync(
+        ClusterSurvey survey,
+        string name,
+        Uri? webhook,
+        string mode,
+        bool readsRows,
+        string sequences
+    )
     {
         var (primary, kind) = (survey.Primary, webhook?.Host is WebhookReader.SlackHost ? "slack" : "webhook");
         var receivers = $"receivers: [{{ name: on-call, {kind}: {Quote(webhook?.OriginalString ?? "URL")} }}]";

@@ -1,6 +1,6 @@
-using Primacy.Rows.Reading;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Sequences;
@@ -50,7 +50,12 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
         var move = new SequenceMove(primary.Instance, objection);
-        await InEachDatabaseAsync(primary, move, (session, name) => move.LeaveGapAsync(session, name, gap), deadline.Token);
+        await InEachDatabaseAsync(
+            primary,
+            move,
+            (session, name) => move.LeaveGapAsync(session, name, gap),
+            deadline.Token
+        );
         return move.ToResult($"ahead by up to {gap} numbers");
     }
 
@@ -79,12 +84,19 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             }
             catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
             {
-                move.Omit(name, cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault));
+                move.Omit(
+                    name,
+                    cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault)
+                );
             }
         }
     }
 
-    async Task<IReadOnlyList<SequenceState>> ReadAsync(RepairTarget loser, string database, CancellationToken cancellation)
+    async Task<IReadOnlyList<SequenceState>> ReadAsync(
+        RepairTarget loser,
+        string database,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -111,7 +123,14 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
 
     Task<PostgresConnection> OpenAsync(RepairTarget server, string? database, CancellationToken cancellation) =>
         lookup.FindConnectionForChanges(server) is { } login
-            ? FencingSession.OpenAsync(login with { Database = database ?? login.Database }, StatementTimeout, cancellation)
+            ? FencingSession.OpenAsync(
+                login with
+                {
+                    Database = database ?? login.Database,
+                },
+                StatementTimeout,
+                cancellation
+            )
             : throw Failure($"{server.Instance} is no longer monitored");
 
     static ConnectionFailureException Failure(string detail) => new(ProbeFailure.Unreachable, detail);
