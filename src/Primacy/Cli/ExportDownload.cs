@@ -1,6 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
+using Primacy.Rows.Merging;
 
 namespace Primacy.Cli;
 
@@ -72,11 +73,11 @@ internal static class ExportDownload
     /// <summary>Prints how to rehearse the newest merge scripts below a directory, if there are any.</summary>
     public static void PointToMerge(TextWriter error, string directory)
     {
-        var scripts = new DirectoryInfo(directory).EnumerateFiles("merge.*.sql", SearchOption.AllDirectories);
+        var scripts = MergeScript.FindAll(new DirectoryInfo(directory));
         if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
             return;
         var lines =
-            from script in newest.EnumerateFiles("merge.*.sql", SearchOption.AllDirectories)
+            from script in MergeScript.FindAll(newest)
             let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
             orderby script.FullName
             select $"PGDATABASE={database} psql -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";

@@ -7,6 +7,8 @@ namespace Primacy.Tests.Rows;
 internal sealed record MergeCase(string Fork, string Lost, string Kept, string Query, string? Expected, string Printed)
 {
     public string Variables { get; init; } = "";
+
+    public string? Decisions { get; init; }
 }
 
 internal static class MergeCases
@@ -37,7 +39,7 @@ internal static class MergeCases
 
     /// <summary>The cases by the name of their database.</summary>
     public static Dictionary<string, MergeCase> All { get; } =
-        new()
+        new(MergeDecisionCases.All)
         {
             ["transfer_is_held_whole"] = new(
                 Accounts,
@@ -98,8 +100,8 @@ internal static class MergeCases
                     + "UPDATE t SET c = 'same' WHERE id = 3 | DELETE FROM t WHERE id = 4 | UPDATE no_key SET x = 2",
                 "UPDATE t SET b = '10.0.0.3', c = 'same' | DELETE FROM t WHERE id = 4 | UPDATE no_key SET y = 3",
                 "SELECT concat_ws('/', id, a[0], length(big), b, c, late) FROM t UNION ALL SELECT x || '/' || y FROM no_key",
-                "(1/1/9600/10.0.0.3/same/8) (2/0/9600/10.0.0.3/same/7) (2/3) (2/3) (3/0/9600/10.0.0.3/same/7)",
-                "4 carried, 1 held back"
+                "(1/1/9600/10.0.0.3/same/8) (1/3) (1/3) (2/0/9600/10.0.0.3/same/7) (3/0/9600/10.0.0.3/same/7)",
+                "3 carried, 2 held back"
             ),
             ["later_time_of_change_wins"] = new(
                 """
@@ -168,7 +170,7 @@ internal static class MergeCases
                     + "INSERT INTO job (state, note) VALUES ('open', 'kept')",
                 "TABLE job",
                 "(1,open,urgent) (11,open,kept) (12,done,lost) (2,done,b)",
-                "moved a row of public.job_open that node-2 has updated"
+                "moved a row of public.job_open that this server has updated"
             ),
             ["versions_are_not_renumbered"] = new(
                 "CREATE TABLE page (id serial, version int, PRIMARY KEY (id, version)); INSERT INTO page VALUES (DEFAULT, 1)",
@@ -300,22 +302,13 @@ internal static class MergeCases
                 "INSERT INTO customer VALUES (11, 'ann') | INSERT INTO orders (customer, note) VALUES (11, 'ann')",
                 "INSERT INTO customer VALUES (11, 'bob')"
             ),
-            ["cast_in_check"] = (
+            ["drafted"] = (
                 """
-                GRANT ALL ON SCHEMA public TO app; SET ROLE app;
-                CREATE FUNCTION yes() RETURNS bool LANGUAGE sql AS 'SELECT true';
-                CREATE DOMAIN d AS int CHECK (public.yes()); CREATE TABLE t (x int CHECK (ARRAY[x]::d[] IS NOT NULL))
+                CREATE TABLE tickets (id serial PRIMARY KEY, who text);
+                CREATE TABLE notes (ticket_id int, owner_type text, owner_id int, stars int, who text)
                 """,
-                "INSERT INTO t VALUES (1)",
-                "SELECT"
-            ),
-            ["query_in_check"] = (
-                """
-                GRANT ALL ON SCHEMA public TO app; SET ROLE app;
-                CREATE TABLE t (x int CHECK (set_config('role', 'app', true) IS NOT NULL))
-                """,
-                "INSERT INTO t VALUES (1)",
-                "SELECT"
+                "INSERT INTO tickets (who) VALUES ('ann') | INSERT INTO notes VALUES (1, 'Ticket', 1, 1, E'ann\\nomit notes')",
+                "INSERT INTO tickets (who) VALUES ('bob')"
             ),
             ["similar_names"] = (
                 """

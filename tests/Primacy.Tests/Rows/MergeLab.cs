@@ -64,6 +64,13 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         );
     }
 
+    /// <summary>Writes a file of decisions, and returns the variable that names it.</summary>
+    public string Decide(string database, string decisions)
+    {
+        File.WriteAllText(FindFile(database, "decisions.txt"), decisions);
+        return "decisions=decisions.txt";
+    }
+
     /// <summary>Runs the merge script of the server that loses.</summary>
     /// <param name="variables">Variables of psql as NAME=VALUE, separated by spaces.</param>
     public Task<BufferedCommandResult> TryMergeAsync(

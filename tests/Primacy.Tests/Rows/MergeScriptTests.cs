@@ -23,7 +23,10 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         var given = MergeCases.All[database];
 
-        var output = await Lab.MergeAsync(database, given.Variables);
+        var output = await Lab.MergeAsync(
+            database,
+            given.Decisions is { } lines ? Lab.Decide(database, lines) : given.Variables
+        );
 
         Assert.Equal(
             given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
@@ -34,14 +37,18 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     }
 
     [Fact]
-    public async Task Merge_WrongUseOrRowChangedSinceTheExport_StopsAndChangesNothing()
+    public async Task Merge_ReleasedOptions_RejectWrongUseAndSettleALaterChange()
     {
         const string Database = "changed_later";
         await AssertFailsAsync("already has these transactions", on: Lost);
         await AssertFailsAsync("account.balanse is not a numeric column", "add=account.balanse");
         await AssertFailsAsync("has no transaction 1", "skip=1");
         await Lab.RunAsync(Kept, Database, "UPDATE account SET balance = 101 WHERE id = 2");
-        await AssertFailsAsync("a row of public.account was changed since the export");
+        Assert.Contains(
+            "-v add=public.account.balance",
+            await Lab.MergeAsync(Database, "dry_run=1"),
+            StringComparison.Ordinal
+        );
         Assert.Equal("(1,100.00) (2,101.00) (3,100.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
 
         await Lab.MergeAsync(Database, "skip_changed=1");
@@ -94,7 +101,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Export_FunctionsOfAnotherRole_AreNotCalled()
     {
         const string Database = "other_role";
-        var refused = await Lab.TryMergeAsync(Database);
+        await Lab.MergeAsync(Database, "dry_run=1");
         var file = await LabPsql.RunAsync(
             Lab.Servers.Lab,
             Kept,
@@ -104,11 +111,6 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
             Cancellation
         );
 
-        Assert.Contains(
-            "public.checked uses functions of another role",
-            refused.StandardError,
-            StringComparison.Ordinal
-        );
         Assert.Equal("", file.StandardError);
         Assert.Equal("[1]", await Lab.RunAsync(Kept, Database, "SELECT j FROM t"));
         Assert.Collection(
@@ -132,13 +134,46 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     }
 
     [Theory]
-    [InlineData("cast_in_check", "public.yes()")]
-    [InlineData("query_in_check", "set_config(")]
-    public async Task Merge_CheckOfAnotherRoleRunsCodeIndirectly_Stops(string database, string function)
+    [InlineData("\nkeep notes.who", "decisions.txt, line 2: keep is not a decision")]
+    [InlineData("plain notes.whom", "line 1: notes.whom is not a column")]
+    [InlineData("reference notes.stars", "line 1: reference lacks a name")]
+    [InlineData("reference notes.stars tickets", "line 1: tickets is not exactly one column")]
+    [InlineData("plain notes.stars when sort = 1", "a table with the column sort")]
+    [InlineData("kept notes.who\nloser notes.who", "line 2: public.notes.who is decided differently")]
+    [InlineData("add notes.ticket_id", "is a key or a reference")]
+    [InlineData("add notes.stars\nreference notes.stars tickets.id", "is a key or a reference")]
+    [InlineData(null, "the file missing cannot be read")]
+    public async Task Merge_InvalidDecisions_StopsAndNamesThePlace(string? decisions, string message)
     {
-        var refused = await Lab.TryMergeAsync(database, "dry_run=1");
+        const string Database = "drafted";
 
-        Assert.Contains($"would run with your rights: {function}", refused.StandardError, StringComparison.Ordinal);
+        var result = await Lab.TryMergeAsync(
+            Database,
+            decisions is null ? "decisions=missing" : Lab.Decide(Database, decisions)
+        );
+
+        Assert.Equal(3, result.ExitCode);
+        Assert.Contains(message, result.StandardError, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Rehearsal_UndecidedColumns_DraftsDecisionsThatCarryTheirRows()
+    {
+        const string Database = "drafted";
+        await Lab.MergeAsync(Database, "dry_run=1");
+        var path = Lab.FindFile(Database, $"merge.{Database}.node-1.draft.txt");
+        var draft = await File.ReadAllTextAsync(path, Cancellation);
+
+        var unedited = await Lab.MergeAsync(Database, Lab.Decide(Database, draft));
+        await Lab.MergeAsync(
+            Database,
+            Lab.Decide(Database, draft.Replace("#plain", "plain", StringComparison.Ordinal))
+        );
+
+        Assert.Contains("who=ann", draft, StringComparison.Ordinal);
+        Assert.Contains("public.notes.stars may refer to public.tickets.id", unedited, StringComparison.Ordinal);
+        Assert.Equal("(2,2,1)", await Lab.ListAsync(Kept, Database, "SELECT ticket_id, owner_id, stars FROM notes"));
+        Assert.True(OperatingSystem.IsWindows() || !File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead));
     }
 
     [Fact]

@@ -15,6 +15,9 @@ public sealed class RandomMergeTests
     const int Steps = 300;
     const string Database = "postgres";
 
+    /// <summary>All references to new rows have foreign keys.</summary>
+    const string Plain = "plain=*.*";
+
     /// <summary>TPC-B, and a shop in which each row has a label, and the label of the row that it refers to.</summary>
     const string Schema = """
         CREATE TABLE accounts AS SELECT id, 0 AS balance, ''::char(84) AS filler FROM generate_series(1, 1000) AS id;
@@ -94,9 +97,9 @@ public sealed class RandomMergeTests
         var (lost, kept) = (await ReadAsync(Lost), await ReadAsync(Kept));
         var (keptRows, before) = (await ListAsync(KeptRows), await ListAsync(Everything));
 
-        var rehearsal = await lab.MergeAsync(Database, "dry_run=1");
+        var rehearsal = await lab.MergeAsync(Database, $"dry_run=1 {Plain}");
         Assert.Equal(before, await ListAsync(Everything));
-        var output = await lab.MergeAsync(Database);
+        var output = await lab.MergeAsync(Database, Plain);
 
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
         Assert.Equal(output.Split("Transactions")[0], rehearsal.Split("Transactions")[0]);
@@ -108,7 +111,7 @@ public sealed class RandomMergeTests
         Assert.Equal(("", keptRows), (await ListAsync(Violations), await ListAsync(KeptRows)));
 
         var after = await ListAsync(Everything);
-        Assert.Contains(": 0 carried, 0 held back", await lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Contains(": 0 carried, 0 held back", await lab.MergeAsync(Database, Plain), StringComparison.Ordinal);
         Assert.Equal(after, await ListAsync(Everything));
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
 

@@ -30,9 +30,7 @@ internal sealed class RowExporter : IDisposable
         (_directory, _sides, _isProven) = (directory, sides, isProven);
         _scripts =
         [
-            .. sides.Select(
-                (side, i) => isProven && !side.Log.IsFull ? new MergeScript(directory, side, sides[1 - i], added) : null
-            ),
+            .. sides.Select(side => isProven && !side.Log.IsFull ? new MergeScript(directory, side, added) : null),
         ];
         if (!isProven)
             _gaps.Add(
@@ -124,8 +122,8 @@ internal sealed class RowExporter : IDisposable
             return;
         }
         var conflicts = table.Conflicts.ToHashSet();
-        using var ones = Begin(0, first, second);
-        using var others = Begin(1, second, first);
+        using var ones = Begin(0, first);
+        using var others = Begin(1, second);
         await ExportSideAsync(name, (first, second), ones, conflicts, [.. clashes.Select(clash => clash.One)]);
         await ExportSideAsync(name, (second, first), others, conflicts, [.. clashes.Select(clash => clash.Other)]);
         using var file = new ExportFile(_directory, $"{name}.conflicts", "jsonl");
@@ -140,10 +138,10 @@ internal sealed class RowExporter : IDisposable
         );
 
     /// <summary>repmgr's tables describe the cluster as one side saw it, and are not the work of a client.</summary>
-    MergeTable? Begin(int side, ExportedTable from, ExportedTable to) =>
+    MergeTable? Begin(int side, ExportedTable from) =>
         _scripts[side] is { } script
         && from is { HasChangedRows: true, Changes.Relation.Schema: not ("pg_catalog" or "repmgr") }
-            ? new MergeTable(script, from, to)
+            ? new MergeTable(script, from)
             : null;
 
     /// <summary>Exports the rows that a side has written. Its own WAL shows whether they are new.</summary>
@@ -194,7 +192,7 @@ internal sealed class RowExporter : IDisposable
                 continue;
             }
             files.Delete(from.FindHistory(origin), old);
-            merge?.Delete(from.FindHistory(origin), old);
+            merge?.Delete(from.FindHistory(origin), AtFork(old));
         }
         var present = changes
             ?.Present.Where(row => row.Origin is { } origin && !conflicts.Contains(origin))
@@ -211,11 +209,14 @@ internal sealed class RowExporter : IDisposable
                 _missing++;
             else
             {
-                merge?.Update(history, old, row);
+                merge?.Update(history, AtFork(old), row);
                 if (!clashes.Contains(at))
                     files.Update(history, old, row);
             }
         }
+
+        ForkRow AtFork(string?[] old) =>
+            new([.. from.Rows!.Columns.Select(one => old.ElementAtOrDefault(to.Rows!.IndexOf(one.Name)))]);
     }
 
     /// <summary>Reads rows, and their old values from the other side if that is given.</summary>
@@ -261,8 +262,8 @@ internal sealed class RowExporter : IDisposable
             file.WriteLine(RowJson.Conflict(fork, first, second));
             if (fork is null)
                 continue;
-            one.Merge?.Merge(first, second, fork);
-            other.Merge?.Merge(second, first, fork);
+            Merge(one.Merge, first, fork);
+            Merge(other.Merge, second, fork);
 
             ConflictingRow Describe(ExportedTable table, string?[]? own, RowPosition? position)
             {
@@ -271,6 +272,20 @@ internal sealed class RowExporter : IDisposable
                 return new ConflictingRow(table, own, history);
             }
         }
+    }
+
+    static void Merge(MergeTable? merge, ConflictingRow row, Dictionary<string, string?> fork)
+    {
+        if (merge is null || row.Table is not { Changes.IsEmptied: false, Rows.Columns: var columns })
+            return;
+        var old = new ForkRow(
+            [.. columns.Select(one => fork.GetValueOrDefault(one.Name))],
+            [.. columns.Select(one => !fork.ContainsKey(one.Name))]
+        );
+        if (row.Values is { } values)
+            merge.Update(row.History, old, values);
+        else
+            merge.Delete(row.History, old);
     }
 
     /// <summary>The positions of a row at the fork and on each side. Rows with clashing keys have no origin.</summary>

@@ -13,15 +13,39 @@ namespace Primacy.Rows.Merging;
 /// of fixed SQL that decides about them when it runs, since the other side goes on writing until then.
 /// </summary>
 /// <param name="added">The columns that are merged by their difference, as TABLE.COLUMN.</param>
-internal sealed class MergeScript(
-    ExportDirectory directory,
-    ExportedSide from,
-    ExportedSide to,
-    IReadOnlyList<string> added
-) : IDisposable
+internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, IReadOnlyList<string> added)
+    : IDisposable
 {
     /// <summary>Ends the data of COPY.</summary>
     public const string EndOfData = @"\.";
+
+    /// <summary>The first words of the scripts of all releases.</summary>
+    const string Title = "Carries the transactions of ";
+
+    /// <summary>The files before the rows. Each may use the tables and views of those before it.</summary>
+    static readonly string[] Parts =
+    [
+        "Start",
+        "Input",
+        "Catalog",
+        "Queries",
+        "Owners",
+        "Decisions",
+        "Target",
+        "Locks",
+        "History",
+        "Holds",
+        "Definitions",
+        "Rows",
+        "Conflicts",
+        "Keys",
+        "References",
+        "Mentions",
+        "Guesses",
+        "Draft",
+        "Constraints",
+        "Writes",
+    ];
 
     readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
 
@@ -33,11 +57,20 @@ internal sealed class MergeScript(
     bool _isStarted;
     bool _isFinished;
 
+    /// <summary>Returns the scripts below a directory. The files of a schema "merge" have similar names.</summary>
+    public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
+        directory
+            .EnumerateFiles("merge.*.sql", SearchOption.AllDirectories)
+            .Where(file =>
+                File.ReadLines(file.FullName).FirstOrDefault("").StartsWith($"-- {Title}", StringComparison.Ordinal)
+            );
+
     /// <summary>Returns the name of a new table for changes.</summary>
     public string NameTable() => $"merge_rows_{++_tables}";
 
-    /// <summary>Returns the first fields of a new change: its number and its group.</summary>
-    public (int Number, int Group) NumberRow(RowHistory row) => (++_rows, from.Log.FindGroup(row.Transaction));
+    /// <summary>Returns the first fields of a new change.</summary>
+    public NumberedChange NumberRow(RowHistory row) =>
+        new(++_rows, from.Log.FindGroup(row.Transaction), from.Log.Transactions[row.Transaction].Id);
 
     public void Hold(RowHistory row, string reason) => _held.TryAdd(from.Log.FindGroup(row.Transaction), reason);
 
@@ -69,13 +102,6 @@ internal sealed class MergeScript(
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
             Hold(file, "changed a table that was dropped, truncated or rewritten");
-        // A transaction that was prepared before the fork can be committed on both sides.
-        var shared = to.Log.Transactions.Where(one => one.BeganBeforeFork).Select(one => one.Id).ToHashSet();
-        foreach (var (number, transaction) in from.Log.Transactions.Index())
-        {
-            if (transaction.Database == database.Oid && shared.Contains(transaction.Id))
-                _held[from.Log.FindGroup(number)] = $"transaction {transaction.Id} was committed on both sides";
-        }
         if (!_isStarted && _held.Count == 0)
             return;
         var defining = database
@@ -91,11 +117,12 @@ internal sealed class MergeScript(
                         from.Log.FindGroup(one.Index),
                         one.Item.Id,
                         ValuePrinter.PrintTimestamp(one.Item.At),
-                        one.Item.ChangesFiles || defining.Contains(one.Index)
+                        one.Item.ChangesFiles || defining.Contains(one.Index),
+                        one.Item.BeganBeforeFork
                     )
                 )
         );
-        Copy("merge_incomplete", _incomplete.Select(name => Line(name)));
+        Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
             "merge_sequences (name, value)",
@@ -103,8 +130,8 @@ internal sealed class MergeScript(
                 .Where(sequence => sequence.IsReadable)
                 .Select(sequence => Line(SqlText.QuoteName(sequence.Schema, sequence.Name), sequence.Value))
         );
-        WriteLine(Read("MergeSteps"));
-        WriteLine(Read("MergeRun"));
+        WriteLine(Read("Run"));
+        WriteLine(Read("Report"));
         _isFinished = true;
     }
 
@@ -119,23 +146,24 @@ internal sealed class MergeScript(
     {
         _isStarted = true;
         var (database, server) = (from.Session.Name, from.Wal.Server);
-        var timeline = server.Timeline == to.Wal.Server.Timeline ? null : server.Timeline?.Value;
-        var name = ExportDirectory.Escape($"merge.{database}.{from.Name}");
-        WriteLine(SqlText.Comment($"Carries the transactions of {from.Name} in the database {database} to {to.Name}."));
-        WriteLine(Read("MergeSetup"));
-        WriteLine($"\\set keys_file {name}.keys.csv\n\\set held_file {name}.held.csv");
-        string?[] target =
+        WriteLine(SqlText.Comment($"{Title}{from.Name} in the database {database} to the kept primary."));
+        foreach (var part in Parts)
+            WriteLine(Read(part));
+        WriteLine($"\\set files {ExportDirectory.Escape($"merge.{database}.{from.Name}")}");
+        string?[] source =
         [
             database,
             from.Name,
             server.System,
             server.StartedAt.ToString("O", CultureInfo.InvariantCulture),
-            timeline?.ToString("X8", CultureInfo.InvariantCulture),
+            server.Timeline?.Value.ToString("X8", CultureInfo.InvariantCulture),
+            from.Log.Transactions.Min(one => (uint?)one.Id)?.ToString(CultureInfo.InvariantCulture),
         ];
         WriteLine(
-            $"CALL pg_temp.check_target({string.Join(", ", target.Select(SqlText.QuoteLiteral))}, "
+            $"INSERT INTO merge_source VALUES ({string.Join(", ", source.Select(SqlText.QuoteLiteral))}, "
                 + $"{SqlText.ArrayOf(added, "text")});"
         );
+        WriteLine("CALL check_target();");
     }
 
     void Copy(string table, IEnumerable<string> lines)
@@ -160,3 +188,6 @@ internal sealed class MergeScript(
         return reader.ReadToEnd();
     }
 }
+
+/// <summary>The number of a changed row in its script, its group, and the ID of its last transaction.</summary>
+internal readonly record struct NumberedChange(int Number, int Group, uint Transaction);

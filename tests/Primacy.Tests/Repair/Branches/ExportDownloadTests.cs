@@ -69,7 +69,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         foreach (var (name, day) in ((string, int)[])[("db1-T", 1), ("db2-U", 3), ("db3-V", 2)])
         {
             var script = $"state/rows/orders/{name}/shop/merge.db1.sql";
-            Write(script, "");
+            Write(script, "-- Carries the transactions of db1");
+            Write($"state/rows/orders/{name}/shop/merge.a_table.db1.sql", "DELETE FROM merge.a_table");
             File.SetLastWriteTimeUtc(_directory[script], new DateTime(2026, 3, day, 0, 0, 0, DateTimeKind.Utc));
         }
 

@@ -1,0 +1,106 @@
+-- Reads the definitions of this server. Nothing here opens a table.
+
+CREATE FUNCTION names(rel oid, numbers int2[]) RETURNS name[] LANGUAGE sql AS $$
+    SELECT ARRAY(SELECT attname FROM unnest(numbers) WITH ORDINALITY AS n (number, i)
+                   JOIN pg_attribute ON attrelid = rel AND attnum = number ORDER BY i)
+$$;
+
+CREATE FUNCTION root_of(rel oid) RETURNS regclass STABLE LANGUAGE sql AS $$
+    SELECT coalesce(pg_partition_root(rel), rel::regclass)
+$$;
+
+CREATE FUNCTION base_type(INOUT type oid, INOUT typmod int) LANGUAGE sql AS $$
+    WITH RECURSIVE types (type, typmod, depth) AS (
+        SELECT $1, $2, 0
+        UNION ALL SELECT typbasetype, typtypmod, depth + 1 FROM types JOIN pg_type ON oid = type AND typtype = 'd')
+    SELECT type, typmod FROM types ORDER BY depth DESC LIMIT 1
+$$;
+
+CREATE FUNCTION is_number(type oid) RETURNS bool STABLE LANGUAGE sql AS $$
+    SELECT type = ANY ('{int2,int4,int8,numeric,float4,float8}'::regtype[])
+$$;
+
+CREATE FUNCTION columns_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
+    SELECT * FROM merge_columns WHERE staged = t.staged ORDER BY number, name
+$$;
+
+CREATE FUNCTION partition_keys(ancestors regclass[]) RETURNS name[] LANGUAGE sql AS $$
+    SELECT ARRAY(SELECT unnest(names(partrelid, partattrs::int2[])) FROM pg_partitioned_table
+                  WHERE partrelid = ANY (ancestors))
+$$;
+
+CREATE TEMP VIEW catalog_tables AS
+SELECT c.oid::regclass AS rel, nspname AS schema, relname AS name, relispartition AS is_partition
+  FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
+ WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= 16384 AND nspname <> 'primacy_merge';
+
+-- Unique indexes and exclusion constraints. "columns" includes those of expressions and conditions.
+CREATE TEMP VIEW catalog_indexes AS
+SELECT indrelid AS rel, indexrelid::regclass AS name, indisprimary AS is_primary, indisunique AS is_unique,
+       coalesce(pg_get_expr(indpred, indrelid), 'true') AS condition, k.expressions, k.collations,
+       coalesce((SELECT conexclop FROM pg_constraint WHERE conindid = indexrelid AND conexclop IS NOT NULL),
+                k.operators) AS operators,
+       coalesce(to_jsonb(i) ->> 'indnullsnotdistinct' = 'true', false) AS has_equal_nulls,
+       names(indrelid, k.numbers) AS keys,
+       names(indrelid, k.numbers || ARRAY(
+           SELECT refobjsubid::int2 FROM pg_depend
+            WHERE classid = 'pg_class'::regclass AND objid = indexrelid AND refobjid = indrelid)) AS columns
+  FROM pg_index AS i, LATERAL (
+       SELECT array_agg(pg_get_indexdef(indexrelid, n + 1, false) ORDER BY n) AS expressions,
+              array_agg(indcollation[n] ORDER BY n) AS collations, array_agg(indkey[n] ORDER BY n) AS numbers,
+              array_agg(amopopr ORDER BY n) AS operators
+         FROM generate_series(0, indnkeyatts - 1) AS n
+         JOIN pg_opclass AS c ON c.oid = indclass[n]
+         LEFT JOIN pg_amop ON (amopfamily, amoplefttype, amoprighttype, amopstrategy)
+                              = (opcfamily, opcintype, opcintype, 3)) AS k
+ WHERE (indisunique OR indisexclusion) AND indisready AND indrelid = ANY (ARRAY(SELECT rel::oid FROM merge_tables));
+
+CREATE TEMP VIEW catalog_foreign_keys AS
+SELECT oid, conname AS name, conrelid::regclass AS child, names(conrelid, conkey) AS child_columns,
+       confrelid::regclass AS parent, names(confrelid, confkey) AS parent_columns, conppeqop,
+       conpfeqop, ARRAY(SELECT attcollation FROM unnest(confkey) WITH ORDINALITY AS n (number, i)
+                          JOIN pg_attribute ON attrelid = confrelid AND attnum = number ORDER BY i) AS collations
+  FROM pg_constraint
+ WHERE contype = 'f' AND conparentid = 0 AND coalesce(to_jsonb(pg_constraint) ->> 'conenforced', 'true') = 'true'
+   AND ARRAY[conrelid, confrelid]::regclass[] && ARRAY(SELECT unnest(ancestors) FROM merge_tables);
+
+CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);
+CREATE TEMP TABLE merge_foreign_keys (LIKE catalog_foreign_keys);
+
+-- Keys that come from a sequence. The rest of such a key may only be a foreign key or a partition key: with a column
+-- such as a version, several rows have the same number on purpose.
+CREATE TEMP VIEW catalog_serials AS
+SELECT DISTINCT ON (staged, attname) staged, root, attname AS col, seq, rest
+  FROM merge_tables AS t JOIN merge_indexes AS i USING (rel)
+  JOIN pg_attribute ON attrelid IN (rel, root) AND attname = ANY (keys) JOIN pg_type AS y ON y.oid = atttypid, LATERAL (
+       SELECT ARRAY(SELECT unnest(names(conrelid, conkey)) FROM pg_constraint
+                     WHERE conrelid = rel AND contype = 'f') AS referring,
+              ARRAY(SELECT unnest(keys) EXCEPT SELECT attname EXCEPT
+                    SELECT unnest(partition_keys(ancestors))) AS rest,
+              CASE WHEN attidentity <> '' THEN pg_get_serial_sequence(attrelid::regclass::text, attname)::regclass
+              ELSE (SELECT seqrelid::regclass FROM pg_attrdef AS d
+                      JOIN pg_depend ON classid = d.tableoid AND objid = d.oid
+                      JOIN pg_sequence ON seqrelid = refobjid AND refclassid = 'pg_class'::regclass
+                     WHERE (adrelid, adnum) = (attrelid, attnum)
+                       AND pg_get_expr(adbin, adrelid) ~ '^nextval[(].*::regclass[)]$' LIMIT 1) END AS seq) AS s
+ WHERE is_unique AND seq IS NOT NULL AND attname <> ALL (referring) AND rest <@ referring
+   AND cardinality(keys) = cardinality(expressions)
+   AND coalesce(nullif(typbasetype, 0), y.oid) = ANY ('{int2,int4,int8,numeric}'::regtype[])
+ ORDER BY staged, attname, cardinality(rest);
+
+CREATE TEMP TABLE merge_serials (LIKE catalog_serials);
+
+CREATE FUNCTION has_foreign_key(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM merge_tables JOIN merge_foreign_keys ON child = ANY (ancestors)
+                    WHERE staged = c.staged AND c.name = ANY (child_columns))
+$$;
+
+CREATE PROCEDURE read_catalog() LANGUAGE sql AS $$
+    ANALYZE merge_tables, merge_columns;
+    INSERT INTO merge_indexes TABLE catalog_indexes;
+    INSERT INTO merge_foreign_keys TABLE catalog_foreign_keys;
+    ANALYZE merge_indexes, merge_foreign_keys;
+    INSERT INTO merge_serials TABLE catalog_serials;
+    UPDATE merge_incomplete SET root = root_of(to_regclass(name));
+    UPDATE merge_sequences SET seq = (SELECT seqrelid FROM pg_sequence WHERE seqrelid = to_regclass(name));
+$$;

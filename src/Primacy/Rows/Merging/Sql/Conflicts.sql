@@ -1,0 +1,129 @@
+-- Compares each changed value in three ways: at the fork, on the loser, and on this server now.
+
+-- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
+CREATE TEMP TABLE merge_conflicts (
+    staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text);
+
+-- Returns a value as seconds since 1970, if it can be a time. A number may count seconds or thousandths of them.
+CREATE FUNCTION as_seconds(value text, type regtype) RETURNS float8 STABLE LANGUAGE sql AS $$
+    SELECT CASE WHEN type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN date_part('epoch', value::timestamptz)
+                WHEN is_number(type) AND value ~ '^\d{10}(\d{3}){0,3}([.]\d+)?$'
+                THEN value::float8 / 10 ^ (length(split_part(value, '.', 1)) - 10) END
+$$;
+
+-- Returns whether both values are times of changes, as in a column updated_at: the loser's is that of a commit, and
+-- this server's lies between the value at the fork and now. A local time differs by the offset of a time zone.
+CREATE FUNCTION is_stamp(x merge_conflicts, type regtype) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (
+        SELECT FROM as_seconds(x.loser, type) AS loser, as_seconds(x.kept, type) AS kept, LATERAL (
+               SELECT 0 FROM merge_transactions
+                WHERE g = x.g AND committed BETWEEN to_timestamp(loser - 60) AND to_timestamp(loser + 60)
+               UNION ALL
+               SELECT zone FROM merge_transactions, LATERAL (SELECT loser - date_part('epoch', committed)) AS a (ahead),
+                                LATERAL (SELECT 900 * round(ahead / 900)) AS z (zone)
+                WHERE id = x.transaction AND type = 'timestamp'::regtype AND x.loser !~ '[05]:00$'
+                  AND abs(zone) <= 14 * 3600 AND abs(ahead - zone) < 10) AS z (zone)
+         WHERE kept BETWEEN coalesce(as_seconds(x.fork, type), loser - 86400)
+                        AND date_part('epoch', clock_timestamp()) + zone + 60)
+$$;
+
+CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    pairs text := format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k''', t.staged);
+    versions text;
+    differences text;
+BEGIN
+    SELECT string_agg(format('SELECT %1$L, %2$s, o.%1$I::text, b.%1$I::text, k.%1$I::text WHERE %3$s',
+                             name, number, sets(c)), ' UNION ALL '),
+           string_agg(format('o.%1$I::text IS DISTINCT FROM k.%1$I::text', name), ' OR ')
+               FILTER (WHERE rule_of(c) IS DISTINCT FROM 'loser')
+      INTO versions, differences FROM columns_of(t) AS c WHERE number > 0 AND NOT is_generated;
+    IF versions IS NULL THEN
+        RETURN;
+    END IF;
+    PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (', pairs, change) || condition || ')',
+                 format('%s a row of %s %s', verb, t.name, why))
+       FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
+            (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
+                    (differences, 'that this server has updated')) AS w (condition, why);
+    EXECUTE format('INSERT INTO merge_conflicts SELECT %1$L, v.col, b."#row", b."#group", b."#transaction", '
+                   '(v.number = ANY (o."#unknown")) IS NOT TRUE, v.fork, v.loser, v.kept FROM %2$s '
+                   'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
+                   'LATERAL (%3$s) AS v (col, number, fork, loser, kept) WHERE o."#change" = ''o'' '
+                   'AND (v.fork IS DISTINCT FROM v.kept OR v.number = ANY (o."#unknown")) '
+                   'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.reason IS NULL)',
+                   t.staged, pairs, versions);
+END $$;
+
+CREATE TEMP VIEW merge_contested AS
+SELECT c FROM merge_columns AS c WHERE (staged, name) IN (SELECT staged, col FROM merge_conflicts);
+
+-- Gives each conflict of a column its rule, and the staged row the resulting value.
+CREATE FUNCTION apply_rules(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    decided text := rule_of(c);
+    change record;
+BEGIN
+    UPDATE merge_conflicts AS x SET rule = CASE
+               WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
+               WHEN decided = 'add' AND num_nulls(fork, loser, kept) > 0 OR decided = 'loser' AND NOT is_known THEN NULL
+               WHEN decided IS NOT NULL THEN decided
+               WHEN as_seconds(loser, c.type) IS NULL THEN NULL
+               WHEN is_stamp(x, c.type) THEN 'greatest' END
+     WHERE (staged, col) = (c.staged, c.name);
+    -- A value of this server is not a change, and must not follow the loser's keys.
+    FOR change IN VALUES
+        ('add', '%1$I = x.kept::%2$s + (x.loser::numeric - x.fork::numeric)', 'true'),
+        ('kept', '%1$I = x.kept::%2$s, "#columns" = array_remove("#columns", %3$s)', 'true'),
+        ('greatest', '%1$I = x.kept::%2$s, "#columns" = array_remove("#columns", %3$s)',
+         'b.%1$I IS NULL OR x.kept::%2$s > b.%1$I')
+    LOOP
+        CONTINUE WHEN NOT EXISTS (
+            SELECT FROM merge_conflicts WHERE (staged, col, rule) = (c.staged, c.name, change.column1));
+        EXECUTE format('WITH x AS MATERIALIZED (SELECT * FROM merge_conflicts WHERE (staged, col, rule) = '
+                       '(%4$L, %1$L, $1)) UPDATE %4$I AS b SET ' || change.column2 || ' FROM x WHERE x.r = b."#row" '
+                       'AND b."#change" = ''u'' AND (' || change.column3 || ')',
+                       c.name, c.staged_type, c.number, c.staged) USING change.column1;
+    END LOOP;
+END $$;
+
+CREATE PROCEDURE compare_rows() LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
+    IF EXISTS (SELECT FROM merge_conflicts) THEN
+        CREATE INDEX ON merge_transactions (g, committed);
+        CREATE INDEX ON merge_transactions (id);
+        ANALYZE merge_conflicts;
+        PERFORM apply_rules(c) FROM merge_contested;
+    END IF;
+END $$;
+
+-- Runs when the rows have their new keys, since the same number may have meant different rows. Equal numbers are a
+-- conflict, unless they are references: each side may have taken 5 from a balance.
+CREATE FUNCTION hold_conflicts(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    advice text := format('decide it, as with -v %s=%s', propose_rule(c), name_of(c.root, c.name));
+BEGIN
+    IF NOT is_number(c.type) OR is_reference(c) THEN
+        EXECUTE format('UPDATE merge_conflicts AS x SET rule = ''equal'' FROM %1$I AS b WHERE x.rule IS NULL '
+                       'AND (x.staged, x.col, x.r, b."#change") = (%1$L, %2$L, b."#row", ''u'') '
+                       'AND x.kept IS NOT DISTINCT FROM b.%2$I::text', c.staged, c.name);
+    END IF;
+    INSERT INTO merge_held
+    SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I; %s', c.root, c.name, advice)
+                   ELSE format('the value of %s.%I at the fork is unknown', c.root, c.name) END
+      FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND rule IS NULL ON CONFLICT DO NOTHING;
+END $$;
+
+CREATE PROCEDURE check_sums() LANGUAGE plpgsql AS $$
+DECLARE
+    d record;
+BEGIN
+    FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
+              WHERE verb = 'add' LOOP
+        IF rule_of(d.c) = 'add' AND NOT may_be_sum(d.c) THEN
+            RAISE '%: % is a key or a reference, not a sum', d.place, name_of((d.c).root, (d.c).name)
+                  USING HINT = 'Use kept or loser. If it only looks like a reference, also name it in plain.';
+        END IF;
+    END LOOP;
+END $$;

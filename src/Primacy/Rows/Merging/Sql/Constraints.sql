@@ -1,0 +1,86 @@
+-- Holds back the groups that would violate a constraint.
+
+-- A row in the default partition prevents the creation of its proper one, so a new key must not move it there.
+CREATE FUNCTION check_partition(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    bounds CONSTANT text :=
+        'SELECT string_agg(coalesce(pg_get_partition_constraintdef(p), ''true''), '' OR '') FROM unnest(%L::oid[]) p';
+    moved text := format('SELECT "#group" FROM %s AS b WHERE NOT (%s)', typed(t, '{i,u}'),
+                         ask_owner(t.rel, format(bounds, ARRAY[t.rel::oid])));
+    proper oid[];
+    defaults text;
+BEGIN
+    IF NOT EXISTS (SELECT FROM ask_owner(t.rel, moved || ' LIMIT 1')) THEN
+        RETURN;
+    END IF;
+    SELECT array_agg(relid::oid) FILTER (WHERE partdefid IS NULL), string_agg(partdefid::regclass::text, ', ')
+      INTO proper, defaults
+      FROM pg_partition_tree(t.root) LEFT JOIN pg_partitioned_table ON partdefid = relid WHERE isleaf;
+    PERFORM hold_as_owner(t.rel, format('%s AND NOT (%s)', moved, coalesce(condition, 'false')),
+                          format('a row of %s has no partition%s; create one', t.root, ' but ' || defaults))
+       FROM ask_owner(t.rel, format(bounds, proper)) AS condition;
+END $$;
+
+-- Checks what depends on one row only.
+CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
+    SELECT check_values(c, declared_type, sets(c) || ' AND NOT "#is_held"') FROM columns_of(t) AS c WHERE is_domain;
+    SELECT hold_as_owner(t.rel, format('SELECT "#group" FROM (SELECT * FROM %s AS b OFFSET 0) AS b WHERE NOT (%s)',
+                                       typed(t, '{i,u}'), pg_get_expr(conbin, conrelid)),
+                         format('a row of %s would violate %I', t.name, conname))
+      FROM pg_constraint WHERE conrelid = t.rel AND contype = 'c';
+    SELECT check_partition(t) WHERE t.rel <> t.root;
+$$;
+
+CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUAGE sql AS $$
+    SELECT hold_as_owner(t.rel,
+               format('SELECT g FROM (SELECT "#group" AS g, %s FROM %s AS b WHERE %s AND (%s)) AS b '
+                      'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, typed(t, '{i,u}'), touches(t, i.columns),
+                      i.condition, kept(t.rel, selected, i.condition),
+                      matches(i.operators, i.collations, i.has_equal_nulls)),
+               format('a key of %s belongs to another row', i.name))
+      FROM list('%s AS "#%s"', i.expressions) AS selected
+$$;
+
+-- Returns a condition: a query (as "a") has no row that matches "b".
+CREATE FUNCTION lacks(query text, operators oid[], collations oid[]) RETURNS text LANGUAGE sql AS $$
+    SELECT coalesce('NOT EXISTS (SELECT FROM ' || query || ' AS a WHERE ' || matches(operators, collations) || ')',
+                    'true')
+$$;
+
+-- Each query reads one of the two tables, since their owners may differ. It is null if nothing is to be checked.
+CREATE FUNCTION check_foreign_key(f merge_foreign_keys) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    written text := changes(f.parent, f.parent_columns, '{i,u}', false);
+    removed text := '(SELECT * FROM ' || changes(f.parent, f.parent_columns, '{k}') || ' AS b WHERE '
+                    || lacks(written, f.conppeqop, f.collations) || ')';
+BEGIN
+    PERFORM hold_as_owner(f.parent,
+        'SELECT g FROM ' || changes(f.child, f.child_columns, '{i,u}') || ' AS b WHERE '
+            || list('b."#%2$s" IS NOT NULL', f.child_columns, ' AND ')
+            || ' AND ' || lacks(written, f.conpfeqop, f.collations)
+            || ' AND ' || lacks(kept(f.parent, list('%I AS "#%s"', f.parent_columns)), f.conpfeqop, f.collations),
+        format('refers to a row of %s that does not exist (%I)', f.parent, f.name));
+    PERFORM hold_as_owner(f.child,
+        'SELECT g FROM ' || removed || ' AS a WHERE EXISTS (SELECT FROM ' || children || ' AS b WHERE '
+            || matches(f.conpfeqop, f.collations) || ')',
+        format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name))
+       FROM unnest(ARRAY[kept(f.child, list('%I AS "#%s"', f.child_columns)),
+                         changes(f.child, f.child_columns, '{u}', false)]) AS children
+      WHERE EXISTS (SELECT FROM merge_places);
+END $$;
+
+-- A group that is held back can make others violate a key, so the checks repeat until they find nothing.
+CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
+DECLARE
+    held int8;
+BEGIN
+    CALL spread_holds();
+    PERFORM check_rows(t) FROM merge_tables AS t WHERE rel IS NOT NULL;
+    LOOP
+        CALL spread_holds();
+        held := count(*) FROM merge_held;
+        PERFORM check_index(t, i) FROM merge_tables AS t JOIN merge_indexes AS i USING (rel);
+        PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
+        EXIT WHEN held = (SELECT count(*) FROM merge_held);
+    END LOOP;
+END $$;

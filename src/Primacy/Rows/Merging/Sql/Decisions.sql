@@ -1,0 +1,170 @@
+-- Reads the operator's decisions from the file and the options.
+
+-- One row for each name in a decision. "kind" and "kind_value" are its condition.
+CREATE TEMP TABLE merge_lines (place text, verb text, name text, parent text, kind name, kind_value text, prefix text);
+-- The names by which a decision can mean a table, or a column.
+CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
+CREATE INDEX ON merge_names (name);
+CREATE TEMP TABLE merge_decisions (
+    place text, verb text, root regclass, col name, type oid, is_pattern bool, kind name, kind_value text, prefix text,
+    parent regclass, parent_col name);
+
+CREATE FUNCTION parse_line(place text, line text) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
+DECLARE
+    words text[] := ARRAY(
+        SELECT coalesce(replace(m[1], '''''', ''''), m[2])
+          FROM regexp_matches(line, '''((?:[^'']|'''')*)''|([^\s#]\S*)|#.*', 'g') AS m WHERE num_nulls(m[1], m[2]) < 2);
+    last int := cardinality(words);
+    result merge_lines;
+BEGIN
+    IF last = 0 THEN
+        RETURN;
+    END IF;
+    result.place := place;
+    result.verb := words[1];
+    IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations') THEN
+        RAISE '%: % is not a decision', place, result.verb
+              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit or migrations.';
+    END IF;
+    LOOP
+        IF result.verb = 'reference' AND words[last - 1] = 'after' AND result.prefix IS NULL THEN
+            result.prefix := words[last];
+            last := last - 2;
+        ELSIF result.verb IN ('reference', 'plain') AND (words[last - 3], words[last - 1]) = ('when', '=')
+              AND result.kind IS NULL THEN
+            result.kind := words[last - 2];
+            result.kind_value := words[last];
+            last := last - 4;
+        ELSE
+            EXIT;
+        END IF;
+    END LOOP;
+    IF result.verb = 'reference' THEN
+        result.parent := words[last];
+        last := last - 1;
+    END IF;
+    IF last < 2 THEN
+        RAISE '%: % lacks a name', place, result.verb
+              USING HINT = 'Write, for example: reference notes.ticket_id tickets.id';
+    END IF;
+    FOREACH result.name IN ARRAY words[2:last] LOOP
+        RETURN NEXT result;
+    END LOOP;
+END $$;
+
+CREATE FUNCTION find_names(wanted text) RETURNS SETOF merge_names LANGUAGE sql AS $$
+    SELECT * FROM merge_names WHERE name = wanted
+    UNION
+    SELECT * FROM merge_names
+     WHERE wanted LIKE '%*%' AND name LIKE replace(regexp_replace(wanted, '[%_\\]', '\\\&', 'g'), '*', '%')
+$$;
+
+-- A parent without a schema is looked for beside its child first.
+CREATE FUNCTION find_parent(l merge_lines, child_schema name) RETURNS merge_names LANGUAGE plpgsql AS $$
+DECLARE
+    parent merge_names;
+BEGIN
+    IF l.parent IS NOT NULL THEN
+        SELECT * INTO STRICT parent FROM merge_names WHERE name = l.parent AND col IS NOT NULL
+         ORDER BY schema <> child_schema FETCH FIRST ROW WITH TIES;
+    END IF;
+    RETURN parent;
+EXCEPTION WHEN no_data_found OR too_many_rows THEN
+    RAISE '%: % is not exactly one column of this database', l.place, l.parent
+          USING HINT = 'Write: reference TABLE.COLUMN SCHEMA.TABLE.KEY [when COLUMN = VALUE] [after PREFIX]';
+END $$;
+
+CREATE FUNCTION resolve_line(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    wanted text := CASE l.verb WHEN 'omit' THEN 'table' WHEN 'migrations' THEN 'table' WHEN 'add' THEN 'numeric column'
+                               WHEN 'greatest' THEN 'column of numbers, times or texts'
+                               WHEN 'reference' THEN 'non-binary column' ELSE 'column' END;
+BEGIN
+    INSERT INTO merge_decisions
+    SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
+           nullif(l.prefix, ''), p.root, p.col
+      FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
+     WHERE (n.col IS NULL) = (wanted = 'table')
+       AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
+       AND CASE l.verb WHEN 'add' THEN is_number(n.type)
+                       WHEN 'greatest' THEN y.oid < 16384 AND typcategory IN ('N', 'D', 'T', 'S', 'B')
+                       WHEN 'reference' THEN n.type <> 'bytea'::regtype ELSE true END;
+    IF NOT FOUND AND l.place = '--add' THEN
+        -- A column that the export names may belong to another database.
+        RAISE WARNING '--add: % is not a numeric column of this database', l.name;
+    ELSIF NOT FOUND THEN
+        RAISE '%: % is not a % of %', l.place, l.name, wanted,
+              coalesce('a table with the column ' || l.kind, 'this database')
+              USING HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN wanted <> 'table' THEN '.COLUMN' END);
+    END IF;
+END $$;
+
+CREATE PROCEDURE check_contradictions() LANGUAGE plpgsql AS $$
+DECLARE
+    rules CONSTANT text[] := '{add,greatest,kept,loser}';
+    pair record;
+BEGIN
+    -- A repeated reference would give a row a new key twice.
+    DELETE FROM merge_decisions AS a USING merge_decisions AS b
+     WHERE (a.root, a.col, a.parent, a.parent_col) = (b.root, b.col, b.parent, b.parent_col) AND a.ctid > b.ctid
+       AND (a.kind, a.kind_value, a.prefix) IS NOT DISTINCT FROM (b.kind, b.kind_value, b.prefix);
+    SELECT b.place, a.place AS other, root, col INTO pair
+      FROM merge_decisions AS a JOIN merge_decisions AS b USING (root, col)
+     WHERE a.ctid < b.ctid
+       AND (ARRAY[a.verb, b.verb] <@ rules AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
+            OR a.verb = 'reference' AND b.verb = 'reference'
+               AND (a.kind = b.kind AND a.kind_value <> b.kind_value) IS NOT TRUE
+               AND (right(a.prefix, length(b.prefix)) <> right(b.prefix, length(a.prefix))) IS NOT TRUE);
+    IF FOUND THEN
+        RAISE '%: %.% is decided differently by %', pair.place, pair.root, pair.col, pair.other;
+    END IF;
+END $$;
+
+CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
+DECLARE
+    options merge_options := (SELECT o FROM merge_options AS o);
+BEGIN
+    IF NOT options.is_file_read THEN
+        RAISE 'decisions: the file % cannot be read', options.file;
+    END IF;
+    IF getdatabaseencoding() = 'UTF8' THEN
+        options.decided := ltrim(options.decided, convert_from('\xefbbbf', 'UTF8'));
+    END IF;
+    INSERT INTO merge_lines
+    SELECT l.* FROM unnest(string_to_array(options.decided, E'\n')) WITH ORDINALITY AS n (line, i),
+                    parse_line(format('%s, line %s', options.file, i), line) AS l;
+    INSERT INTO merge_lines (place, verb, name)
+    SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
+    UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
+    IF NOT EXISTS (SELECT FROM merge_lines) THEN
+        RETURN;
+    END IF;
+    INSERT INTO merge_names
+    SELECT concat_ws('.', qualifier, t.name, c.name), schema, root_of(rel), c.name, c.type
+      FROM catalog_tables AS t, unnest(ARRAY[schema, NULL]) AS qualifier, LATERAL (
+           SELECT attname, CASE typtype WHEN 'd' THEN (base_type(oid, -1)).type ELSE oid END
+             FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
+           UNION ALL SELECT NULL, NULL) AS c (name, type);
+    PERFORM resolve_line(l) FROM merge_lines AS l;
+    CREATE INDEX ON merge_decisions (root, col);
+    CALL check_contradictions();
+    WITH omitted AS (
+        DELETE FROM merge_tables WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'omit') RETURNING root)
+    INSERT INTO merge_incomplete SELECT DISTINCT root::text, 'is omitted' FROM omitted;
+    DELETE FROM merge_columns WHERE staged NOT IN (SELECT staged FROM merge_tables);
+END $$;
+
+CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2))
+$$;
+
+-- Returns the rule for a column that both sides have changed. A name takes precedence over a pattern.
+CREATE FUNCTION rule_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT verb FROM merge_decisions
+     WHERE (root, col) = (c.root, c.name) AND verb IN ('add', 'greatest', 'kept', 'loser') ORDER BY is_pattern LIMIT 1
+$$;
+
+-- Returns a condition for the staged rows (as "b") that a decision is about.
+CREATE FUNCTION condition_of(d merge_decisions) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN d.kind IS NULL THEN 'true' ELSE format('b.%I::text = %L', d.kind, d.kind_value) END
+$$;

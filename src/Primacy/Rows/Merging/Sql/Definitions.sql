@@ -1,0 +1,65 @@
+-- Holds back the changes that do not fit the definitions of this server.
+
+-- Tools for migrations often commit their record apart from the definitions, before or after them.
+CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
+    SELECT t.name ~* 'migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
+        OR t.name ~* 'evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$'
+        OR EXISTS (SELECT FROM unnest(t.columns) AS c WHERE c ~* 'migration|(schema|db)_?version')
+        OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
+$$;
+
+CREATE PROCEDURE hold_definitions() LANGUAGE plpgsql AS $$
+BEGIN
+    IF (SELECT definitions_applied FROM merge_options) THEN
+        RETURN;
+    END IF;
+    PERFORM hold('SELECT g FROM merge_transactions WHERE changes_definitions',
+                 'changed definitions; repeat that, then use -v definitions_applied=1');
+    IF EXISTS (SELECT FROM merge_transactions JOIN merge_held USING (g) WHERE changes_definitions AND reason <> '') THEN
+        PERFORM hold(format('SELECT "#group" FROM %I', staged),
+                     format('may record a migration in %s, whose definitions are held back', name))
+           FROM merge_tables AS t WHERE records_migrations(t);
+    END IF;
+END $$;
+
+-- Returns whether a text is a value of a type. Only for run_as_owner.
+CREATE FUNCTION fits(value text, type text) RETURNS bool LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    EXECUTE format('SELECT %L::%s', value, type);
+    RETURN true;
+EXCEPTION WHEN data_exception OR integrity_constraint_violation THEN
+    RETURN false;
+END $$;
+
+-- Holds back values that a type rejects, such as a new label of an enum, and removes them so that no query fails.
+CREATE FUNCTION check_values(c merge_columns, type text, rows text) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    rejected text[] := ARRAY(SELECT ask_owner(c.root, format(
+        'SELECT v FROM (SELECT DISTINCT %1$I::text FROM %2$I AS b WHERE %1$I IS NOT NULL AND %3$s) AS q (v) '
+        'WHERE NOT fits(v, %4$L)', c.name, c.staged, rows, type)));
+    condition text := format('%s AND %I::text = ANY (%L)', rows, c.name, rejected);
+BEGIN
+    IF rejected <> '{}' THEN
+        PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s', c.staged, condition),
+                     format('a value of %s.%I is not valid for the type %s', c.root, c.name, type));
+        EXECUTE format('UPDATE %I AS b SET %I = NULL WHERE %s', c.staged, c.name, condition);
+    END IF;
+END $$;
+
+CREATE FUNCTION check_columns(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    groups text := format('SELECT "#group" FROM %I AS b', t.staged);
+BEGIN
+    IF t.rel IS NULL THEN
+        PERFORM hold(groups, format('the table %s does not exist', t.name));
+        RETURN;
+    END IF;
+    PERFORM hold(format('%s WHERE "#change" = ''i'' AND %I IS NOT NULL OR "#change" = ''u'' AND %s '
+                        'OR "#change" <> ''i'' AND %L', groups, col, touches(t, ARRAY[col]), col = ANY (t.matched)),
+                 format('the column %s.%I does not exist', t.name, col))
+       FROM (SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t)) AS missing (col);
+    PERFORM hold(format('%s WHERE %I IS NULL AND %s', groups, name, sets(c)),
+                 format('the column %s.%I needs a value', t.name, name))
+       FROM columns_of(t) AS c WHERE is_required AND NOT is_generated AND (number > 0 OR NOT has_default);
+    PERFORM check_values(c, type::text, 'true') FROM columns_of(t) AS c WHERE is_opaque;
+END $$;

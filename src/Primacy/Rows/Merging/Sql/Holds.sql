@@ -1,0 +1,67 @@
+-- Holds groups back, with all that depend on them.
+
+-- Takes a query of staged values that returns groups. A group keeps its first reason.
+CREATE FUNCTION hold(groups text, reason text) RETURNS void STRICT LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format('INSERT INTO merge_held SELECT DISTINCT g, $1 FROM (%s) AS q (g) ON CONFLICT DO NOTHING', groups)
+      USING reason;
+END $$;
+
+CREATE FUNCTION hold_as_owner(rel regclass, groups text, reason text) RETURNS void STRICT LANGUAGE sql AS $$
+    INSERT INTO merge_held SELECT g::int, reason
+      FROM ask_owner(rel, format('SELECT DISTINCT g FROM (%s) AS q (g)', groups)) AS g ON CONFLICT DO NOTHING
+$$;
+
+CREATE PROCEDURE hold_transactions() LANGUAGE plpgsql AS $$
+DECLARE
+    skipped int8[] := (SELECT o.skipped FROM merge_options AS o);
+    unknown text;
+BEGIN
+    SELECT string_agg(id::text, ', ') INTO unknown
+      FROM unnest(skipped) AS s (id) WHERE NOT EXISTS (SELECT FROM merge_transactions WHERE id = s.id);
+    IF unknown IS NOT NULL THEN
+        RAISE 'skip: this script has no transaction %', unknown;
+    END IF;
+    INSERT INTO merge_held
+    SELECT g, 'named in -v skip' FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
+    -- A transaction that was prepared before the fork exists on both sides.
+    INSERT INTO merge_held
+    SELECT g, format('transaction %s %s', id, CASE status_of(id) WHEN 'committed' THEN 'was committed on both sides'
+                                                   WHEN 'in progress' THEN 'is still prepared on this server'
+                                                   ELSE 'may have been committed on both sides' END)
+      FROM merge_transactions WHERE began_before_fork AND coalesce(status_of(id), '') NOT IN ('aborted', 'unused')
+        ON CONFLICT DO NOTHING;
+END $$;
+
+-- The reason of a dependent group, until explain_suspects finds a more exact one.
+CREATE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT 'refers to a row of a transaction that is held back'
+$$;
+
+-- Holds back the groups that refer, or may refer, to rows of held groups, and takes all their changes out of the merge.
+CREATE PROCEDURE spread_holds() LANGUAGE plpgsql AS $$
+DECLARE
+    t merge_tables;
+BEGIN
+    IF NOT EXISTS (SELECT FROM merge_held) THEN
+        RETURN;
+    END IF;
+    IF EXISTS (SELECT FROM merge_held WHERE reason IS NOT NULL) THEN
+        CALL find_mentions_of_new_keys();
+        CREATE INDEX IF NOT EXISTS merge_links_parent ON merge_links (parent_group);
+        WITH RECURSIVE held (g) AS (
+            SELECT g FROM merge_held WHERE reason IS NOT NULL
+            UNION
+            SELECT next.g FROM held, LATERAL (
+                SELECT child_group FROM merge_links WHERE parent_group = held.g
+                UNION ALL SELECT g FROM merge_matches WHERE parent_group = held.g OFFSET 0) AS next (g)
+             WHERE NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = next.g OFFSET 0))
+        INSERT INTO merge_held SELECT g, dependent_reason() FROM held ON CONFLICT DO NOTHING;
+    END IF;
+    ANALYZE merge_held;
+    DELETE FROM merge_places WHERE g IN (SELECT g FROM merge_held);
+    FOR t IN TABLE merge_tables LOOP
+        EXECUTE format('UPDATE %I SET "#is_held" = true WHERE NOT "#is_held" AND "#group" IN '
+                       '(SELECT g FROM merge_held)', t.staged);
+    END LOOP;
+END $$;

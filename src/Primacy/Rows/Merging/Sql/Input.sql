@@ -1,0 +1,70 @@
+-- The tables that take the export. In all files, "r" is the number of a changed row and "g" that of its group.
+
+-- The losing side. "added" has the columns of the export's option --add.
+CREATE TEMP TABLE merge_source (
+    database text, side text, system text, started timestamptz, timeline text, first_transaction xid, added text[]);
+CREATE TEMP TABLE merge_transactions (
+    g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
+-- The loser's last values; null for a sequence that was never used.
+CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
+-- Groups that are not carried. Those that an earlier run has carried have no reason.
+CREATE TEMP TABLE merge_held (g int PRIMARY KEY, reason text);
+-- Tables of which the loser has written rows that are not merged.
+CREATE TEMP TABLE merge_incomplete (name text, why text DEFAULT 'was not exported', root regclass);
+-- "columns" are those of the loser, and "matched" identify a row there.
+CREATE TEMP TABLE merge_tables (
+    staged text, name text, rel regclass, root regclass, ancestors regclass[], columns name[], matched name[],
+    inserted int8, updated int8, deleted int8, merged int8, renumbered int8);
+-- The columns that these tables have on this server:
+--   number     the place in the loser's columns; null if it lacks the column
+--   type       the type without domains
+--   is_opaque  the type is not built in, so that its values are staged as text: reading them may run a role's code
+--   typed      the expression for a staged value with its type and collation
+--   form       how it could hold a key: integer, number, whole (the value as it is), text, bytes; null if it cannot
+CREATE TEMP TABLE merge_columns (
+    staged text, root regclass, name name, number int, type regtype, staged_type text, declared_type text,
+    is_opaque bool, is_domain bool, typed text, form text, is_generated bool, is_identity bool, is_required bool,
+    has_default bool, PRIMARY KEY (staged, name));
+
+CREATE FUNCTION describe_columns(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
+    SELECT t.staged, t.root, attname, array_position(t.columns, attname), y.oid::regtype,
+           CASE WHEN is_opaque THEN 'text' ELSE format_type(y.oid, b.typmod) END, format_type(atttypid, atttypmod),
+           is_opaque, y.oid <> atttypid,
+           concat(quote_ident(attname), CASE WHEN is_opaque THEN '::' || format_type(y.oid, b.typmod) END,
+                  CASE WHEN attcollation NOT IN (0, 100) THEN ' COLLATE ' || attcollation::regcollation::text END),
+           CASE WHEN y.oid = ANY ('{int2,int4,int8}'::regtype[]) THEN 'integer'
+                WHEN is_number(y.oid) THEN 'number'
+                WHEN y.oid = ANY ('{uuid,oid}'::regtype[]) THEN 'whole'
+                WHEN y.oid = 'bytea'::regtype THEN 'bytes'
+                WHEN y.typcategory IN ('S', 'A', 'C', 'U') AND y.oid <> 'tsvector'::regtype THEN 'text' END,
+           attgenerated <> '', attidentity = 'a', attnotnull OR d.typnotnull,
+           atthasdef OR attidentity <> '' OR d.typdefaultbin IS NOT NULL
+      FROM pg_attribute JOIN pg_type AS d ON d.oid = atttypid, base_type(atttypid, atttypmod) AS b
+      JOIN pg_type AS y ON y.oid = b.type, LATERAL (SELECT y.oid >= 16384 AS is_opaque) AS o
+     WHERE attrelid = t.rel AND attnum > 0 AND NOT attisdropped
+$$;
+
+-- Creates the table for the changes of a table, which is found by its OID at the fork, or else by its name. It has
+-- the columns of both sides, and:
+--   #change   i inserted, d deleted, m moved to another partition; u and o are the new values of an update and those
+--             at the fork; k is this server's version of a row that the loser has updated or removed
+--   #columns  the numbers of the columns that an update changes; the export has no other values but the matched ones
+--   #unknown  the numbers of the columns whose value at the fork is unknown
+--   #place    the position of this server's version
+CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
+DECLARE
+    target regclass := coalesce(
+        (SELECT oid FROM pg_class WHERE oid = at_fork AND relkind = 'r' AND is_same_system()),
+        (SELECT oid FROM pg_class WHERE oid = to_regclass(name) AND relkind = 'r'));
+    t merge_tables;
+BEGIN
+    INSERT INTO merge_tables
+    VALUES (staged, coalesce(target::text, name), target, root_of(target),
+            ARRAY(SELECT target UNION SELECT relid FROM pg_partition_ancestors(target)), columns, matched)
+    RETURNING * INTO t;
+    INSERT INTO merge_columns SELECT * FROM describe_columns(t);
+    EXECUTE format('CREATE TEMP TABLE %I ("#row" int, "#group" int, "#transaction" int8, "#change" "char", '
+                   '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid %s)', staged,
+                   (SELECT string_agg(format(', %I %s', coalesce(c.name, l), coalesce(staged_type, 'text')), '')
+                      FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
+END $$;

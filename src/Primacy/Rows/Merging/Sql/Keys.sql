@@ -1,0 +1,83 @@
+-- Gives inserted rows a new key if theirs is taken. The keys are computed, so that a rehearsal uses no sequence.
+
+-- Keys of earlier runs have no group.
+CREATE TEMP TABLE merge_keys (root regclass, col name, old int8, new int8, g int);
+CREATE TEMP TABLE merge_renumbered (r int);
+-- The last value of each sequence on this server, before and after the merge.
+CREATE TEMP TABLE merge_counters (seq regclass, step int8, low int8, high int8, before numeric, after numeric);
+
+-- Leaves the sequences alone that give no new keys, and have already passed the loser's value.
+CREATE PROCEDURE select_sequences() LANGUAGE sql AS $$
+    DELETE FROM merge_sequences WHERE seq IS NULL;
+    DELETE FROM merge_sequences USING pg_sequence
+     WHERE seqrelid = seq AND seq NOT IN (SELECT seq FROM merge_serials)
+       AND (value IS NULL OR (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0);
+$$;
+
+CREATE FUNCTION advance(seq regclass, value numeric) RETURNS void LANGUAGE sql AS $$
+    UPDATE merge_counters SET after = value WHERE seq = $1 AND value BETWEEN low AND high AND (value - after) * step > 0
+$$;
+
+CREATE PROCEDURE read_sequences() LANGUAGE sql AS $$
+    INSERT INTO merge_counters
+    SELECT seq, seqincrement, seqmin, seqmax, last::numeric, last::numeric
+      FROM (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_sequences) AS s
+      JOIN pg_sequence ON seqrelid = seq, ask_owner(seq, format(
+           'SELECT last_value::numeric - CASE WHEN is_called THEN 0 ELSE %s END FROM %s', seqincrement, seq)) AS last;
+    SELECT advance(seq, value) FROM merge_sequences;
+$$;
+
+-- A key stays if the loser has chosen it: beyond the value of its sequence, or as that of a row which it has removed.
+CREATE FUNCTION renumber(s merge_serials) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    is_rising bool := (SELECT step > 0 FROM merge_counters WHERE seq = s.seq);
+    t merge_tables := (SELECT m FROM merge_tables AS m WHERE staged = s.staged);
+    last int8;
+    taken int8[];
+    count int8;
+BEGIN
+    SELECT value INTO last FROM merge_sequences WHERE seq = s.seq;
+    -- The export could not read the sequence.
+    IF NOT FOUND THEN
+        EXECUTE format('SELECT %s("#1") FROM %s AS n', CASE WHEN is_rising THEN 'max' ELSE 'min' END,
+                       changes(s.root, ARRAY[s.col], '{i}')) INTO last;
+        PERFORM advance(s.seq, last);
+    END IF;
+    taken := ask_owner(s.root, format(
+        'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::int8 '
+        'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
+        'AND EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) '
+        'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
+        list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '), changes(s.root, ARRAY[s.col], '{o,d,m}'),
+        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last));
+    count := cardinality(taken) / 2;
+    -- A row for which the sequence has no number left keeps its key, and is held back for it.
+    INSERT INTO merge_keys
+    SELECT s.root, s.col, old, after + n * step, g FROM merge_counters, (
+           SELECT old, min(g) AS g, row_number() OVER (ORDER BY old)::numeric AS n
+             FROM unnest(taken[1:count], taken[count + 1:]) AS u (old, g)
+            WHERE NOT EXISTS (SELECT FROM merge_keys AS k WHERE (k.root, k.col, k.old) = (s.root, s.col, u.old))
+            GROUP BY old) AS q
+     WHERE seq = s.seq AND after + n * step BETWEEN low AND high;
+    GET DIAGNOSTICS count = ROW_COUNT;
+    IF count > 0 THEN
+        UPDATE merge_counters SET after = after + count::numeric * step WHERE seq = s.seq;
+        ANALYZE merge_keys;
+    END IF;
+END $$;
+
+-- Runs an update of staged rows (as "b") that sets new keys, and returns whether it has changed any.
+CREATE FUNCTION update_keys(statement text) RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    count int8;
+BEGIN
+    EXECUTE format('WITH changed AS (%s RETURNING b."#row") INSERT INTO merge_renumbered TABLE changed', statement);
+    GET DIAGNOSTICS count = ROW_COUNT;
+    RETURN count > 0;
+END $$;
+
+CREATE PROCEDURE set_new_keys() LANGUAGE sql AS $$
+    SELECT update_keys(format('UPDATE %1$I AS b SET %2$I = k.new FROM merge_keys AS k WHERE b."#change" = ''i'' '
+                              'AND (k.root::oid, k.col, k.old) = (%3$L, %2$L, b.%2$I)', staged, col, root::oid))
+      FROM merge_tables JOIN (SELECT DISTINCT root, col FROM merge_keys) AS k USING (root)
+$$;

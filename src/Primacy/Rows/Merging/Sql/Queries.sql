@@ -1,0 +1,77 @@
+-- Builds parts of queries. Those that name a table of the application or a type are for run_as_owner.
+
+-- The row of this server that an update or delete applies to, unless it is held back.
+CREATE TEMP TABLE merge_places (r int, g int, rel oid, place tid);
+
+-- Formats each item, with its number as the second argument.
+CREATE FUNCTION list(pattern text, items text[], separator text = ', ') RETURNS text LANGUAGE sql AS $$
+    SELECT string_agg(format(pattern, item, i), separator ORDER BY i) FROM unnest(items) WITH ORDINALITY AS n (item, i)
+$$;
+
+-- Compares the columns #1, #2, ... of "a" and "b" with exactly the operators of an index or foreign key.
+CREATE FUNCTION matches(operators oid[], collations oid[], has_equal_nulls bool = false) RETURNS text
+LANGUAGE sql AS $$
+    SELECT string_agg(format('(a."#%1$s"%2$s OPERATOR(%3$s.%4$s) b."#%1$s"%5$s%6$s%7$s)', i,
+               CASE WHEN l.typtype <> 'p' THEN '::' || format_type(l.oid, -1) END, oprnamespace::regnamespace, oprname,
+               CASE WHEN r.typtype <> 'p' THEN '::' || format_type(r.oid, -1) END,
+               ' COLLATE ' || nullif(collations[i], 0)::regcollation::text,
+               CASE WHEN has_equal_nulls THEN format(' OR a."#%1$s" IS NULL AND b."#%1$s" IS NULL', i) END), ' AND ')
+      FROM generate_subscripts(operators, 1) AS i JOIN pg_operator AS o ON o.oid = operators[i]
+      JOIN pg_type AS l ON l.oid = oprleft JOIN pg_type AS r ON r.oid = oprright
+$$;
+
+-- Returns a condition for the changes (as "b") that set or remove one of these columns.
+CREATE FUNCTION touches(t merge_tables, columns name[]) RETURNS text LANGUAGE sql AS $$
+    SELECT format('coalesce(b."#columns" && %L, true)',
+                  ARRAY(SELECT i FROM generate_subscripts(t.columns, 1) AS i WHERE t.columns[i] = ANY ($2)))
+$$;
+
+-- Names a table with its partitions, but without tables that inherit from it.
+CREATE FUNCTION whole(rel regclass) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE relkind WHEN 'p' THEN '' ELSE 'ONLY ' END || rel FROM pg_class WHERE oid = rel
+$$;
+
+-- Returns a query of the rows that the merge leaves as they are.
+CREATE FUNCTION kept(rel regclass, selected text, condition text = 'true') RETURNS text LANGUAGE sql AS $$
+    SELECT format('(SELECT %s FROM %s AS t WHERE (%s) AND NOT EXISTS (SELECT FROM merge_places AS p '
+                  'WHERE p.rel = t.tableoid AND p.place = t.ctid))', selected, whole(rel), condition)
+$$;
+
+-- Returns a query of the changes of a table that are not held back, with the types of its columns.
+CREATE FUNCTION typed(t merge_tables, kinds text) RETURNS text LANGUAGE sql AS $$
+    SELECT format('(SELECT "#row", "#group", "#change", "#columns" %s FROM %I '
+                  'WHERE "#change" = ANY (%L) AND NOT "#is_held")',
+                  string_agg(format(', %s AS %I', typed, name), ''), t.staged, kinds)
+      FROM columns_of(t)
+$$;
+
+-- Returns the expression that turns a value of a column into its staged form.
+CREATE FUNCTION untyped(c merge_columns, value text) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN c.is_opaque THEN format('CASE WHEN num_nulls(%1$s) = 0 THEN concat(%1$s) END', value)
+                ELSE value END
+$$;
+
+-- Returns a query of the changes of a table and its partitions, with these columns as #1, #2, ...; null without any.
+CREATE FUNCTION changes(rel regclass, columns name[], kinds text, touching bool = true) RETURNS text
+LANGUAGE sql AS $$
+    SELECT '(' || string_agg(format(
+               'SELECT "#row" AS r, "#group" AS g, %s FROM %I AS b WHERE "#change" = ANY (%L) AND NOT "#is_held" '
+               'AND %s', list('%s AS "#%s"', ARRAY(
+                   SELECT typed FROM unnest($2) WITH ORDINALITY AS n (name, i) JOIN merge_columns AS c USING (name)
+                    WHERE c.staged = t.staged ORDER BY i)),
+               staged, kinds, CASE WHEN touching THEN touches(t, $2) ELSE 'true' END), ' UNION ALL ') || ')'
+      FROM merge_tables AS t WHERE $1 = ANY (ancestors)
+$$;
+
+-- Returns a condition for the staged rows (as "b") in which the loser has set a column.
+CREATE FUNCTION sets(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT format('(b."#change" = ''i'' OR b."#change" = ''u'' AND %s = ANY (b."#columns"))', coalesce(c.number, 0))
+$$;
+
+CREATE FUNCTION has_rows(query text) RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    result bool;
+BEGIN
+    EXECUTE format('SELECT EXISTS (%s)', query) INTO result;
+    RETURN result;
+END $$;

@@ -1,0 +1,79 @@
+-- Finds this server's version of each row that the loser has updated or removed.
+
+-- Returns the index that identifies a row on both sides, if there is one.
+CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE sql AS $$
+    SELECT * FROM merge_indexes
+     WHERE rel = t.rel AND is_unique AND condition = 'true' AND cardinality(keys) = cardinality(expressions)
+       AND keys <@ t.matched AND keys <@ ARRAY(SELECT name FROM columns_of(t) WHERE is_required)
+     ORDER BY is_primary DESC, name LIMIT 1
+$$;
+
+-- Returns a join of this server's rows (as "a") with the loser's rows of the fork (as "b").
+CREATE FUNCTION pair_rows(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    key merge_indexes := identity_of(t);
+    olds text := typed(t, '{o,d,m}') || ' AS o';
+BEGIN
+    IF key.rel IS NOT NULL THEN
+        RETURN format('(SELECT ctid AS "#place", *, %1$s FROM ONLY %2$s) AS a JOIN (SELECT *, %1$s FROM %3$s) AS b '
+                      'ON %4$s', list('%I AS "#%s"', key.keys), t.rel, olds, matches(key.operators, key.collations));
+    END IF;
+    -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one.
+    RETURN format('(SELECT ctid AS "#place", *, %1$s AS "#text", row_number() OVER (PARTITION BY %1$s) AS "#n" '
+                  'FROM ONLY %2$s WHERE %1$s IN (SELECT %1$s FROM %3$s)) AS a JOIN (SELECT *, %1$s AS "#text", '
+                  'row_number() OVER (PARTITION BY %1$s ORDER BY "#group" IN (SELECT g FROM merge_held)) AS "#n" '
+                  'FROM %3$s) AS b USING ("#text", "#n")',
+                  (SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', '))
+                     FROM columns_of(t) WHERE name = ANY (t.matched)), t.rel, olds);
+END $$;
+
+-- A row that both sides have deleted is not a conflict, unless this side may only have changed or moved it.
+CREATE PROCEDURE hold_missing_rows(t merge_tables) LANGUAGE plpgsql AS $$
+DECLARE
+    keys name[] := (identity_of(t)).keys;
+    lasting name[] := ARRAY(SELECT unnest(keys) EXCEPT SELECT unnest(partition_keys(t.ancestors)));
+    is_missing CONSTANT text := 'NOT EXISTS (SELECT FROM merge_places WHERE r = b."#row")';
+BEGIN
+    PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = %L AND %s', t.staged, change, is_missing),
+                 format('%s a row of %s that this server has %s', verb, t.name,
+                        CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END))
+       FROM (VALUES ('o', 'updated'), ('m', 'moved'), ('d', 'deleted')) AS v (change, verb)
+      WHERE change <> 'd' OR keys IS NULL;
+    IF t.rel <> t.root AND lasting <> '{}' THEN
+        PERFORM hold_as_owner(t.rel,
+            format('SELECT "#group" FROM %s AS b WHERE %s AND EXISTS (SELECT FROM %s AS a WHERE %s)',
+                   typed(t, '{d}'), is_missing, t.root, list('a.%1$I = b.%1$I', lasting, ' AND ')),
+            format('deleted a row of %s that this server may have moved', t.name));
+    END IF;
+END $$;
+
+-- Stages this server's versions, and completes the new values of updates with them.
+CREATE FUNCTION locate(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    names text;
+    versions text;
+    canonical text;
+    completed text;
+BEGIN
+    IF NOT has_rows(format('SELECT FROM %I WHERE "#change" <> ''i''', t.staged)) THEN
+        RETURN;
+    END IF;
+    SELECT string_agg(format(', %I', name), ''), string_agg(', ' || untyped(c, format('a.%I', name)), ''),
+           string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
+           string_agg(format('%1$I = CASE WHEN %2$s THEN b.%1$I ELSE k.%1$I END', name, sets(c)), ', ')
+      INTO names, versions, canonical, completed FROM columns_of(t) AS c;
+    -- Values from the WAL may be written differently than the type writes them.
+    PERFORM run_as_owner(t.rel, format('UPDATE %I SET ', t.staged) || canonical || ' WHERE "#change" <> ''i''');
+    PERFORM run_as_owner(t.rel, format(
+        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place" %s) '
+        'SELECT b."#row", b."#group", ''k'', b."#columns", a."#place" %s FROM %s',
+        t.staged, names, versions, pair_rows(t)));
+    EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
+                   t.staged) USING t.rel::oid;
+    EXECUTE format('ANALYZE %I ("#row", "#change"), merge_places', t.staged);
+    IF completed IS NOT NULL THEN
+        EXECUTE format('UPDATE %1$I AS b SET %2$s FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = ''k'' '
+                       'AND b."#change" = ''u''', t.staged, completed);
+    END IF;
+    CALL hold_missing_rows(t);
+END $$;

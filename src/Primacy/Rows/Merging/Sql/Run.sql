@@ -1,0 +1,52 @@
+-- The steps of a merge. A rehearsal leaves out the locks and the writes.
+DO $$
+DECLARE
+    is_real bool := (SELECT NOT dry_run FROM merge_options);
+BEGIN
+    EXECUTE concat('ANALYZE merge_transactions', (SELECT string_agg(format(', %I', staged), '') FROM merge_tables));
+    CALL read_decisions();
+    CALL read_catalog();
+    CALL check_sums();
+    CALL select_sequences();
+    CALL open_gates();
+    CALL read_earlier_runs();
+    CALL hold_transactions();
+    CALL hold_definitions();
+    PERFORM check_columns(t) FROM merge_tables AS t;
+    IF is_real THEN
+        CALL lock_all();
+    END IF;
+
+    PERFORM locate(t) FROM merge_tables AS t WHERE rel IS NOT NULL;
+    CREATE INDEX ON merge_places (place);
+    ANALYZE merge_places, merge_held;
+    CALL check_branch();
+    CALL compare_rows();
+
+    PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s;
+    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f;
+    PERFORM link_reference(c, d) FROM merge_references;
+    ANALYZE merge_links;
+    CALL hold_references_to_incomplete();
+    CALL read_sequences();
+    PERFORM renumber(s) FROM merge_serials AS s;
+    PERFORM follow_reference(c, d) FROM merge_references;
+    CALL set_new_keys();
+    CALL follow_foreign_keys();
+
+    PERFORM hold_conflicts(c) FROM merge_contested;
+    CALL hold_mentions_of_changed_keys();
+    CALL check_constraints();
+    CALL explain_suspects();
+    CALL draft_decisions();
+
+    PERFORM count_changes(t) FROM merge_tables AS t;
+    IF is_real THEN
+        CALL write_rows();
+        CALL drop_stand_ins();
+        CALL record_run();
+    END IF;
+EXCEPTION WHEN insufficient_privilege THEN
+    RAISE '%', SQLERRM USING HINT = 'Functions of constraints and indexes run with limited rights. '
+                                    'Review them, and repeat with -v trust_functions=1.';
+END $$;

@@ -1,0 +1,50 @@
+-- Checks that the script runs in the right database, and not on the loser's branch.
+
+CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE sql AS $$
+    SELECT system = (pg_control_system()).system_identifier::text FROM merge_source
+$$;
+
+-- Returns this server's state of a transaction ID without an epoch; null if it is too old to be known.
+CREATE FUNCTION status_of(id int8) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN age < 2 ^ 31 AND age > 0 THEN txid_status(txid_current() - age) ELSE 'unused' END
+      FROM (SELECT (txid_current() - id) & 4294967295) AS a (age)
+$$;
+
+CREATE PROCEDURE check_target() LANGUAGE plpgsql AS $$
+DECLARE
+    source merge_source := (SELECT s FROM merge_source AS s);
+BEGIN
+    IF current_database() <> source.database THEN
+        RAISE 'this script is for the database %, not for %', source.database, current_database();
+    ELSIF pg_postmaster_start_time() = source.started THEN
+        RAISE 'this server is on the branch of %, which already has these transactions', source.side;
+    END IF;
+END $$;
+
+-- Returns how many rows the loser has written to a table, and how many of them this server has with the same values.
+CREATE FUNCTION count_present(t merge_tables, OUT written int8, OUT present int8) LANGUAGE plpgsql AS $$
+DECLARE
+    fields text := (SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', '))
+                      FROM columns_of(t) WHERE number > 0);
+    rows text := typed(t, '{i,u}') || ' AS b WHERE "#group" NOT IN (SELECT g FROM merge_held)';
+BEGIN
+    written := ask_owner(t.rel, 'SELECT count(*) FROM ' || rows);
+    present := ask_owner(t.rel, format(
+        'SELECT count(*) FROM (SELECT %1$s AS v FROM %2$s) AS b WHERE v IN (SELECT %1$s FROM ONLY %3$s)',
+        fields, rows, t.rel));
+END $$;
+
+-- Recognises the loser after a restart. Two branches can share timeline and transaction IDs, so the rows decide.
+CREATE PROCEDURE check_branch() LANGUAGE plpgsql AS $$
+BEGIN
+    IF (SELECT other_branch FROM merge_options) OR NOT is_same_system()
+       OR left(pg_walfile_name(pg_current_wal_lsn()), 8) <> (SELECT timeline FROM merge_source)
+       OR EXISTS (SELECT FROM merge_transactions WHERE status_of(id) <> 'committed') THEN
+        RETURN;
+    END IF;
+    IF (SELECT 2 * sum(present) > sum(written)
+          FROM (SELECT t FROM merge_tables AS t WHERE rel IS NOT NULL OFFSET 0) AS m, count_present(t)) THEN
+        RAISE 'this server is on the branch of %, which already has these transactions', (SELECT side FROM merge_source)
+              USING HINT = 'If both sides wrote the same rows on equal timelines, repeat with -v other_branch=1.';
+    END IF;
+END $$;

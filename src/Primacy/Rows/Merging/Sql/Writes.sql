@@ -1,0 +1,70 @@
+-- Writes the changes that are not held back.
+
+-- Triggers and rules that fire on replicas, too.
+CREATE TEMP VIEW merge_triggers AS
+SELECT format('ALTER TABLE ONLY %s DISABLE %s %I', rel::regclass, kind, name) AS disable,
+       format('ALTER TABLE ONLY %s ENABLE %s %s %I', rel::regclass,
+              CASE state WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, kind, name) AS enable
+  FROM (SELECT tgrelid, 'TRIGGER', tgname, tgenabled FROM pg_trigger UNION ALL
+        SELECT ev_class, 'RULE', rulename, ev_enabled FROM pg_rewrite) AS t (rel, kind, name, state)
+ WHERE state IN ('A', 'R') AND coalesce(pg_partition_root(rel), rel) IN (SELECT root FROM merge_tables);
+
+-- Returns a condition for the updates (as "b") that are a delete and an insert, so that rows can exchange their keys.
+CREATE FUNCTION is_replaced(t merge_tables) RETURNS text LANGUAGE sql AS $$
+    SELECT touches(t, partition_keys(t.ancestors) || ARRAY(
+        SELECT name FROM columns_of(t) WHERE is_identity
+        UNION SELECT unnest(columns) FROM merge_indexes WHERE rel = t.rel))
+$$;
+
+CREATE FUNCTION change_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    joined CONSTANT text := 'merge_places AS p JOIN %s AS b ON b."#row" = p.r WHERE p.rel = %L AND a.ctid = p.place';
+    assignable name[] := ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND NOT is_identity);
+BEGIN
+    PERFORM run_as_owner(t.rel, format('DELETE FROM ONLY %s AS a USING ' || joined || ' AND %s',
+                                       t.rel, typed(t, '{d,m,u}'), t.rel::oid, is_replaced(t)));
+    IF assignable <> '{}' THEN
+        PERFORM run_as_owner(t.rel, format(
+            'UPDATE ONLY %s AS a SET %s FROM ' || joined || ' AND b."#columns" <> ''{}'' AND NOT %s',
+            t.rel, list('%1$I = b.%1$I', assignable), typed(t, '{u}'), t.rel::oid, is_replaced(t)));
+    END IF;
+END $$;
+
+-- In a new row, the columns that the loser lacks get their defaults.
+CREATE FUNCTION insert_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
+    SELECT run_as_owner(t.rel, format('INSERT INTO %s %s OVERRIDING SYSTEM VALUE SELECT %s FROM %s AS b WHERE %s',
+                                      t.root, '(' || names || ')', names, typed(t, kinds), condition))
+      FROM (VALUES ('{u}', is_replaced(t), t.updated), ('{i}', 'true', t.inserted)) AS v (kinds, condition, count),
+           list('%I', ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND (number > 0 OR kinds = '{u}')))
+           AS names
+     WHERE count > 0
+$$;
+
+CREATE FUNCTION count_changes(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($query$
+        UPDATE merge_tables SET (inserted, updated, deleted, renumbered, merged) = (
+            SELECT count(*) FILTER (WHERE "#change" = 'i'), count(*) FILTER (WHERE "#change" = 'u'),
+                   count(*) FILTER (WHERE "#change" = 'k'), count(n.r), count(x.r)
+              FROM %I LEFT JOIN (SELECT DISTINCT r FROM merge_renumbered) AS n ON n.r = "#row"
+              LEFT JOIN (SELECT DISTINCT r FROM merge_conflicts) AS x ON x.r = "#row"
+             WHERE NOT "#is_held" AND ("#change" IN ('i', 'u') OR "#change" = 'k' AND "#columns" IS NULL))
+         WHERE staged = $1
+        $query$, t.staged) USING t.staged;
+END $$;
+
+CREATE PROCEDURE write_rows() LANGUAGE plpgsql AS $$
+DECLARE
+    triggers merge_triggers[] := ARRAY(SELECT one FROM merge_triggers AS one);
+    statement text;
+BEGIN
+    PERFORM setval(seq, after::int8) FROM merge_counters WHERE after <> before;
+    FOR statement IN SELECT disable FROM unnest(triggers) LOOP
+        EXECUTE statement;
+    END LOOP;
+    PERFORM change_rows(t) FROM merge_tables AS t WHERE updated + deleted > 0;
+    PERFORM insert_rows(t) FROM merge_tables AS t WHERE inserted + updated > 0;
+    FOR statement IN SELECT enable FROM unnest(triggers) LOOP
+        EXECUTE statement;
+    END LOOP;
+END $$;

@@ -1,0 +1,198 @@
+using System.Text.RegularExpressions;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Monitoring;
+using Primacy.Tests.Tidy;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>The effects of a merge script on other roles, other sessions and other scripts.</summary>
+[Trait("Category", "Slow")]
+public sealed partial class MergeSafetyTests
+{
+    const string Database = "shop";
+
+    const string Shop = """
+        CREATE TABLE customer (id serial PRIMARY KEY, name text);
+        CREATE TABLE orders (id serial PRIMARY KEY, customer int REFERENCES customer, note text)
+        """;
+
+    const string Ann = "INSERT INTO customer (name) VALUES ('ann')";
+    const string Bob = "INSERT INTO customer (name) VALUES ('bob')";
+    const string Order = "INSERT INTO orders (customer, note) VALUES (1, 'ann')";
+    const string Orders = "SELECT name, note FROM customer AS c LEFT JOIN orders ON customer = c.id";
+
+    /// <summary>On the kept side, a role's function is reached in many ways, and warns if it has or can get more rights.</summary>
+    const string OwnersCode = """
+        SET ROLE app;
+        CREATE OR REPLACE FUNCTION mark() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+            BEGIN RESET ROLE; EXCEPTION WHEN insufficient_privilege THEN END;
+            IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN RAISE WARNING 'superuser'; END IF;
+            BEGIN CREATE TEMP TABLE left_behind (); RAISE WARNING 'unrestricted';
+            EXCEPTION WHEN insufficient_privilege OR duplicate_table THEN END;
+            RETURN true; END $$;
+        CREATE FUNCTION label(mood) RETURNS text LANGUAGE sql AS 'SELECT public.mark()::text';
+        CREATE CAST (mood AS text) WITH FUNCTION label(mood);
+        DROP SEQUENCE s; CREATE VIEW s AS SELECT mark()::int AS last_value, true AS is_called
+        """;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Merge_CodeOfAnOrdinaryRole_NeverRunsAsTheSuperuser(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        await SplitAsync(
+            lab,
+            """
+            CREATE ROLE app; CREATE ROLE tenant; CREATE ROLE backup; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+            CREATE FUNCTION mark() RETURNS bool LANGUAGE sql AS 'SELECT true';
+            CREATE FUNCTION distance(int, int) RETURNS float8 IMMUTABLE LANGUAGE sql AS 'SELECT public.mark()::int::float8';
+            CREATE TYPE span AS RANGE (subtype = int, subtype_diff = distance); CREATE TYPE mood AS ENUM ('a');
+            CREATE DOMAIN d AS int CHECK (mark()); CREATE SEQUENCE s;
+            CREATE TABLE own (id serial PRIMARY KEY CHECK (mark()), m mood CHECK (m::text <> ''), r span, a d[]);
+            RESET ROLE; CREATE TABLE super (id int REFERENCES own CHECK (mark()), a d[]);
+            CREATE TABLE guarded (id d REFERENCES own);
+            ALTER TABLE guarded OWNER TO tenant, ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+            GRANT SELECT ON own, super, guarded TO backup
+            """,
+            [
+                "INSERT INTO own VALUES (DEFAULT, 'a', '[1,5)', '{7}'); INSERT INTO super VALUES (1, '{7}');"
+                    + "INSERT INTO guarded VALUES (1); SELECT nextval('s')",
+            ],
+            "INSERT INTO own DEFAULT VALUES"
+        );
+        await lab.RunAsync(Kept, Database, OwnersCode);
+        var roles = await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles");
+
+        var trusted = await lab.TryMergeAsync(Database, "dry_run=1 trust_functions=1");
+        await lab.MergeAsync(Database, "dry_run=1");
+        await lab.MergeAsync(Database);
+
+        Assert.Contains("WARNING:  superuser", trusted.StandardError, StringComparison.Ordinal);
+        Assert.Equal(
+            "(2,a)",
+            await lab.ListAsync(Kept, Database, "SELECT id, m FROM own JOIN super USING (id) NATURAL JOIN guarded")
+        );
+        Assert.Equal(roles, await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles"));
+        Assert.Equal(
+            "(backup,t) (tenant,f)",
+            await lab.ListAsync(
+                Kept,
+                Database,
+                "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,tenant}'::name[]) r"
+            )
+        );
+    }
+
+    [Fact]
+    public async Task Merge_BehindAnOpenTransaction_RehearsesAtOnceAndLetsWritersPass()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann, Order], "SELECT");
+        await using var open = await lab.Servers.ConnectAsync(Kept, Database);
+        await WalEvidenceLab.RunAsync(open, $"BEGIN; {Bob}");
+
+        Assert.Contains("2 carried", await lab.MergeAsync(Database, "dry_run=1"), StringComparison.Ordinal);
+        var merge = lab.MergeAsync(Database);
+        // The script gives up by itself, which ends this loop.
+        const string Pausing = "SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+        while (!merge.IsCompleted && await lab.ListAsync(Kept, Database, Pausing) is "")
+            await lab.RunAsync(Kept, Database, "UPDATE orders SET note = ''; UPDATE customer SET name = name");
+        await WalEvidenceLab.RunAsync(open, "COMMIT");
+        await merge;
+
+        Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+    }
+
+    [Fact]
+    public async Task Merge_SameTimelineAsTheLoser_IsRefusedOnlyWhereItsRowsAre()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        await lab.RunAsync(Kept, Database, [.. Enumerable.Repeat("SELECT txid_current()", 5)]);
+        var path = lab.FindFile(Database, "merge.node-1.sql");
+        var script = await File.ReadAllTextAsync(path, Cancellation);
+
+        // As after a restart of the loser, and after a promotion of both to the same timeline.
+        await File.WriteAllTextAsync(
+            path,
+            StartAndTimeline().Replace(script, "'2020-01-01', '00000001'"),
+            Cancellation
+        );
+        var refused = await lab.TryMergeAsync(Database, on: Lost);
+        await File.WriteAllTextAsync(
+            path,
+            StartAndTimeline().Replace(script, "'2020-01-01', '00000002'"),
+            Cancellation
+        );
+        await lab.MergeAsync(Database);
+
+        Assert.Contains("-v other_branch=1", refused.StandardError, StringComparison.Ordinal);
+        Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+    }
+
+    /// <summary>The release exported its script from the same statements. Only IDs and times of commits differ.</summary>
+    [Theory]
+    [InlineData("released", "rows")]
+    [InlineData("rows", "released")]
+    public async Task Merge_WithAReleasedScript_SharesTransactionsAndKeys(string first, string second)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        var script = await File.ReadAllTextAsync(lab.FindFile(Database, "merge.node-1.sql"), Cancellation);
+        var commits = new Queue<Match>(Commit().Matches(script));
+        var released = await File.ReadAllTextAsync(
+            Path.Combine(Repository.Root, "tests/Primacy.Tests/Rows/merge-57a2366.sql"),
+            Cancellation
+        );
+        Directory.CreateDirectory(lab.FindFile(Database, "", "released"));
+        await File.WriteAllTextAsync(
+            lab.FindFile(Database, "merge.node-1.sql", "released"),
+            Commit().Replace(released, _ => commits.Dequeue().Value),
+            Cancellation
+        );
+        var order = await lab.RunAsync(Lost, Database, "SELECT xmin FROM orders");
+
+        Assert.Contains(
+            "1 carried, 1 held back, 0",
+            await lab.MergeAsync(Database, $"skip={order}", first),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "1 carried, 0 held back, 1",
+            await lab.MergeAsync(Database, "", second),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "0 carried, 0 held back, 2",
+            await lab.MergeAsync(Database, "", first),
+            StringComparison.Ordinal
+        );
+        Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+    }
+
+    static async Task SplitAsync(MergeLab lab, string fork, string[] lost, string kept)
+    {
+        // An automatic ANALYZE would be one more transaction in the script.
+        await lab.Servers.RunAsync(
+            Lost,
+            "ALTER SYSTEM SET autovacuum = off",
+            "SELECT pg_reload_conf()",
+            $"CREATE DATABASE {Database}"
+        );
+        await lab.RunAsync(Lost, Database, fork);
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(Lost, Database, lost);
+        await lab.RunAsync(Kept, Database, kept);
+        await lab.ExportAsync();
+    }
+
+    [GeneratedRegex(@"\t\d+\t20\d\d-[^\t]+\t")]
+    private static partial Regex Commit();
+
+    [GeneratedRegex("'20[^']+', E?'00000001'")]
+    private static partial Regex StartAndTimeline();
+}
