@@ -10,15 +10,22 @@ internal sealed record FenceLeak(DateTimeOffset Since, long? Baseline = null)
     /// <summary>Transactions that were open when the fence was set end within this time.</summary>
     static readonly TimeSpan SettleTime = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>The end of the WAL after that time. A count that ends before it is still catching up.</summary>
+    public Lsn? SettledAt { get; init; }
+
     /// <summary>Returns the next state, and whether a client has committed since the last one.</summary>
     public (FenceLeak Next, bool HasLeaked) After(ClusterView view, Member fenced)
     {
+        if (view.At - Since < SettleTime || (SettledAt ?? fenced.State?.Lsn) is not { } settled)
+            return (this, false);
         var counts =
             from other in view.Primaries
             where other.Id != fenced.Id
-            let comparison = view.WalComparisonOf(fenced, other)
-            where comparison is { OneWrote: not null } && comparison.At - Since >= SettleTime
-            select (long?)comparison.OneWrote!.ClientCommits;
-        return counts.Max() is { } commits ? (this with { Baseline = commits }, commits > Baseline) : (this, false);
+            let written = view.WalComparisonOf(fenced, other)?.OneWrote
+            where written is not null && written.To >= settled
+            select (long?)written.ClientCommits;
+        // A count that starts again, or is missing for a moment, does not lower the baseline.
+        var commits = counts.Append(Baseline).Max();
+        return (this with { SettledAt = settled, Baseline = commits }, commits > Baseline);
     }
 }

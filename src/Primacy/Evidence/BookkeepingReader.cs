@@ -15,7 +15,8 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    static readonly TablePattern Repmgr = new(null, "repmgr", null);
+    /// <summary>Any owner of a database can create a schema of that name, but not the extension.</summary>
+    const string IsOfRepmgr = "n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')";
 
     /// <summary>
     /// Returns the files that are bookkeeping on both servers. After the fork, a number may mean different tables.
@@ -45,7 +46,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
             SELECT datname::text FROM pg_database AS d
             WHERE NOT datistemplate AND datallowconn AND has_database_privilege(oid, 'CONNECT')
             ORDER BY datname IN ({string.Join(", ", NamedDatabases.Select(SqlLiteral.Of))})
-                     OR oid IN (SELECT datid FROM pg_stat_activity WHERE application_name = 'repmgrd') IS TRUE DESC, oid
+                     OR oid IN (SELECT datid FROM pg_stat_activity WHERE {SessionQueries.IsRepmgr}) IS TRUE DESC, oid
             LIMIT {DatabasesMax + NamedDatabases.Count() - 1}
             """;
 
@@ -56,7 +57,6 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     string FilesSql(string database)
     {
         var conditions = tables
-            .Append(Repmgr)
             .Where(one => one.Database is null || one.Database == database)
             .Select(one =>
                 $"(n.nspname = {SqlLiteral.Of(one.Schema)}"
@@ -65,7 +65,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
         return $"""
             WITH RECURSIVE listed AS (
                 SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
-                WHERE {string.Join(" OR ", conditions)}
+                WHERE {string.Join(" OR ", conditions.Append(IsOfRepmgr))}
                 UNION SELECT i.inhrelid FROM pg_inherits AS i JOIN listed ON i.inhparent = listed.oid
             ), parts AS (
                 SELECT oid FROM listed

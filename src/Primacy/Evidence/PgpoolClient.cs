@@ -10,7 +10,7 @@ namespace Primacy.Evidence;
 /// majority. See https://www.pgpool.net/docs/latest/en/html/sql-show-pool-nodes.html.
 /// </remarks>
 internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
-    : SqlManagerClient("pgpool", source: null, settings, timeout, time)
+    : SqlManagerClient("pgpool", source: null, settings with { IsRouter = true }, timeout, time)
 {
     /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
     public bool CanBeMoved { get; init; }

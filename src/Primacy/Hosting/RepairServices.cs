@@ -29,6 +29,9 @@ internal static class RepairServices
     public static void Add(IServiceCollection services)
     {
         AddChecks(services);
+        services.AddSingleton<KeptSessions>();
+        services.AddSingleton<SessionKeeper>();
+        services.AddLoop<SessionKeeper>((keeper, stop) => keeper.RunAsync(stop));
         services.AddSingleton<RepairPolicy>();
         services.AddSingleton(provider => new RepairNotifier(
             provider.GetRequiredService<SnapshotFeed>(),

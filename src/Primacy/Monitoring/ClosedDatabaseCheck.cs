@@ -9,25 +9,27 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
 {
     const string AnySql = $"""
         SELECT (SELECT min(datname::text) FROM pg_database WHERE {DatabaseQueries.IsClosed}),
-               EXISTS ({DatabaseQueries.Marked})
+               EXISTS (SELECT FROM pg_db_role_setting WHERE {DatabaseQueries.IsClosingMark}), {IsChosen}
         """;
 
     /// <summary>
-    /// A database that was retired beside open ones is not an outage. That of the probes only counts as open if it has
-    /// tables, and that of repmgr never does.
+    /// A database that was retired beside open ones is not an outage. Closed databases are not a fence while clients
+    /// are still in them, except for administrators whom a connection limit admits.
     /// </summary>
     const string ClosedSql = $"""
-        SELECT left(string_agg(quote_ident(datname), ', ' ORDER BY datname), 1000), EXISTS ({DatabaseQueries.Marked})
-        FROM pg_database
-        WHERE {DatabaseQueries.IsClosed}
-              AND (oid IN ({DatabaseQueries.Marked})
-                   OR NOT EXISTS (SELECT FROM pg_database
-                                  WHERE NOT datistemplate AND NOT {DatabaseQueries.IsClosed} AND datconnlimit <> -2
-                                        AND CASE WHEN datname = current_database() THEN {DatabaseQueries.HasTables}
-                                                 ELSE datname <> 'repmgr' AND oid NOT IN (
-                                                     SELECT datid FROM pg_stat_activity
-                                                     WHERE application_name = 'repmgrd' AND datid IS NOT NULL) END))
+        WITH marked AS (SELECT oid, {DatabaseQueries.RefusesClients} AS is_closed
+                        FROM pg_database WHERE oid IN ({DatabaseQueries.Marked})),
+             closed AS (SELECT oid, datname, datallowconn FROM pg_database
+                        WHERE oid IN (SELECT oid FROM marked) AND (SELECT bool_and(is_closed) FROM marked)
+                              OR {DatabaseQueries.IsClosed} AND {DatabaseQueries.AreAllClosed})
+        SELECT left(string_agg(quote_ident(datname), ', ' ORDER BY datname), 1000), EXISTS (TABLE marked), {IsChosen}
+        FROM closed
+        WHERE pg_is_in_recovery()
+              OR NOT EXISTS (SELECT FROM pg_stat_activity JOIN closed ON closed.oid = datid
+                             WHERE {SessionQueries.IsApplication} AND NOT (datallowconn AND {SessionQueries.IsPrivileged}))
         """;
+
+    const string IsChosen = $"EXISTS (SELECT FROM pg_db_role_setting WHERE {DatabaseQueries.IsChoiceMark})";
 
     bool _isForbidden;
 
@@ -38,7 +40,7 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
         try
         {
             var state = await read(AnySql, Convert);
-            return state.Closed is null ? state : await read(ClosedSql, Convert);
+            return state is { Closed: null, IsMarked: false } ? state : await read(ClosedSql, Convert);
         }
         // Some sites revoke the access to catalogs. The server can be monitored nevertheless.
         catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege)
@@ -48,8 +50,8 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
         }
     }
 
-    static DatabaseState Convert(ResultRow row) => new(row.Text(0), row.GetBoolean(1));
+    static DatabaseState Convert(ResultRow row) => new(row.Text(0), row.GetBoolean(1), row.GetBoolean(2));
 }
 
-/// <summary>The values of <see cref="ServerState.ClosedDatabases"/> and its mark.</summary>
-internal readonly record struct DatabaseState(string? Closed, bool IsMarked);
+/// <summary>The values of <see cref="ServerState.ClosedDatabases"/> and its marks.</summary>
+internal readonly record struct DatabaseState(string? Closed, bool IsMarked, bool IsChosen);

@@ -1,4 +1,5 @@
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -17,7 +18,10 @@ internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl adm
 
     readonly InstanceProbe[] _probes =
     [
-        .. cluster.Instances.Select(i => new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)),
+        .. cluster.Instances.Select(i => new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)
+        {
+            EntersFullServer = cluster.Repair is not RepairMode.Observe,
+        }),
     ];
 
     readonly Observation?[] _newest = new Observation?[cluster.Instances.Count];

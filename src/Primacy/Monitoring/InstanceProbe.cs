@@ -25,6 +25,9 @@ internal sealed class InstanceProbe(
     volatile ITimer? _deadline;
     Task<ProbeOutcome.Failed?>? _work;
 
+    /// <inheritdoc cref="SessionParameters.EntersFullServer"/>
+    public bool EntersFullServer { get; init; }
+
     /// <summary>Whether the first attempt has ended, or has had the time that a slow server needs.</summary>
     public bool HasHadTimeToAnswer =>
         _backoff.Condition is not ServerCondition.Untried || _firstAttempt?.Elapsed > ProbeConnection.GiveUpAfter;
@@ -96,6 +99,8 @@ internal sealed class InstanceProbe(
         {
             try
             {
+                if (Connection is { ShouldReconnect: true })
+                    await DisconnectAsync();
                 outcome = new ProbeOutcome.Answered(await SendAsync(attempt));
                 _backoff.Reset();
             }
@@ -126,7 +131,7 @@ internal sealed class InstanceProbe(
         permit.ExpireAfter(AdmissionControl.HandshakeTime);
         if (_deadline is null)
             StartFirstDeadline(request);
-        Connection = await ProbeConnection.OpenAsync(settings, timeout, permit, time, _stop.Token);
+        Connection = await ProbeConnection.OpenAsync(settings, timeout, EntersFullServer, permit, time, _stop.Token);
         return await SendOnAsync(Connection, request);
     }
 

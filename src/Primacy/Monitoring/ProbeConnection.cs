@@ -5,6 +5,7 @@ namespace Primacy.Monitoring;
 
 /// <summary>A connection with its prepared statements, and the state that was read over it.</summary>
 internal sealed class ProbeConnection(
+    ConnectionSettings settings,
     PostgresConnection connection,
     EquatableArray<string> nameAddresses,
     TimeProvider time
@@ -66,6 +67,7 @@ internal sealed class ProbeConnection(
     public static async Task<ProbeConnection> OpenAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
+        bool entersFullServer,
         Permit permit,
         TimeProvider time,
         CancellationToken cancellation
@@ -74,19 +76,32 @@ internal sealed class ProbeConnection(
         var connectTimeout = settings.ConnectTimeout ?? (timeout > GiveUpAfter ? timeout : GiveUpAfter);
         var session = new SessionParameters(SessionKind.Queries, connectTimeout, timeout)
         {
+            IsProbe = true,
+            EntersFullServer = entersFullServer,
             OnHostReached = () => permit.ExpireAfter(AdmissionControl.LoginTime),
             NetworkTimeout = timeout > ServerSocket.NetworkTimeoutMin ? timeout : ServerSocket.NetworkTimeoutMin,
         };
         var nameAddresses = await HostAddresses
             .FindSeveralAsync(settings, cancellation)
             .WaitAsync(connectTimeout, time, cancellation);
-        return new(await PostgresConnection.OpenAsync(settings, session, time, cancellation), nameAddresses, time);
+        return new(
+            settings,
+            await PostgresConnection.OpenAsync(settings, session, time, cancellation),
+            nameAddresses,
+            time
+        );
     }
 
     ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
 
+    ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, time);
+
+    /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
+    public bool ShouldReconnect => connection.IsWalSender && _usage is { Connections.Free: > 0 };
+
     public async Task<ServerState> QueryAsync(ProbeScope scope)
     {
+        await Shutdown.CheckAsync();
         // The position does not show that databases were opened again.
         _areDetailsRequested |= scope is ProbeScope.Details || _state?.ClosedDatabases is not null;
         if (_state is { } known && !AreDetailsDue(scope))
@@ -179,6 +194,7 @@ internal sealed class ProbeConnection(
             Managers = usage.Managers,
             ClosedDatabases = databases.Closed,
             HasMarkedDatabases = databases.IsMarked,
+            IsFenceChosen = databases.IsChosen && (databases.IsMarked || state.FenceSettings is not null),
             NameAddresses = nameAddresses,
             Standbys = [.. standbys],
         };

@@ -138,18 +138,18 @@ internal static class ProbeQuery
                string_agg(concat(id, '@', EXTRACT(EPOCH FROM xact_start)), ' ') FILTER (WHERE wait_event = 'SyncRep'),
                string_agg(id, ' ') FILTER (WHERE pid = pg_backend_pid()),
                string_agg(id, ' ') FILTER (WHERE application_name = current_setting('application_name')),
-               count(*) FILTER (WHERE application_name LIKE 'Patroni%') > 0,
+               count(*) FILTER (WHERE {SessionQueries.IsPatroni}) > 0,
                CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
                     THEN current_setting('shared_preload_libraries') END,
-               max(wait_event_type || ' ' || wait_event) FILTER (WHERE NOT is_client),
+               max(wait_event_type || ' ' || wait_event) FILTER (WHERE backend_type = 'startup'),
                array_to_string((array_agg(DISTINCT host(client_addr))
                                     FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' ')
-          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id, backend_type <> 'startup' AS is_client,
-                       backend_type <> 'startup' AND application_name <> current_setting('application_name')
-                           AND state <> 'starting' AND wait_event IS DISTINCT FROM 'Promote'
-                           AND NOT {DatabaseQueries.IsManagerSession} AS is_application
+          FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id,
+                       backend_type = 'client backend' AS is_client,
+                       {SessionQueries.IsApplication} AND state <> 'starting'
+                           AND wait_event IS DISTINCT FROM 'Promote' AS is_application
                   FROM pg_stat_activity) AS session
-         WHERE backend_type IN ('client backend', 'startup')
+         WHERE backend_type IN ('client backend', 'startup') OR pid = pg_backend_pid()
         """;
 
     /// <summary>

@@ -23,6 +23,9 @@ internal sealed record ConnectionSettings
     /// <summary>True if the host is the directory of a Unix socket, or the prefix of an abstract one.</summary>
     public bool IsSocket => Host is ['/' or '@', ..];
 
+    /// <summary>True for pgpool, which opens sessions on the servers for each of its own.</summary>
+    public bool IsRouter { get; init; }
+
     public required string User { get; init; }
 
     /// <summary>The role as an identifier in SQL, quoted where necessary.</summary>

@@ -27,6 +27,74 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     /// <exception cref="TimeoutException">The time limit for connecting is exceeded.</exception>
     public async Task<PostgresConnection> OpenAsync(CancellationToken cancellation)
     {
+        try
+        {
+            var connection = await OpenInTurnAsync(cancellation);
+            // A smart shutdown does not wait for WAL senders.
+            if (!connection.IsWalSender)
+                connection.Registration = ServerSessions.Add(settings, connection, session.IsProbe);
+            return connection;
+        }
+        catch (ServerErrorException full)
+            when (session.EntersFullServer
+                && ProbeFailureClassifier.Classify(full, "").Failure is ProbeFailure.TooManyClients
+            )
+        {
+            if (await TryOpenAsWalSenderAsync(cancellation) is { } sender)
+                return sender;
+            throw;
+        }
+    }
+
+    /// <summary>Starts a connection and ends it without credentials, in a way that the server does not log.</summary>
+    /// <exception cref="ServerErrorException">The server rejects it.</exception>
+    public async Task PingAsync(bool isEncrypted, CancellationToken cancellation)
+    {
+        var socket = await ServerSocket.ConnectAsync(settings, session, time, cancellation);
+        await using var connection = new PostgresConnection(socket, time);
+        await using var abort = connection.AbortOn(cancellation);
+        if (isEncrypted)
+            await RequestTlsAsync(connection, socket, SslMode.Require);
+        FrontendMessages.Startup(connection.Output, session.ForStartup(settings));
+        await connection.SendAsync();
+        try
+        {
+            await new PostgresLogin(connection, settings with { RequireAuth = AuthenticationMethods.None }).RunAsync(
+                cancellation
+            );
+        }
+        catch (ConnectionFailureException)
+        {
+            await connection.AbandonLoginAsync();
+        }
+    }
+
+    /// <summary>WAL senders run queries and have their own slots. Two are left for standbys and recordings.</summary>
+    async Task<PostgresConnection?> TryOpenAsWalSenderAsync(CancellationToken cancellation)
+    {
+        const string LeavesSlots =
+            "SELECT current_setting('max_wal_senders')::int4 - count(*) >= 2 FROM pg_stat_get_wal_senders()";
+        using var deadline = new Deadline(session.ConnectTimeout, time, cancellation);
+        PostgresConnection? sender = null;
+        try
+        {
+            var startup = new ConnectionStartup(settings, session with { Kind = SessionKind.Replication }, time);
+            sender = await startup.OpenInTurnAsync(deadline.Token);
+            await using var abort = sender.AbortOn(deadline.Token);
+            if (await sender.QueryRowAsync(LeavesSlots) is ["t"])
+                return sender;
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            // The caller reports that the server is full.
+        }
+        if (sender is not null)
+            await sender.DisposeAsync();
+        return null;
+    }
+
+    async Task<PostgresConnection> OpenInTurnAsync(CancellationToken cancellation)
+    {
         CredentialFiles.Check(settings);
         using var almostOver = new CancellationTokenSource(session.ConnectTimeout * SilenceShare, time);
         _almostOver = almostOver.Token;
@@ -93,7 +161,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     {
         var socket = await ServerSocket.ConnectAsync(settings, session, time, cancellation);
         session.OnHostReached?.Invoke();
-        var connection = new PostgresConnection(socket, time);
+        var connection = new PostgresConnection(socket, time) { IsWalSender = session.IsWalSender };
         try
         {
             await using (connection.AbortOn(cancellation))

@@ -34,6 +34,17 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>The certificate of the server; null without TLS.</summary>
     public X509Certificate2? ServerCertificate => (_stream as SslStream)?.RemoteCertificate as X509Certificate2;
 
+    public bool IsEncrypted => _stream is SslStream;
+
+    /// <summary>True for a replication connection, which cannot prepare statements.</summary>
+    public bool IsWalSender { get; init; }
+
+    /// <summary>Its entry in <see cref="ServerSessions"/>.</summary>
+    public IDisposable? Registration { get; set; }
+
+    /// <summary>True if Primacy has ended it, so that its server can shut down.</summary>
+    public bool HasLeftForShutdown { get; private set; }
+
     public bool HasSentCertificate => _stream is SslStream { LocalCertificate: not null };
 
     /// <summary>
@@ -60,12 +71,18 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>The body of the message that was read last, valid until the next one is read.</summary>
     public ReadOnlyMemory<byte> Message { get; private set; }
 
-    /// <summary>Opens a connection for queries.</summary>
+    /// <summary>Opens a connection for the queries of one task, also on a server that is full.</summary>
     public static Task<PostgresConnection> OpenAsync(
         ConnectionSettings settings,
         TimeSpan timeout,
         CancellationToken cancellation
-    ) => OpenAsync(settings, SessionKind.Queries, timeout, TimeProvider.System, cancellation);
+    ) =>
+        OpenWithSilenceLimitAsync(
+            settings,
+            new(SessionKind.Queries, timeout, timeout) { EntersFullServer = true },
+            TimeProvider.System,
+            cancellation
+        );
 
     /// <summary>Opens a connection that accepts the commands of the replication protocol, besides queries.</summary>
     public static Task<PostgresConnection> OpenForReplicationAsync(
@@ -84,17 +101,24 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>Opens a connection whose queries fail if the server stays silent.</summary>
     /// <param name="timeout">The time limit for connecting and, enforced by the server, for each statement.</param>
     /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
-    public static async Task<PostgresConnection> OpenAsync(
+    public static Task<PostgresConnection> OpenAsync(
         ConnectionSettings settings,
         SessionKind kind,
         TimeSpan timeout,
         TimeProvider time,
         CancellationToken cancellation
+    ) => OpenWithSilenceLimitAsync(settings, new(kind, timeout, timeout), time, cancellation);
+
+    static async Task<PostgresConnection> OpenWithSilenceLimitAsync(
+        ConnectionSettings settings,
+        SessionParameters session,
+        TimeProvider time,
+        CancellationToken cancellation
     )
     {
-        var connection = await OpenAsync(settings, new SessionParameters(kind, timeout, timeout), time, cancellation);
+        var connection = await OpenAsync(settings, session, time, cancellation);
         // A server that works reports its own timeout first, which leaves the connection usable.
-        connection.SilenceMax = 2 * timeout;
+        connection.SilenceMax = 2 * session.StatementTimeout;
         return connection;
     }
 
@@ -132,6 +156,20 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
         {
             // The connection is already closed.
         }
+    }
+
+    public void AbortForShutdown()
+    {
+        HasLeftForShutdown = true;
+        Abort();
+    }
+
+    /// <summary>Ends a login as psql does before it prompts for a password. The server would log any message.</summary>
+    public async Task AbandonLoginAsync()
+    {
+        if (_stream is SslStream tls)
+            await tls.ShutdownAsync();
+        Abort();
     }
 
     /// <summary>Aborts the connection when a token is cancelled, until the registration is disposed of.</summary>
@@ -218,6 +256,7 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
 
     public async ValueTask DisposeAsync()
     {
+        Registration?.Dispose();
         await _abort.DisposeAsync();
         if (!_isAborted && Output.WrittenCount == 0)
             await SendTerminateAsync();

@@ -20,6 +20,7 @@ internal sealed class RowReader(PostgresConnection connection)
     /// <summary>Sends a query and expects its answer.</summary>
     public Task ExecuteAsync(PreparedQuery query)
     {
+        query.IsSimple |= connection.IsWalSender;
         query.Write(connection.Output);
         Expect(query);
         return connection.SendAsync();

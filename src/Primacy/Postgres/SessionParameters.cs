@@ -14,6 +14,14 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
     /// </summary>
     public TimeSpan? NetworkTimeout { get; init; }
 
+    /// <summary>True to connect as a WAL sender if the server is full. That needs REPLICATION.</summary>
+    public bool EntersFullServer { get; init; }
+
+    /// <summary>True if this session decides when <see cref="ServerSessions"/> leave its server.</summary>
+    public bool IsProbe { get; init; }
+
+    public bool IsWalSender => Kind is SessionKind.Replication or SessionKind.Standby;
+
     /// <summary>Called when the socket is connected, before the login.</summary>
     public Action? OnHostReached { get; init; }
 
@@ -23,10 +31,9 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
     /// </summary>
     public IEnumerable<(string Name, string Value)> ForStartup(ConnectionSettings settings)
     {
-        var readsWal = Kind is SessionKind.Replication or SessionKind.Standby;
         yield return ("user", settings.User);
         yield return ("database", settings.Database);
-        yield return ("application_name", readsWal ? WalReaderName : settings.ApplicationName);
+        yield return ("application_name", IsWalSender ? WalReaderName : settings.ApplicationName);
         yield return ("client_encoding", "UTF8");
         yield return ("DateStyle", "ISO, MDY");
         if (Kind is not SessionKind.Scraping)
@@ -38,7 +45,7 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
         {
             yield return ("TimeZone", zone);
         }
-        if (readsWal)
+        if (IsWalSender)
             yield return ("replication", Kind is SessionKind.Standby ? "true" : "database");
         // The last value of a setting wins.
         yield return ("options", $"{settings.Options} {OwnOptions()}".TrimStart());

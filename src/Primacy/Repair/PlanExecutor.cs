@@ -228,6 +228,10 @@ internal sealed class PlanExecutor(
         var request = new FenceRequest(_plan.Case.Loser, step.Availability!, () => FindCurrentObjection(step))
         {
             Companions = _plan.Case.Pods?.Members ?? [],
+            IsChosen = !Run.IsAutomatic,
+            MoveRouter = _plan.Steps.Any(one => one.Kind is PlanStepKind.MoveRouter)
+                ? () => MoveRouterAsync(step, stop)
+                : null,
         };
         var result = await fence.FenceAsync(request, stop);
         if (result is FenceResult.Fenced fenced)

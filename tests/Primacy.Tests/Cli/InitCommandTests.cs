@@ -133,6 +133,26 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task Init_KeepsTheChecksOfItsLogin_AndSendsNoClearTextToADiscoveredStandby()
+    {
+        await _lab.ExecuteAsync(2, "ALTER SYSTEM SET log_connections = on", Cancellation);
+        await ChangeRulesAsync(2, rules => $"host postgres postgres,shop samenet password\n{rules}");
+        await LabPolling.UntilAsync(async () => !await IsRejectedAsync(2));
+
+        var run = await InitAsync($"{Primary} require_auth=password,scram-sha-256", null, "--yes");
+
+        Assert.Equal((1, ""), (run.Exit, run.Error));
+        Assert.Contains(
+            "require_auth=password,scram-sha-256",
+            ReadFiles()[_files["primacy.yaml"]],
+            StringComparison.Ordinal
+        );
+        var log = await File.ReadAllTextAsync(_lab.Instances[1].LogFile, Cancellation);
+        Assert.Contains("authorized: user=shop", log, StringComparison.Ordinal);
+        Assert.DoesNotMatch("(?m)authorized: user=postgres .*application_name=primacy$", log);
+    }
+
     async Task AssertChecklistTriesReceiverAsync()
     {
         var before = _receiver.Received.Count;

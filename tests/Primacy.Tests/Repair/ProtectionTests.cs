@@ -166,7 +166,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     [Fact]
     public async Task Bookkeeping_IsNoClientWork_AndTheNewPrimaryIsFencedWhenClientsStay()
     {
-        const string Settings = "mode: protect, vetoTime: 0s, bookkeeping: [shop.public.beat]";
+        const string Settings = "mode: protect, vetoTime: 0s, bookkeeping: [shop.public.beat, shop.repmgr.events]";
         await using var service = await ConfiguredRepairService.StartAsync(Lab, $"{Settings}, routerTime: 1h");
         await service.PlanShowsAsync("The HA manager is not stated.", "--readiness");
         service.Configure($"{Settings}, routerTime: 1h", None);

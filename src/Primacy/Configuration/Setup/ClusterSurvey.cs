@@ -95,15 +95,15 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    const string Sql = """
+    const string Sql = $"""
         SELECT pg_is_in_recovery() AS is_standby, system_identifier AS system, sender_host, sender_port,
                pg_postmaster_start_time() || current_setting('data_directory') AS identity,
                current_setting('cluster_name') AS cluster_name, current_setting('data_directory') AS directory,
                current_setting('server_version_num') AS version,
                current_setting('shared_preload_libraries') ~ 'pgautofailover' AS has_monitor,
-               EXISTS (SELECT FROM pg_stat_activity WHERE application_name LIKE 'Patroni%') AS has_patroni,
-               coalesce((SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgrd'),
-                        (SELECT datname::text FROM pg_database WHERE datname = 'repmgr')) AS repmgr
+               EXISTS (SELECT FROM pg_stat_activity WHERE {SessionQueries.IsPatroni}) AS has_patroni,
+               coalesce((SELECT min(datname::text) FROM pg_stat_activity WHERE {SessionQueries.IsRepmgr}),
+                        (SELECT datname::text FROM pg_database WHERE {DatabaseQueries.IsOfRepmgr} LIMIT 1)) AS repmgr
           FROM pg_control_system() LEFT JOIN pg_stat_wal_receiver ON true
         """;
 
@@ -147,8 +147,18 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
         }
     }
 
+    /// <summary>A server that the user has not named gets no password in clear text.</summary>
     public Task<SurveyedServer> ReadOtherAsync(string host, int port, CancellationToken cancellation) =>
-        ReadAsync(Login with { Host = host, HostName = null, Port = port }, cancellation);
+        ReadAsync(
+            Login with
+            {
+                Host = host,
+                HostName = null,
+                Port = port,
+                RequireAuth = Login.RequireAuth & ~AuthenticationMethods.Password,
+            },
+            cancellation
+        );
 
     public override string ToString() => $"{Host}:{Login.Port}";
 }

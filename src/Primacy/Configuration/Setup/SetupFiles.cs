@@ -52,7 +52,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             clusters:
               - name: {{name}}
                 user: primacy
-                passwordFile: {{name}}.password{{string.Concat(tls)}}
+                passwordFile: {{name}}.password{{string.Concat(tls)}}{{Protections(primary.Login)}}
                 instances:{{string.Concat(members)}}
                 {{managers}}
                 repair:
@@ -82,6 +82,20 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
         if (isRoot && await share.RunAsync(CancellationToken.None) is { IsSuccess: false } result)
             throw new SetupException($"cannot let the service read {path}: {result.Errors}");
         report($"Wrote {path}");
+    }
+
+    /// <summary>Returns the line with the checks of a login that have no keys of their own; empty without any.</summary>
+    static string Protections(ConnectionSettings login)
+    {
+        string[] parameters =
+        [
+            .. from key in (string[])
+                ["require_auth", "channel_binding", "sslcrl", "sslcrldir", "ssl_min_protocol_version"]
+            let value = Conninfo.Find(Conninfo.Write(login), key)
+            where value is not null
+            select $"{key}={Conninfo.Quote(key is "sslcrl" or "sslcrldir" ? Path.GetFullPath(value) : value)}",
+        ];
+        return parameters is [] ? "" : $"\n    connection: {Quote(string.Join(' ', parameters))}";
     }
 
     /// <summary>Returns the commands as comments, as they need ssh. The standbys' role is admitted already.</summary>

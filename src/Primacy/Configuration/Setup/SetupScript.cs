@@ -2,6 +2,7 @@ using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Repair.Fencing;
 using static Primacy.Postgres.SqlText;
 
 namespace Primacy.Configuration.Setup;
@@ -10,8 +11,7 @@ namespace Primacy.Configuration.Setup;
 internal sealed class SetupScript(SurveyedServer primary)
 {
     const string DatabasesSql = """
-        SELECT datname, has_database_privilege('public', d.oid, 'CONNECT'), rolname, rolsuper OR datistemplate
-          FROM pg_database AS d JOIN pg_roles AS r ON r.oid = datdba WHERE datallowconn ORDER BY 1
+        SELECT datname, has_database_privilege('public', d.oid, 'CONNECT') FROM pg_database AS d WHERE datallowconn ORDER BY 1
         """;
 
     readonly List<(string Database, string Sql)> _statements = [];
@@ -41,18 +41,16 @@ internal sealed class SetupScript(SurveyedServer primary)
             return;
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
-            await AddRoleAsync(repair.ApplyTo(own), "LOGIN", name => name == own.Database);
+            await AddRoleAsync(repair.ApplyTo(own), "LOGIN REPLICATION", name => name == own.Database);
         _statements.AddRange(await SequenceGrants.ListAsync(primary.Login, cluster, cancellation));
         Add($"GRANT pg_signal_backend TO {role};");
         if (Major >= 15)
         {
             Add($"GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {role};");
             Add($"GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {role};");
-            return;
         }
-        // Older versions are fenced by closing the databases. A member of a superuser could become one.
-        foreach (var owner in databases.Where(row => row[3] is "f").Select(row => row[2]!).Distinct())
-            Add($"GRANT {QuoteIdentifier(owner)} TO {role};");
+        foreach (var statement in FenceFunctions.Create(role))
+            Add(statement);
 
         void Add(string sql) => _statements.Add((own.Database, sql));
 

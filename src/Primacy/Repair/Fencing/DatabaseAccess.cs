@@ -9,14 +9,36 @@ namespace Primacy.Repair.Fencing;
 /// </summary>
 internal sealed record DatabaseAccess
 {
-    const string RoleSql = """
+    const string RoleSql = $"""
         SELECT quote_ident(current_user), rolsuper::text, pg_has_role('pg_signal_backend', 'USAGE')::text,
                (pg_has_role('pg_read_all_settings', 'USAGE') AND pg_has_role('pg_read_all_stats', 'USAGE'))::text,
                has_function_privilege('pg_reload_conf()', 'EXECUTE')::text, current_setting('server_version_num'),
                (current_setting('allow_alter_system', true) IS DISTINCT FROM 'off'
-                AND (SELECT source FROM pg_settings WHERE name = 'synchronous_standby_names') <> 'command line')::text
+                AND (SELECT source FROM pg_settings WHERE name = 'synchronous_standby_names') <> 'command line')::text,
+               {FenceFunctions.AreUsable}::text, {BypassSql},
+               (rolsuper OR rolreplication
+                OR CASE WHEN current_setting('reserved_connections', true) <> '0'
+                        THEN pg_has_role(to_regrole('pg_use_reserved_connections')::oid, 'USAGE') END)::text
         FROM pg_roles WHERE rolname = current_user
         """;
+
+    /// <summary>The session has its own synchronous_commit, so the server's is the value for a reset.</summary>
+    const string BypassSql = """
+        CASE WHEN EXISTS (SELECT FROM pg_subscription WHERE subenabled) THEN 'a subscription is enabled'
+             WHEN (SELECT reset_val IN ('off', 'local') FROM pg_settings WHERE name = 'synchronous_commit')
+                  OR EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS item
+                             WHERE item ~* '^synchronous_commit=(off|local|false|no|0)$')
+             THEN 'synchronous_commit is off or local for some clients' END
+        """;
+
+    /// <summary>NULL without tables; false if any login could have created them, as before PostgreSQL 15.</summary>
+    const string UseSql = $"""
+        SELECT bool_or(has_database_privilege(relowner, current_database(), 'CREATE')
+                       OR NOT has_schema_privilege('public', relnamespace, 'CREATE'))::text
+        FROM ({DatabaseQueries.Tables}) AS tables
+        """;
+
+    static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(5);
 
     const string ParametersSql = """
         SELECT (has_parameter_privilege('default_transaction_read_only', 'ALTER SYSTEM')
@@ -26,17 +48,16 @@ internal sealed record DatabaseAccess
     /// <summary>
     /// A manager that cannot connect fails: repmgrd may promote a third primary, and Patroni no longer rewinds.
     /// </summary>
-    const string DatabasesSql = """
+    const string DatabasesSql = $"""
         SELECT quote_ident(datname), datname, datallowconn::text, pg_has_role(datdba, 'USAGE')::text,
-               quote_ident(pg_get_userbyid(datdba)), oid::text,
-               (datname IN (current_database(), 'repmgr')
-                OR EXISTS (SELECT FROM pg_stat_activity
-                           WHERE datid = d.oid AND (application_name = 'repmgrd' OR application_name LIKE 'Patroni%')))::text,
+               oid::text,
+               (datname = current_database() OR {DatabaseQueries.IsOfRepmgr}
+                OR EXISTS (SELECT FROM pg_stat_activity WHERE datid = d.oid AND {SessionQueries.IsPatroni}))::text,
                (SELECT string_agg(DISTINCT quote_ident(usename), ', ')
                 FROM pg_stat_activity JOIN pg_roles AS r ON r.oid = usesysid
-                WHERE datid = d.oid AND rolsuper AND application_name <> current_setting('application_name'))
+                WHERE datid = d.oid AND rolsuper AND NOT {SessionQueries.IsPrimacy})
         FROM pg_database AS d
-        WHERE NOT datistemplate AND datconnlimit <> -2
+        WHERE NOT {DatabaseQueries.IsTemplate} AND datconnlimit <> -2
         ORDER BY datname
         """;
 
@@ -49,6 +70,15 @@ internal sealed record DatabaseAccess
 
     public required bool CanTerminateSessions { get; init; }
 
+    /// <summary>True if the role may use <see cref="FenceFunctions"/>.</summary>
+    public required bool HasFunctions { get; init; }
+
+    /// <summary>True if the role can log in when clients have taken all connections.</summary>
+    public required bool CanEnterFullServer { get; init; }
+
+    /// <summary>The reason why the settings do not hold back all commits, as a clause; null if none is known.</summary>
+    public required string? Bypass { get; init; }
+
     /// <summary>The statements that allow the fence by settings; empty if it is allowed, null if none would.</summary>
     public required EquatableArray<string>? SettingsGrants { get; init; }
 
@@ -60,9 +90,19 @@ internal sealed record DatabaseAccess
 
     public bool MaySet => SettingsGrants is { Count: 0 };
 
-    public IEnumerable<DatabaseInfo> Open => Databases.Where(database => database.AllowsConnections);
+    /// <summary>The open databases that the role can close.</summary>
+    public IEnumerable<DatabaseInfo> Open => Databases.Where(database => database.AllowsConnections).Except(Unclosable);
 
-    public string Names => string.Join(", ", Databases.Select(database => database.Quoted));
+    public IEnumerable<DatabaseInfo> Unclosable => Databases.Where(database => !HasFunctions && !database.IsOwned);
+
+    /// <summary>An expression that ends the session in a row of pg_stat_activity, if the role may.</summary>
+    public string TerminateCall =>
+        HasFunctions
+            ? $"{FenceFunctions.Terminate}(pid)"
+            : "CASE WHEN current_setting('is_superuser')::bool OR usesysid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper) "
+                + "THEN pg_terminate_backend(pid) END";
+
+    public string Names => string.Join(", ", Databases.Except(Unclosable).Select(database => database.Quoted));
 
     /// <summary>The statements that open the databases again which are open now.</summary>
     public string ReopenScript =>
@@ -77,15 +117,14 @@ internal sealed record DatabaseAccess
     {
         var role = await session.QueryRowAsync(RoleSql);
         var databases = (await session.QueryAsync(DatabasesSql)).Rows.ToLookup(
-            row => IsTrue(row[6]) || managed.Contains(row[1]),
+            row => IsTrue(row[5]) || managed.Contains(row[1]),
             row => new DatabaseInfo(
                 row[0]!,
                 row[1]!,
                 IsTrue(row[2]),
                 IsTrue(row[3]),
-                row[4]!,
-                uint.Parse(row[5]!, CultureInfo.InvariantCulture),
-                row[7]
+                uint.Parse(row[4]!, CultureInfo.InvariantCulture),
+                row[6]
             )
         );
         return new DatabaseAccess
@@ -94,6 +133,9 @@ internal sealed record DatabaseAccess
             Role = role[0]!,
             IsSuperuser = IsTrue(role[1]),
             CanTerminateSessions = IsTrue(role[2]),
+            HasFunctions = IsTrue(role[7]),
+            Bypass = role[8],
+            CanEnterFullServer = IsTrue(role[9]),
             SettingsGrants = await ReadSettingsGrantsAsync(session, role),
             Databases = [.. databases[false]],
             Spared = [.. databases[true]],
@@ -110,22 +152,59 @@ internal sealed record DatabaseAccess
                 RemedyBySettings(grantOn) ?? "Stop the server by other means."
             );
         var theirs = Databases.Select(database => database.Superusers).OfType<string>().FirstOrDefault();
-        if (!IsSuperuser && theirs is not null)
+        if (!IsSuperuser && !HasFunctions && theirs is not null)
             return new(
                 $"Superusers ({theirs}) have open sessions on {server}, which only a superuser can terminate.",
-                RemedyBySettings(grantOn) ?? "Let Primacy connect as a superuser, or these clients as ordinary roles."
+                RemedyBySettings(grantOn) ?? "Run 'primacy init' again, or let these clients connect as ordinary roles."
             );
-        string[] missing =
-        [
-            .. Databases.Where(database => !database.IsOwned).Select(database => database.Owner).Distinct(),
-            .. CanTerminateSessions ? [] : new[] { "pg_signal_backend" },
-        ];
-        if (missing.Length == 0)
+        if (CanTerminateSessions && !Unclosable.Any())
             return null;
-        var grants = SettingsGrants is { Count: > 0 } own
-            ? own
-            : [.. missing.Select(role => $"GRANT {role} TO {Role};")];
-        return new($"The role {Role} may not fence {server}. Run on {grantOn}:", string.Join(" ", grants));
+        IEnumerable<string> grants = SettingsGrants is { Count: > 0 } own ? own : ClosingGrants;
+        return new(
+            $"The role {Role} may not fence {server}. Run on {grantOn}, in the database {Login.Database}:",
+            string.Join(" ", grants)
+        );
+    }
+
+    /// <summary>The statements that let the role close all databases, without the rights of their owners.</summary>
+    public IEnumerable<string> ClosingGrants =>
+        [
+            .. CanTerminateSessions ? [] : new[] { $"GRANT pg_signal_backend TO {Role};" },
+            .. HasFunctions ? [] : FenceFunctions.Create(Role),
+        ];
+
+    /// <summary>Returns a database that has to stay open although an application has tables in it.</summary>
+    /// <param name="countsAll">False to leave out the tables that any login could create to prevent a fence.</param>
+    public async Task<DatabaseInfo?> FindUsedSparedAsync(
+        PostgresConnection session,
+        bool countsAll,
+        CancellationToken cancellation
+    )
+    {
+        foreach (var database in Spared.Where(one => one is { AllowsConnections: true, Name: not "repmgr" }))
+        {
+            try
+            {
+                await using var other =
+                    database.Name == Login.Database
+                        ? null
+                        : await PostgresConnection.OpenAsync(
+                            Login with
+                            {
+                                Database = database.Name,
+                            },
+                            LoginTimeout,
+                            cancellation
+                        );
+                if (await (other ?? session).QueryRowAsync(UseSql) is [{ } use] && (countsAll || IsTrue(use)))
+                    return database;
+            }
+            catch (ServerErrorException)
+            {
+                // The role may not connect there. The check that writes have stopped covers that database, too.
+            }
+        }
+        return null;
     }
 
     /// <summary>Returns how to allow the fence by settings; null if that is not possible.</summary>
@@ -154,14 +233,12 @@ internal sealed record DatabaseAccess
 
 /// <param name="Quoted">The name as a quoted identifier.</param>
 /// <param name="IsOwned">Whether the role has the privileges of the owner.</param>
-/// <param name="Owner">The owner as a quoted identifier.</param>
 /// <param name="Superusers">Superusers with sessions in it, other than Primacy's; null if there are none.</param>
 internal sealed record DatabaseInfo(
     string Quoted,
     string Name,
     bool AllowsConnections,
     bool IsOwned,
-    string Owner,
     uint Oid,
     string? Superusers
 );

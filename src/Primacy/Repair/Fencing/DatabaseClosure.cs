@@ -1,5 +1,4 @@
 using Primacy.Postgres;
-using Primacy.Topology;
 
 namespace Primacy.Repair.Fencing;
 
@@ -9,52 +8,87 @@ namespace Primacy.Repair.Fencing;
 /// </summary>
 internal static class DatabaseClosure
 {
+    const int AttemptsMax = 4;
+
     const string ClosedSql = $"""
-        SELECT quote_ident(datname), (oid IN ({DatabaseQueries.Marked}))::text, (datconnlimit = 0)::text
+        SELECT datname::text, oid IN ({DatabaseQueries.Marked}), datconnlimit = 0,
+               oid IN ({DatabaseQueries.FormerlyMarked}) AND pg_has_role(datdba, 'USAGE')
         FROM pg_database
         WHERE NOT pg_is_in_recovery() AND ({DatabaseQueries.IsClosed} OR oid IN ({DatabaseQueries.Marked}))
         """;
 
     /// <summary>Closes the open databases in one transaction. Returns why nothing was changed, or null.</summary>
-    public static async Task<string?> CloseAsync(
+    /// <param name="unblock">Ends the transactions of clients, which may have locked a database's row.</param>
+    public static Task<string?> CloseAsync(
         PostgresConnection session,
         DatabaseAccess access,
+        ObjectionCheck objection,
+        Func<Task> unblock
+    )
+    {
+        var statements = access.Open.Select(database =>
+            $"{AllowConnections(access, database.Name, "false")}; {FenceMarks.MarkClosed(database)}"
+        );
+        return CommitAsync(session, statements, objection, unblock);
+    }
+
+    /// <summary>Opens the marked databases of a primary. Returns why nothing was changed, or null.</summary>
+    /// <param name="opensAll">True to open all closed databases if none is marked.</param>
+    public static async Task<string?> OpenAsync(
+        PostgresConnection session,
+        DatabaseAccess access,
+        bool opensAll,
         ObjectionCheck objection
     )
     {
-        await session.QueryAsync("BEGIN");
-        try
+        var closed = (await session.QueryAsync(ClosedSql)).Rows.ToLookup(row => row[1] is "t");
+        List<string> statements = [];
+        foreach (var row in closed[closed.Contains(true) || !opensAll])
         {
-            foreach (var database in access.Open)
-                await session.QueryAsync(
-                    $"ALTER DATABASE {database.Quoted} ALLOW_CONNECTIONS false; "
-                        + $"ALTER DATABASE {database.Quoted} SET application_name = '{FenceSettings.Mark}'"
-                );
+            var name = row[0] ?? "";
+            statements.Add(AllowConnections(access, name, "true"));
+            if (opensAll && row[2] is "t")
+                statements.Add($"ALTER DATABASE {SqlText.QuoteIdentifier(name)} CONNECTION LIMIT -1");
+            if (row[3] is "t")
+                statements.Add($"ALTER DATABASE {SqlText.QuoteIdentifier(name)} RESET application_name");
         }
-        catch (ServerErrorException refused)
-        {
-            return $"{refused.MessageText}.";
-        }
-        // The statements may have waited for locks.
-        if (objection() is { } late)
-            return late;
-        await session.QueryAsync("COMMIT");
-        return null;
+        return await CommitAsync(session, statements, objection, () => ClientSessions.EndWritersAsync(session, access));
     }
 
-    /// <summary>Opens the marked databases. On a standby it does nothing.</summary>
-    /// <param name="opensAll">True to open all closed databases if none is marked.</param>
-    public static async Task OpenAsync(PostgresConnection session, bool opensAll)
+    static string AllowConnections(DatabaseAccess access, string database, string value) =>
+        access.HasFunctions
+            ? $"SELECT {FenceFunctions.AllowConnections}({SqlText.QuoteLiteral(database)}::name, {value})"
+            : $"ALTER DATABASE {SqlText.QuoteIdentifier(database)} ALLOW_CONNECTIONS {value}";
+
+    /// <summary>An attempt also fails if another Primacy changes the same rows at that moment.</summary>
+    static async Task<string?> CommitAsync(
+        PostgresConnection session,
+        IEnumerable<string> statements,
+        ObjectionCheck objection,
+        Func<Task> unblock
+    )
     {
-        var closed = (await session.QueryAsync(ClosedSql)).Rows.ToLookup(row => row[1] == "true");
-        string[] statements =
-        [
-            .. from row in closed.Contains(true) || !opensAll ? closed[true] : closed[false]
-            select $"ALTER DATABASE {row[0]} ALLOW_CONNECTIONS true{(opensAll && row[2] == "true" ? " CONNECTION LIMIT -1" : "")}"
-                + (row[1] == "true" ? $"; ALTER DATABASE {row[0]} RESET application_name" : ""),
-        ];
-        if (statements.Length > 0)
-            await session.QueryAsync(string.Join("; ", statements));
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                await session.QueryAsync(
+                    $"BEGIN; SET LOCAL lock_timeout = {200 * attempt * attempt}; {string.Join("; ", statements)}"
+                );
+                // The statements may have waited for locks.
+                var late = objection();
+                await session.QueryAsync(late is null ? "COMMIT" : "ROLLBACK");
+                return late;
+            }
+            catch (ServerErrorException refused) when (refused.Severity is "ERROR")
+            {
+                await session.QueryAsync("ROLLBACK");
+                if (attempt == AttemptsMax || objection() is not null)
+                    return $"{refused.MessageText}.";
+                if (refused.SqlState is SqlStates.LockNotAvailable)
+                    await unblock();
+            }
+        }
     }
 
     public static async Task<bool> IsAnyMarkedAsync(PostgresConnection session) =>
@@ -67,7 +101,7 @@ internal static class DatabaseClosure
     public static async Task<string?> FindOpenAsync(PostgresConnection session, DatabaseAccess access)
     {
         var closed = (
-            await session.QueryAsync($"SELECT datname::text FROM pg_database WHERE {DatabaseQueries.IsClosed}")
+            await session.QueryAsync($"SELECT datname::text FROM pg_database WHERE {DatabaseQueries.RefusesClients}")
         ).Rows;
         var open = access.Databases.ExceptBy(closed.Select(row => row[0]), database => database.Name);
         return string.Join(", ", open.Select(database => database.Quoted)) is { Length: > 0 } names ? names : null;

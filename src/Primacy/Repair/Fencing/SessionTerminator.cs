@@ -20,12 +20,14 @@ internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time
     /// <summary>The process IDs of sessions that stay, to read the rows.</summary>
     public IReadOnlyList<int> Spared { get; init; } = [];
 
+    IEnumerable<DatabaseInfo> Closed => access.Databases.Except(access.Unclosable);
+
     string SessionsSql =>
         $"""
             FROM pg_stat_activity
-            WHERE datid IN ({string.Join(", ", access.Databases.Select(database => database.Oid))})
+            WHERE datid IN ({string.Join(", ", Closed.Select(database => database.Oid).Append(0u))})
               AND backend_type IS DISTINCT FROM 'autovacuum worker' AND backend_type IS DISTINCT FROM 'walsender'
-                  AND pid <> ALL ('{"{"}{string.Join(',', Spared)}{"}"}'::int4[])
+              AND {SessionQueries.IsPrimacy} IS NOT TRUE AND pid <> ALL ('{"{"}{string.Join(',', Spared)}{"}"}'::int4[])
             """;
 
     /// <summary>Terminates the sessions until none is left; otherwise returns which are left, as a sentence.</summary>
@@ -36,7 +38,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time
     )
     {
         var startTimestamp = time.GetTimestamp();
-        var (empty, failure) = (0, "");
+        var empty = 0;
         while (true)
         {
             var left = await session.QueryRowAsync(
@@ -46,11 +48,11 @@ internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time
             if (empty == ChecksRequired)
                 return null;
             if (time.GetElapsedTime(startTimestamp) > Timeout)
-                return $"{left[0]} sessions are still open, one of them by {left[1]} (pid {left[2]}).{failure}";
+                return $"{left[0]} sessions are still open, one of them by {left[1]} (pid {left[2]}).";
             if (empty == 0 && objection() is { } now)
                 return $"The sessions were not terminated: {now}";
             if (empty == 0)
-                failure = await TerminateSessionsAsync(session);
+                await session.QueryAsync($"SELECT count({access.TerminateCall}) {SessionsSql}");
             await Task.Delay(Pause, time, cancellation);
         }
     }
@@ -60,7 +62,7 @@ internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time
     /// </summary>
     public async Task<string?> VerifyClosedAsync(CancellationToken cancellation)
     {
-        foreach (var database in access.Databases)
+        foreach (var database in Closed)
         {
             try
             {
@@ -74,25 +76,12 @@ internal sealed class SessionTerminator(DatabaseAccess access, TimeProvider time
     }
 
     /// <summary>
-    /// Terminates the sessions. Returns an error with a leading space, as for sessions of superusers, which only a
-    /// superuser can terminate.
-    /// </summary>
-    async Task<string> TerminateSessionsAsync(PostgresConnection session)
-    {
-        try
-        {
-            await session.QueryAsync($"SELECT pg_terminate_backend(pid)::text {SessionsSql}");
-            return "";
-        }
-        catch (ServerErrorException refused)
-        {
-            return $" The server reports: {refused.MessageText}.";
-        }
-    }
-
-    /// <summary>
-    /// Returns whether a database accepts no connections. If pg_hba.conf rejects our role, the catalog is the evidence.
+    /// Returns whether a database accepts no connections. If the login fails before that, the catalog is the evidence.
     /// </summary>
     static bool IsConnectionRefused(ServerErrorException refused) =>
-        refused.SqlState is SqlStates.ObjectNotInPrerequisiteState or SqlStates.InvalidAuthorizationSpecification;
+        refused.SqlState
+            is SqlStates.ObjectNotInPrerequisiteState
+                or SqlStates.InvalidAuthorizationSpecification
+                or SqlStates.CannotConnectNow
+                or SqlStates.TooManyConnections;
 }

@@ -24,14 +24,6 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
               FROM pg_settings WHERE name IN ('default_transaction_read_only', 'synchronous_standby_names')) AS s
         """;
 
-    /// <summary>Only a superuser may end the sessions of superusers, which the settings hold nevertheless.</summary>
-    const string TerminateSql = $"""
-        SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
-        WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')
-              AND NOT {DatabaseQueries.IsManagerSession}
-              AND (current_setting('is_superuser')::bool OR usesysid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper))
-        """;
-
     /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>
     /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
     public async Task<bool> SetAsync()
@@ -54,13 +46,6 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     /// <summary>Returns the fence that is in effect; null if there is none.</summary>
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
         FenceSettings.Parse((await session.QueryRowAsync("SHOW synchronous_standby_names"))[0] ?? "");
-
-    /// <summary>Checks for commits that the fence holds back.</summary>
-    public static async Task<bool> IsHoldingAsync(PostgresConnection session) =>
-        (await session.QueryAsync("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1")).Rows.Count > 0;
-
-    /// <summary>Ends open transactions and waiting commits, and makes clients look for the primary again.</summary>
-    public static Task TerminateClientsAsync(PostgresConnection session) => session.QueryAsync(TerminateSql);
 
     /// <summary>A reload is only a signal, and changes nothing if a configuration file has an error.</summary>
     async Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet)

@@ -5,22 +5,28 @@ namespace Primacy.Repair.Fencing;
 
 /// <summary>
 /// Keeps clients from writing to a server that goes on running: by <see cref="SettingsFence"/> if the role may, and
-/// otherwise by closing its databases. That is replicated and cannot cover the databases of Primacy and of managers,
-/// but no client can override it.
+/// by closing its databases if it may not or clients override that. Closing is replicated and cannot cover the
+/// databases of Primacy and of managers, but no client can override it.
 /// </summary>
 /// <param name="readers">The sessions that read rows after the fence; null to reserve none.</param>
-internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedSessions? readers = null) : IFence
+internal sealed class SqlFence(
+    ServerLookup lookup,
+    TimeProvider time,
+    ReservedSessions? readers = null,
+    KeptSessions? sessions = null
+) : IFence
 {
     public const string Slug = "sql";
 
-    /// <summary>
-    /// A commit that changes nothing, but flushes the asynchronous commits of the terminated sessions.
-    /// </summary>
-    const string FlushSql =
-        "ALTER ROLE CURRENT_USER SET debug_pretty_print = on; ALTER ROLE CURRENT_USER RESET debug_pretty_print";
+    /// <summary>PgBouncer gives all clients of a pool the read-only default of its first connection.</summary>
+    public const string AfterLift = "If clients use PgBouncer 1.26 or later, run RECONNECT there.";
 
     static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan FenceTimeout = TimeSpan.FromSeconds(30);
+
+    static readonly TimeSpan RouterTimeout = TimeSpan.FromMinutes(5);
+
+    KeptSessions Sessions { get; } = sessions ?? new(time);
 
     public string Name => Slug;
 
@@ -40,7 +46,7 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                     if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)
                         return new ActionAvailability.Impossible(difference, ServerStopCheck.CheckCluster);
                     var access = await ReadAccessAsync(session, login, loser);
-                    return await DescribeAsync(loser, access, loser.Instance.Name, within);
+                    return await DescribeAsync(session, loser, access, loser.Instance.Name, within);
                 },
                 error => new ActionAvailability.Impossible(error, "Stop the server by other means."),
                 cancellation
@@ -52,15 +58,22 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             return ActionAvailability.NotApplicable;
         await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
         var access = await ReadAccessAsync(session, settings, member);
-        return await DescribeAsync(member, access, "the primary", cancellation);
+        return await DescribeAsync(session, member, access, "the primary", cancellation);
     }
 
     public Task<FenceResult> FenceAsync(FenceRequest request, CancellationToken cancellation) =>
-        FenceNowAsync(request.Loser, request.Objection, cancellation, request.Approved);
+        FenceNowAsync(
+            request.Loser,
+            request.Objection,
+            cancellation,
+            request.Approved,
+            request.IsChosen,
+            request.MoveRouter
+        );
 
     /// <summary>
-    /// Closes the databases of a server on which clients override the settings. The result is only unavailable if that
-    /// is not possible and their commits do not wait.
+    /// Closes the databases of a fenced server on which clients write. The result is unavailable if SQL cannot stop
+    /// them.
     /// </summary>
     public Task<FenceResult> TightenAsync(
         RepairTarget loser,
@@ -69,26 +82,62 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     ) =>
         ChangeAsync(
             loser,
+            FenceTimeout,
             async (session, access, within) =>
             {
-                if (await MayCloseAsync(loser, access, within))
-                    return await CloseAsync(session, loser, access, objection, within);
-                var isHolding = await SettingsFence.IsHoldingAsync(session);
-                var reason = isHolding
-                    ? "Its databases cannot be closed. The commits wait, and are only acknowledged if a client cancels them."
-                    : "Its databases cannot be closed, and the commits go through.";
-                return new FenceResult.Refused(reason, IsUnavailable: !isHolding);
+                if (!await FenceMarks.HasFenceAsync(session))
+                    return new FenceResult.Refused($"{loser.Instance} has no fence that could be tightened.");
+                if (objection() is { } reason)
+                    return new FenceResult.Refused(reason);
+                return await new FenceAttempt(session, loser, access, objection, time, within)
+                {
+                    Readers = ReadersOn(loser),
+                }.TightenAsync();
             },
             cancellation
         );
 
-    /// <summary>Returns true if clients override the fence, so that it has to be tightened.</summary>
+    /// <summary>
+    /// Ends the sessions that write under a fence by settings, before their clients cancel the waiting commits or fill
+    /// the server. Returns true if clients override the fence, so that it has to be tightened.
+    /// </summary>
     public Task<bool> MaintainAsync(RepairTarget loser, ObjectionCheck objection, CancellationToken cancellation) =>
         RunAsync(
             loser,
             CheckTimeout,
-            (session, _, _) => SettingsFence.IsHoldingAsync(session),
+            async (session, login, _) =>
+            {
+                var writers = await ClientSessions.FindWritersAsync(session);
+                if (
+                    writers is FencedWriters.None
+                    || await ServerIdentityCheck.FindDifferenceAsync(session, loser) is not null
+                )
+                    return false;
+                var access = await ReadAccessAsync(session, login, loser);
+                if (objection() is null)
+                    await ClientSessions.EndWritersAsync(session, access);
+                return writers is FencedWriters.Overriding;
+            },
+            // The probes report a server that does not answer.
             _ => false,
+            cancellation
+        );
+
+    /// <summary>Returns the ways in which clients could pass the fence of a member, each with its remedy.</summary>
+    public Task<RepairRequirement[]> FindGapsAsync(RepairTarget member, CancellationToken cancellation) =>
+        RunAsync<RepairRequirement[]>(
+            member,
+            CheckTimeout,
+            async (session, login, within) =>
+            {
+                var access = await ReadAccessAsync(session, login, member);
+                return
+                    await DescribeAsync(session, member, access, "the primary", within) is ActionAvailability.Possible
+                    ? [.. FenceGaps.Find(access, await access.FindUsedSparedAsync(session, countsAll: true, within))]
+                    : [];
+            },
+            // The requirement of a fence reports these errors.
+            _ => [],
             cancellation
         );
 
@@ -104,14 +153,17 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         RunAsync<string?>(
             server,
             FenceTimeout,
-            async (session, _, within) =>
+            async (session, login, within) =>
             {
                 if ((await ServerIdentityCheck.FindRestartAsync(session, server) ?? objection()) is { } reason)
                     return reason;
-                await DatabaseClosure.OpenAsync(session, opensAll);
-                return await new SettingsFence(session, time, within).LiftAsync()
-                    ? null
-                    : $"{server.Instance} did not reload its configuration: see its log.";
+                var access = await ReadAccessAsync(session, login, server);
+                if (await DatabaseClosure.OpenAsync(session, access, opensAll, objection) is { } refusal)
+                    return refusal;
+                if (!await new SettingsFence(session, time, within).LiftAsync())
+                    return $"{server.Instance} did not reload its configuration: see its log.";
+                await FenceMarks.RemoveAsync(session);
+                return null;
             },
             error => error,
             cancellation
@@ -143,10 +195,12 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     Task<DatabaseAccess> ReadAccessAsync(PostgresConnection session, ConnectionSettings login, RepairTarget server) =>
         DatabaseAccess.ReadAsync(session, login, lookup.FindManagedDatabases(server));
 
-    static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
+    (ReservedSessions, ConnectionSettings)? ReadersOn(RepairTarget server) =>
+        readers is not null && lookup.FindConnection(server) is { } login ? (readers, login) : null;
 
     /// <summary>The description is the same before and after the fence, so that a plan can repeat it.</summary>
     static async Task<ActionAvailability> DescribeAsync(
+        PostgresConnection session,
         RepairTarget loser,
         DatabaseAccess access,
         string grantOn,
@@ -156,10 +210,16 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         if (access.MaySet)
             return new ActionAvailability.Possible(
                 $"Makes {loser.Instance} read-only by ALTER SYSTEM, holds back the commits that override it, and terminates the "
-                    + $"sessions of clients. If clients still commit, its databases are closed. {Undo(loser)}",
+                    + "sessions of clients. "
+                    + (
+                        access.Unclosable.Any()
+                            ? "Not all of its databases can be closed if clients still commit. "
+                            : "If clients can still commit, its databases are closed. "
+                    )
+                    + FenceAttempt.Undo(loser),
                 ""
             );
-        if (await FindUsedSparedAsync(access, cancellation) is { } used)
+        if (await access.FindUsedSparedAsync(session, countsAll: false, cancellation) is { } used)
             return new ActionAvailability.Impossible(
                 $"The database {used.Quoted} of {loser.Instance} contains tables, but stays open because Primacy or an HA "
                     + "manager connects to it.",
@@ -170,33 +230,9 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             ?? (ActionAvailability)
                 new ActionAvailability.Possible(
                     $"Blocks new connections to {access.Names} on {loser.Instance} and terminates their sessions. Templates and the "
-                        + $"databases of Primacy and of HA managers stay open. {Undo(loser)}",
+                        + $"databases of Primacy and of HA managers stay open. {FenceAttempt.Undo(loser)}",
                     $"The databases to close are {access.Names}."
                 );
-    }
-
-    static async Task<bool> MayCloseAsync(RepairTarget loser, DatabaseAccess access, CancellationToken cancellation) =>
-        access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null
-        && await FindUsedSparedAsync(access, cancellation) is null;
-
-    /// <summary>Returns a database that has to stay open although an application has tables in it.</summary>
-    static async Task<DatabaseInfo?> FindUsedSparedAsync(DatabaseAccess access, CancellationToken cancellation)
-    {
-        foreach (var database in access.Spared.Where(one => one is { AllowsConnections: true, Name: not "repmgr" }))
-        {
-            try
-            {
-                var settings = access.Login with { Database = database.Name };
-                await using var session = await PostgresConnection.OpenAsync(settings, CheckTimeout, cancellation);
-                if ((await session.QueryRowAsync($"SELECT {DatabaseQueries.HasTables}::text"))[0] == "true")
-                    return database;
-            }
-            catch (ServerErrorException)
-            {
-                // The role may not connect there. The check that writes have stopped covers that database, too.
-            }
-        }
-        return null;
     }
 
     /// <summary>Fences a server in the way that is available now.</summary>
@@ -211,9 +247,10 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
     ) =>
         ChangeAsync(
             loser,
+            moveRouter is null ? FenceTimeout : RouterTimeout,
             async (session, access, within) =>
             {
-                var availability = await DescribeAsync(loser, access, loser.Instance.Name, within);
+                var availability = await DescribeAsync(session, loser, access, loser.Instance.Name, within);
                 if (availability is ActionAvailability.Impossible no)
                     return new FenceResult.Refused($"{no.Reason} {no.Remedy}", IsUnavailable: true);
                 if (approved is not null && availability != approved)
@@ -222,94 +259,22 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
                     );
                 if (objection() is { } reason)
                     return new FenceResult.Refused(reason);
-                if (moveRouter is not null)
-                    await moveRouter();
-                return access.MaySet
-                    ? await SetAsync(session, loser, access, objection, within)
-                    : await CloseAsync(session, loser, access, objection, within);
+                await FenceMarks.RecordChoiceAsync(session, isChosen);
+                return await new FenceAttempt(session, loser, access, objection, time, within)
+                {
+                    MoveRouter = moveRouter,
+                    Readers = ReadersOn(loser),
+                }.FenceAsync();
             },
             cancellation
         );
-
-    async Task<FenceResult> SetAsync(
-        PostgresConnection session,
-        RepairTarget loser,
-        DatabaseAccess access,
-        ObjectionCheck objection,
-        CancellationToken cancellation
-    )
-    {
-        var error = "it did not reload its configuration";
-        try
-        {
-            if (await new SettingsFence(session, time, cancellation).SetAsync())
-                error = null;
-        }
-        // Operators make postgresql.auto.conf read-only.
-        catch (ServerErrorException rejected) when (rejected.Severity is "ERROR")
-        {
-            error = rejected.MessageText;
-        }
-        if (error is null)
-        {
-            await SettingsFence.TerminateClientsAsync(session);
-            var effect = $"{loser.Instance} is read-only, the sessions of clients were terminated";
-            return await VerifyAsync(session, effect, Undo(loser), cancellation);
-        }
-        return await MayCloseAsync(loser, access, cancellation)
-            ? await CloseAsync(session, loser, access, objection, cancellation)
-            : new FenceResult.Refused($"ALTER SYSTEM has no effect on {loser.Instance}: {error}.", IsUnavailable: true);
-    }
-
-    async Task<FenceResult> CloseAsync(
-        PostgresConnection session,
-        RepairTarget loser,
-        DatabaseAccess access,
-        ObjectionCheck objection,
-        CancellationToken cancellation
-    )
-    {
-        var reader = readers is null ? null : lookup.FindConnection(loser);
-        if (reader is not null)
-            await readers!.ReserveAsync(reader, access.Open.Select(database => database.Name), time);
-        if (await DatabaseClosure.CloseAsync(session, access, objection) is { } refusal)
-            return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
-        var undo = access.Open.Any() ? $"{Undo(loser)}, or: {access.ReopenScript}" : Undo(loser);
-        var terminator = new SessionTerminator(access, time)
-        {
-            Spared = reader is null ? [] : [.. readers!.ProcessesOn(reader)],
-        };
-        var leak =
-            await terminator.TerminateAsync(session, objection, cancellation)
-            ?? await terminator.VerifyClosedAsync(cancellation);
-        if (leak is not null)
-            return new FenceResult.Unknown($"{leak} {undo}");
-        var effect = $"Connections to {access.Names} are rejected, no sessions are left";
-        return await VerifyAsync(session, effect, undo, cancellation);
-    }
-
-    async Task<FenceResult> VerifyAsync(
-        PostgresConnection session,
-        string effect,
-        string undo,
-        CancellationToken cancellation
-    )
-    {
-        await session.QueryAsync(FlushSql);
-        return await new WriteQuiescenceCheck(time).WaitAsync(session, cancellation) is { } position
-            ? new FenceResult.Fenced(
-                $"{effect}, no transaction started to write within {WriteQuiescenceCheck.Window.TotalSeconds:0} s, and WAL has "
-                    + $"stopped at {position}. {undo}",
-                position
-            )
-            : new FenceResult.Unknown($"WAL still advances, so the server is written to in another way. {undo}");
-    }
 
     /// <summary>
     /// Identifies the server on the connection that makes the changes, so that it cannot be another one.
     /// </summary>
     Task<FenceResult> ChangeAsync(
         RepairTarget loser,
+        TimeSpan timeout,
         Func<PostgresConnection, DatabaseAccess, CancellationToken, Task<FenceResult>> change,
         CancellationToken cancellation
     ) =>
@@ -317,18 +282,18 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
             ? Task.FromResult<FenceResult>(new FenceResult.Refused(NoSettings(loser)))
             : RunAsync(
                 loser,
-                FenceTimeout,
+                timeout,
                 async (session, login, within) =>
                     await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
                         ? new FenceResult.Refused(difference)
                         : await change(session, await ReadAccessAsync(session, login, loser), within),
-                error => new FenceResult.Unknown($"{error} {Undo(loser)}"),
+                error => new FenceResult.Unknown($"{error} {FenceAttempt.Undo(loser)}"),
                 cancellation
             );
 
     static string NoSettings(RepairTarget server) => $"Primacy has no connection settings for {server.Instance}.";
 
-    /// <summary>Runs statements on a new connection. Errors of the server or the network become a result.</summary>
+    /// <summary>Runs statements as the role for repairs. Errors of the server or the network become a result.</summary>
     async Task<T> RunAsync<T>(
         RepairTarget server,
         TimeSpan timeout,
@@ -342,8 +307,12 @@ internal sealed class SqlFence(ServerLookup lookup, TimeProvider time, ReservedS
         using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            await using var session = await FencingSession.OpenAsync(settings, timeout, deadline.Token);
-            return await run(session, settings, deadline.Token);
+            return await Sessions.UseAsync(
+                server,
+                settings,
+                session => run(session, settings, deadline.Token),
+                deadline.Token
+            );
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Postgres;
+using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Topology;
 
@@ -9,6 +10,7 @@ namespace Primacy.Repair.Readiness;
 internal sealed class RepairReadinessCheck(
     ServerLookup lookup,
     AvailableActionsProvider actions,
+    SqlFence fence,
     PgpoolRouter router,
     RepairTimeouts timeouts,
     TimeProvider time
@@ -62,6 +64,7 @@ internal sealed class RepairReadinessCheck(
             others.Select(one => RepairCaseFinder.Target(view, one)).FirstOrDefault(one => one is not null) ?? target;
         var mode = lookup.ModeOf(view.Cluster);
         var available = actions.CheckAllAsync(target, keep, fork: null, cancellation);
+        var gaps = fence.FindGapsAsync(target, cancellation);
         var settings = CheckSettingsAsync(target, cancellation);
         var commands = runsCommands ? RunCommandsAsync() : Task.CompletedTask;
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
@@ -74,6 +77,7 @@ internal sealed class RepairReadinessCheck(
             member.Id,
             [
                 .. ways,
+                .. await gaps,
                 .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
                 .. await routing,
@@ -126,6 +130,10 @@ internal sealed class RepairReadinessCheck(
         var obstacle = await router.FindObstacleAsync(name, cancellation);
         var isOptional = cluster is { Managers.Pcp: null, Repair: RepairMode.Observe or RepairMode.Propose };
         var detail = obstacle ?? "The pcp login works at every pgpool.";
+        if (obstacle is not null)
+            detail +=
+                " Unless it is moved first, pgpool may run failover_command when a fence ends its sessions: from version 4.3 "
+                + "on, set failover_on_backend_shutdown = off.";
         return [new("router", obstacle is null, detail) { IsOptional = isOptional }];
     }
 

@@ -1,0 +1,44 @@
+using Primacy.Postgres;
+
+namespace Primacy.Monitoring;
+
+/// <summary>
+/// Leaves a server whose smart shutdown only waits for Primacy. While other clients remain, they can commit, and
+/// Primacy could not connect again to see or to stop that.
+/// </summary>
+/// <param name="read">Executes a prepared statement and returns its only value.</param>
+internal sealed class ShutdownWatch(
+    ConnectionSettings settings,
+    PostgresConnection connection,
+    Func<string, ValueTask<string?>> read,
+    TimeProvider time
+)
+{
+    /// <summary>It ends at the first client, whereas pg_stat_activity builds a row for each.</summary>
+    const string HasClientsSql = $"""
+        SELECT EXISTS (SELECT FROM pg_stat_get_backend_idset() AS id, pg_stat_get_activity(pg_stat_get_backend_pid(id))
+                       WHERE pg_stat_get_backend_dbid(id) <> 0 AND {SessionQueries.IsOtherClient})::text
+        """;
+
+    static readonly TimeSpan Interval = TimeSpan.FromSeconds(1.3);
+
+    Task<bool> _isShuttingDown = Task.FromResult(false);
+    long _checkedAt = time.GetTimestamp();
+
+    /// <summary>Called with each probe. It does not wait for the new connection that finds a shutdown.</summary>
+    public async ValueTask CheckAsync()
+    {
+        if (!_isShuttingDown.IsCompleted)
+            return;
+        var isShuttingDown = await _isShuttingDown;
+        if (!isShuttingDown && time.GetElapsedTime(_checkedAt) < Interval)
+            return;
+        _checkedAt = time.GetTimestamp();
+        if (await read(HasClientsSql) is "true")
+            return;
+        if (isShuttingDown)
+            ServerSessions.Leave(settings);
+        else
+            _isShuttingDown = ShutdownCheck.IsShuttingDownAsync(settings, connection.IsEncrypted);
+    }
+}

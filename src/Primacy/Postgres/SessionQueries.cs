@@ -1,0 +1,30 @@
+namespace Primacy.Postgres;
+
+/// <summary>
+/// Conditions for rows of pg_stat_activity. Every client chooses its application_name, so a name only counts together
+/// with a role that an administrator has given rights on the whole server.
+/// </summary>
+internal static class SessionQueries
+{
+    /// <summary>Superusers have the rights of every role. pg_roles is not used, because some sites revoke it.</summary>
+    public const string IsPrivileged =
+        "((pg_has_role(usesysid, 'pg_read_all_stats', 'USAGE') OR pg_has_role(usesysid, 'pg_signal_backend', 'USAGE')) IS TRUE)";
+
+    public const string IsPatroni = $"(application_name LIKE 'Patroni%' AND {IsPrivileged})";
+
+    public const string IsRepmgr = $"(application_name IN ('repmgr', 'repmgrd') AND {IsPrivileged})";
+
+    public const string IsManager = $"({IsPatroni} OR {IsRepmgr})";
+
+    /// <summary>A session of this or of another Primacy.</summary>
+    public const string IsPrimacy = $"""
+        (application_name IN ('primacy', current_setting('application_name'))
+         AND ({IsPrivileged} OR pg_get_userbyid(usesysid) = session_user))
+        """;
+
+    /// <summary>PostgreSQL 18 and later also list sessions that are logging in, without a role.</summary>
+    public const string IsOtherClient =
+        $"(backend_type = 'client backend' AND usesysid IS NOT NULL AND NOT {IsPrimacy})";
+
+    public const string IsApplication = $"({IsOtherClient} AND NOT {IsManager})";
+}

@@ -1,0 +1,43 @@
+using Primacy.Postgres;
+
+namespace Primacy.Repair.Fencing;
+
+/// <summary>Finds and ends the sessions of applications. An ended session acknowledges no waiting commit.</summary>
+internal static class ClientSessions
+{
+    const string All = $"FROM pg_stat_activity WHERE {SessionQueries.IsApplication}";
+
+    const string Writers = $"{All} AND backend_xid IS NOT NULL";
+
+    /// <summary>Older sessions may have begun a transaction before the reload reached them.</summary>
+    const string WritersSql = $"""
+        SELECT bool_or(GREATEST(backend_start, xact_start - interval '0.5 s') > pg_conf_load_time())
+        {Writers} AND starts_with(current_setting('synchronous_standby_names'), '{Topology.FenceSettings.Mark}')
+        """;
+
+    /// <summary>Ends open transactions and waiting commits, and makes clients look for the primary again.</summary>
+    public static Task EndAllAsync(PostgresConnection session, DatabaseAccess access) =>
+        session.QueryAsync($"SELECT count({access.TerminateCall}) {All}");
+
+    public static Task EndWritersAsync(PostgresConnection session, DatabaseAccess access) =>
+        session.QueryAsync($"SELECT count({access.TerminateCall}) {Writers}");
+
+    /// <summary>Checks for transactions that write, or wait in their commit, under a fence by settings.</summary>
+    public static async Task<FencedWriters> FindWritersAsync(PostgresConnection session) =>
+        (await session.QueryRowAsync(WritersSql))[0] switch
+        {
+            null => FencedWriters.None,
+            "f" => FencedWriters.Earlier,
+            _ => FencedWriters.Overriding,
+        };
+}
+
+internal enum FencedWriters
+{
+    None,
+
+    /// <summary>All have begun before the fence.</summary>
+    Earlier,
+
+    Overriding,
+}

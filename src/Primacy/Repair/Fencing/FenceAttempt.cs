@@ -1,0 +1,162 @@
+using Primacy.Postgres;
+using Primacy.Rows.Reading;
+
+namespace Primacy.Repair.Fencing;
+
+/// <summary>The steps that set or tighten one fence by SQL, on a session whose server was identified.</summary>
+internal sealed class FenceAttempt(
+    PostgresConnection session,
+    RepairTarget loser,
+    DatabaseAccess access,
+    ObjectionCheck objection,
+    TimeProvider time,
+    CancellationToken cancellation
+)
+{
+    const string StillWritten = "WAL still advances, so the server is written to in another way.";
+
+    const string SessionsStay = "Its sessions were not terminated, because pgpool would start a failover.";
+
+    StepResult? _move;
+    bool _isReadOnly;
+    bool _hasEndedSessions;
+    bool _isStillWritten;
+    string _undo = Undo(loser);
+
+    public RouterMove? MoveRouter { get; init; }
+
+    /// <summary>The sessions that read rows in closed databases, and their login; null to reserve none.</summary>
+    public (ReservedSessions Sessions, ConnectionSettings Login)? Readers { get; init; }
+
+    string Ending => _move is null ? _undo : $"{_move.Outcome} {_undo}";
+
+    public static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
+
+    public async Task<FenceResult> FenceAsync()
+    {
+        try
+        {
+            return await (access.MaySet ? SetAsync() : CloseAsync());
+        }
+        catch (IOException) when (_hasEndedSessions && session.HasLeftForShutdown)
+        {
+            return new FenceResult.Fenced(
+                $"The sessions of clients were terminated, and {loser.Instance} shuts down. {Ending}"
+            );
+        }
+    }
+
+    /// <summary>Closes what can be closed. The result is unavailable if SQL cannot stop the writes.</summary>
+    public async Task<FenceResult> TightenAsync()
+    {
+        _isReadOnly = await SettingsFence.ReadAsync(session) is not null;
+        if (access.Open.Any() || await MayCloseAllAsync(countsAllTables: true))
+        {
+            var result = await CloseAsync();
+            if (!_isStillWritten)
+                return result;
+        }
+        await ClientSessions.EndWritersAsync(session, access);
+        return new FenceResult.Refused(
+            $"Not all of its databases can be closed, so commits may be acknowledged. For the reason: primacy plan {loser.Cluster} --readiness",
+            IsUnavailable: true
+        );
+    }
+
+    /// <summary>Databases stay open while that is safe: libpq does not try its next host after a closed one.</summary>
+    async Task<FenceResult> SetAsync()
+    {
+        if (await TrySetAsync() is { } error)
+            return await MayCloseAllAsync(countsAllTables: false)
+                ? await CloseAsync()
+                : new FenceResult.Refused(
+                    $"ALTER SYSTEM has no effect on {loser.Instance}: {error}.",
+                    IsUnavailable: true
+                );
+        _isReadOnly = true;
+        if (!await IsRouterMovedAsync())
+            return Unknown(SessionsStay);
+        await ClientSessions.EndAllAsync(session, access);
+        _hasEndedSessions = true;
+        if (access.Bypass is null || !access.Open.Any())
+        {
+            var result = await VerifyAsync($"{loser.Instance} is read-only, the sessions of clients were terminated");
+            if (result is FenceResult.Fenced || !access.Open.Any())
+                return result;
+        }
+        var closed = await CloseAsync();
+        return closed is FenceResult.Refused refused ? Unknown(refused.Reason) : closed;
+    }
+
+    /// <summary>Returns why the settings have no effect; null if they have.</summary>
+    async Task<string?> TrySetAsync()
+    {
+        try
+        {
+            return await new SettingsFence(session, time, cancellation).SetAsync()
+                ? null
+                : "it did not reload its configuration";
+        }
+        // Operators make postgresql.auto.conf read-only.
+        catch (ServerErrorException rejected) when (rejected.Severity is "ERROR")
+        {
+            return rejected.MessageText;
+        }
+    }
+
+    async Task<FenceResult> CloseAsync()
+    {
+        // A client that cancels its waiting commit meanwhile would get it acknowledged.
+        if (_isReadOnly)
+            await EndWritersAsync();
+        var terminator = new SessionTerminator(access, time) { Spared = await ReserveAsync() };
+        if (await DatabaseClosure.CloseAsync(session, access, objection, EndWritersAsync) is { } refusal)
+            return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
+        if (access.Open.Any() && !_isReadOnly)
+            _undo += $", or: {access.ReopenScript}";
+        if (!await IsRouterMovedAsync())
+            return Unknown(SessionsStay);
+        _hasEndedSessions = true;
+        var leak =
+            await terminator.TerminateAsync(session, objection, cancellation)
+            ?? await terminator.VerifyClosedAsync(cancellation);
+        return leak is null
+            ? await VerifyAsync($"Connections to {access.Names} are rejected, no sessions are left")
+            : Unknown(leak);
+    }
+
+    async Task<int[]> ReserveAsync()
+    {
+        if (Readers is not var (sessions, login))
+            return [];
+        await sessions.ReserveAsync(login, access.Open.Select(database => database.Name), time);
+        return [.. sessions.ProcessesOn(login)];
+    }
+
+    async Task EndWritersAsync()
+    {
+        if (await IsRouterMovedAsync())
+            await ClientSessions.EndWritersAsync(session, access);
+    }
+
+    async Task<bool> IsRouterMovedAsync() => MoveRouter is null || (_move ??= await MoveRouter()).IsDone;
+
+    async Task<bool> MayCloseAllAsync(bool countsAllTables) =>
+        access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null
+        && await access.FindUsedSparedAsync(session, countsAllTables, cancellation) is null;
+
+    async Task<FenceResult> VerifyAsync(string effect)
+    {
+        var position = await new WriteQuiescenceCheck(session, time).WaitAsync(_isReadOnly, cancellation);
+        _isStillWritten = position is null;
+        return _isStillWritten
+            ? Unknown(StillWritten)
+            : new FenceResult.Fenced(
+                $"{effect}, no transaction started to write within {WriteQuiescenceCheck.Window.TotalSeconds:0} s, and WAL has "
+                    + $"stopped at {position}. {Ending}",
+                position
+            );
+    }
+
+    FenceResult.Unknown Unknown(string reason) => new($"{reason} {Ending}");
+}

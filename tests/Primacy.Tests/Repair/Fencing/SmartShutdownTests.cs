@@ -1,0 +1,107 @@
+using Npgsql;
+using Primacy.Peers;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Repair.Fencing;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
+using Primacy.Tests.Monitoring;
+using Xunit;
+
+namespace Primacy.Tests.Repair.Fencing;
+
+/// <summary>A smart shutdown of a real server, which waits for all sessions and refuses new ones.</summary>
+[Trait("Category", "Slow")]
+public sealed class SmartShutdownTests
+{
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Shutdown_WithAClient_IsProbedAndFenced_AndEndsAfterwards(int? major)
+    {
+        await using var server = await InitializedServer.StartAsync(major);
+        var (fixture, login) = (server.Fixture, server.Login);
+        await using var sessions = new KeptSessions(TimeProvider.System);
+        var cluster = fixture.Configure(RepairOptions.Default).Clusters[0] with { RepairLogin = login };
+        var fence = new SqlFence(new ServerLookup(() => [cluster]), TimeProvider.System, sessions: sessions);
+        sessions.Keep(server.Target, login.ApplyTo(fixture.Settings), Cancellation);
+        await HasKeptSessionAsync(fixture);
+        await using var probe = ProbeExtensions.Of(fixture.Settings);
+        await probe.ObserveStateAsync();
+        await using var client = await server.ConnectAsync();
+
+        fixture.Servers.Lab.BeginSmartShutdown(1);
+        await LabPolling.UntilAsync(async () => !await server.SucceedsAsync("SELECT"));
+        for (var i = 0; i < 4; i++)
+        {
+            await WalEvidenceLab.RunAsync(client, $"SELECT pg_sleep(0.5); {InitializedServer.Write}");
+            await probe.ObserveStateAsync();
+        }
+        var fencing = fence.FenceNowAsync(server.Target, () => null, Cancellation);
+        await Eventually.Holds(async () => (await probe.ObserveAsync()).State is null, "the probe has left");
+
+        Assert.True(await fencing is FenceResult.Fenced, $"{await fencing}");
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, InitializedServer.Write));
+        await HasEndedAsync(fixture);
+    }
+
+    [Fact]
+    public async Task Shutdown_WithTwoServices_Ends()
+    {
+        await using var server = await InitializedServer.StartAsync();
+        var (fixture, lab) = (server.Fixture, server.Fixture.Servers.Lab);
+        var repair = $"mode: propose, user: {server.Login.User}, passwordFile: {server.Login.PasswordFile}";
+        // With different ports, neither ends the sessions of the other, as in two processes.
+        await using var one = await ConfiguredRepairService.StartAsync([fixture.Loser.Port], lab.Password, repair);
+        await using var other = await ConfiguredRepairService.StartAsync(
+            [fixture.Loser.RealPort],
+            lab.Password,
+            repair
+        );
+        await HasKeptSessionAsync(fixture);
+
+        lab.BeginSmartShutdown(1);
+
+        await HasEndedAsync(fixture);
+    }
+
+    [Fact]
+    public async Task Shutdown_WithAnIdleScrapeAndNoProbe_Ends_AndChecksAreNotLogged()
+    {
+        await using var fixture = await FenceLab.StartAsync();
+        await using var scrape = await PostgresConnection.OpenAsync(
+            fixture.Settings,
+            SessionKind.Scraping,
+            ProbeExtensions.GenerousTimeout,
+            TimeProvider.System,
+            Cancellation
+        );
+        var before = (await File.ReadAllTextAsync(fixture.Loser.LogFile, Cancellation)).Length;
+        Assert.False(await ShutdownCheck.IsShuttingDownAsync(fixture.Settings, scrape.IsEncrypted));
+
+        fixture.Servers.Lab.BeginSmartShutdown(1);
+
+        await HasEndedAsync(fixture);
+        Assert.DoesNotMatch(
+            "authentication|SASL|could not",
+            (await File.ReadAllTextAsync(fixture.Loser.LogFile, Cancellation))[before..]
+        );
+    }
+
+    static Task HasKeptSessionAsync(FenceLab fixture) =>
+        Eventually.Holds(
+            async () =>
+                await fixture.Servers.QueryAsync(
+                    1,
+                    "SELECT count(*)::text FROM pg_stat_activity WHERE usename = 'primacy_repair' AND query ~ 'idle_session_timeout'"
+                ) != "0",
+            "the role for repairs keeps a session"
+        );
+
+    static Task HasEndedAsync(FenceLab fixture) =>
+        Eventually.Holds(
+            () => !File.Exists(Path.Combine(fixture.Loser.DataDirectory, "postmaster.pid")),
+            "the server has ended"
+        );
+}
