@@ -48,9 +48,9 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.
             bench/repair [--runs 200] [--first 0] [--jobs 2]
                 Repairs real splits while Primacy, servers and the network fail, and counts what went wrong.
-            bench/repair managers [--scenario NAME,PREFIX*] [--arm both|alone|protect] [--jobs 2] [--seed 1] [--returns 20]
-                                  [--output artifacts/repair-managers]
-                Runs the same faults beside repmgr and Patroni, with the manager alone and with 'protect'. Needs root.
+            bench/repair managers [--seeds 1-40,77] [--jobs 4] [--timeout 3] [--arm both|protect|none]
+                                  [--logs failed|all] [--output artifacts/repair-managers]
+                Draws a cluster and its faults from each seed, and runs it with and without 'protect'. Needs root.
             bench/rejoin [--sizes 150,1500] [--rounds 3]
                 Measures the bytes and the time of 'primacy rejoin --no-copy' beside pg_rewind.
             bench/rejoin guard [--rounds 50] [--jobs 4] [--seed 1]

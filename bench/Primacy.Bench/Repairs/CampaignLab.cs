@@ -23,7 +23,8 @@ internal sealed class CampaignLab(LabCluster servers, string[] rejoinCommand) : 
         var servers = await LabCluster.StartAsync(new LabOptions { Name = name, WalSegmentMebibytes = 1 });
         await servers.CreateShopAsync(1, default);
         await CampaignClient.ExecuteAsync(servers, 1, "CREATE TABLE marks (mark text)");
-        // Every rejoin copies the retained WAL.
+        await servers.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, default);
+        // Every rejoin copies the WAL, so the segments are small. Eight are half of what a server has by default.
         foreach (
             var sql in (string[])
                 [

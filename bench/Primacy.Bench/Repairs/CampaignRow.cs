@@ -2,74 +2,85 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Repairs;
 
-/// <summary>A scenario of <see cref="ManagerCampaign"/> with the results of its arms.</summary>
-/// <param name="Scenario">The scenario.</param>
-/// <param name="IsCompared">False for the series of returns, which runs only with Primacy and shares one line.</param>
-internal sealed record CampaignRow(Scenario Scenario, bool IsCompared)
+/// <summary>The results of one seed.</summary>
+/// <param name="Alone">The run without Primacy; null if it was left out.</param>
+internal sealed record CampaignRow(int Seed, Scenario Scenario, RunResult Protect, RunResult? Alone)
 {
-    public RunResult? Alone { get; init; }
+    public SeedOutcome Outcome =>
+        Pairs.SelectMany(Violations).Any() ? SeedOutcome.Broken
+        : (Protect.Error ?? Alone?.Error) is null ? SeedOutcome.Passed
+        : SeedOutcome.Unfinished;
 
-    public RunResult? Protect { get; init; }
+    IEnumerable<(EventResult Protect, EventResult? Alone)> Pairs =>
+        Protect.Events.Select((one, index) => (one, Alone?.Events.ElementAtOrDefault(index)));
 
-    public IReadOnlyList<string> Failures =>
-        (Alone, Protect) switch
+    public static string Summary(CampaignRow[] rows)
+    {
+        var pairs = rows.SelectMany(row => row.Pairs).ToArray();
+        var outcomes = rows.GroupBy(row => row.Outcome, row => row.Seed)
+            .Select(seeds => $"{seeds.Key}: {seeds.Count()} of {rows.Length} seeds ({string.Join(',', seeds)})");
+        return $"""
+
+            {string.Join('\n', outcomes)}
+
+            | {pairs.Length} events | without Primacy | with `protect` |
+            | --- | --- | --- |
+            {Line("commits missing after splits", all => all.Where(one => !IsOrdinary(one)).Sum(Missing))}
+            {Line("of them not exported", all => all.Where(one => !IsOrdinary(one)).Sum(Unsaved))}
+            {Line("commits missing after failovers without a split", all => all.Where(IsOrdinary).Sum(Missing))}
+            {Line("of them not exported", all => all.Where(IsOrdinary).Sum(Unsaved))}
+            {Line("known losers", all => all.Count(one => one.LoserAt is not null))}
+            {Line("of them with a later commit", all => all.Count(one => one.StopSeconds is not null))}
+            {Line("their last commit: median, worst", StopTimes)}
+            """;
+
+        string Line(string name, Func<IEnumerable<EventResult>, object> measure) =>
+            $"| {name} | {measure(pairs.Select(pair => pair.Alone).OfType<EventResult>())} "
+            + $"| {measure(pairs.Select(pair => pair.Protect))} |";
+
+        static bool IsOrdinary(EventResult one) => one.IsOrdinaryFailover;
+    }
+
+    public override string ToString()
+    {
+        List<string> lines = [$"{Scenario}"];
+        if (Protect.Error is not null)
+            lines.Add($"! with protect: {Protect.Error}");
+        if (Alone?.Error is not null)
+            lines.Add($"! without Primacy: {Alone.Error}");
+        foreach (var pair in Pairs)
         {
-            ({ } alone, { } protect) =>
-            [
-                .. RunChecks.Protection(Scenario, protect),
-                .. RunChecks.NeverWorse(alone, protect),
-            ],
-            (null, { } protect) => [.. RunChecks.Protection(Scenario, protect)],
-            ({ Error: { } error }, null) => [error],
-            _ => [],
-        };
-
-    public static string Table(IReadOnlyList<CampaignRow> rows)
-    {
-        var returns = rows.Where(row => !row.IsCompared).ToList();
-        string[] lines =
-        [
-            "| scenario | commits missing | not exported | longest outage, s | last commit on db1, s | actions of a person | result |",
-            "| --- | --- | --- | --- | --- | --- | --- |",
-            .. rows.Where(row => row.IsCompared || row.Failures is not []).Select(row => row.Line()),
-            .. returns is [] ? [] : (string[])[Summary(returns)],
-            "",
-            "Pairs are: the manager alone → with `protect`. Commits and outages are counted from the promotion, and in",
-            "brackets from the fault if that differs.",
-        ];
-        return string.Join('\n', lines);
+            var alone = pair.Alone is null ? "" : $" (alone: {Describe(pair.Alone)})";
+            lines.Add($"{pair.Protect.Event}: {Describe(pair.Protect)}{alone}");
+            lines.AddRange(Violations(pair).Select(violation => $"! {violation}"));
+        }
+        return string.Join("\n  ", lines);
     }
 
-    static string Summary(List<CampaignRow> returns)
-    {
-        var runs = returns.Select(row => row.Protect!).ToList();
-        return $"| {runs.Count} returns under repmgr | {runs.Sum(run => run.Missing.Count)} "
-            + $"| {runs.Sum(run => run.Unexported)} | at most {runs.Max(run => run.OutageAfterPromotion):0.0} "
-            + $"| at most {runs.Max(run => run.SecondsToLastCommit):0.0} | {runs.Sum(run => run.OperatorActions.Count)} "
-            + $"| {returns.Count(row => row.Failures is [])} of {runs.Count} passed |";
-    }
+    static int Missing(EventResult one) => one.Missing.Count();
 
-    static string WithTotal(string part, string total) => part == total ? part : $"{part} ({total})";
+    static int Unsaved(EventResult one) => one.Unsaved.Count();
 
-    string Line()
-    {
-        string[] cells =
-        [
-            Scenario.Name,
-            Pair(run => WithTotal($"{run.MissingAfterPromotion.Count}", $"{run.Missing.Count}")),
-            Protect is { Survivor: not null } ? $"{Protect.Unexported}" : "–",
-            Pair(run => WithTotal($"{run.OutageAfterPromotion:0.0}", $"{run.Outage:0.0}")),
-            Pair(run => run.SecondsToLastCommit is { } seconds ? $"{seconds:0.0}" : "–"),
-            Pair(run => $"{run.OperatorActions.Count}"),
-            Failures is [] ? "passed" : $"**{string.Join("; ", Failures)}**",
-        ];
-        return $"| {string.Join(" | ", cells)} |";
-    }
+    static string Describe(EventResult one) =>
+        $"{Missing(one)} missing, {Unsaved(one)} not exported, outage {one.OutageSeconds:0.0} s"
+        + (one.StopSeconds is { } seconds ? $", last commit {seconds:0.00} s" : "");
 
-    /// <summary>Formats a value of each arm that ran. A run that did not settle has no values.</summary>
-    string Pair(Func<RunResult, string> value) =>
-        string.Join(
-            " → ",
-            new[] { Alone, Protect }.OfType<RunResult>().Select(run => run.Survivor is null ? "?" : value(run))
-        );
+    static string StopTimes(IEnumerable<EventResult> events) =>
+        events.Select(one => one.StopSeconds).OfType<double>().Order().ToArray() is [.., var worst] times
+            ? $"{times[times.Length / 2]:0.00} s, {worst:0.00} s"
+            : "–";
+
+    IEnumerable<string> Violations((EventResult Protect, EventResult? Alone) pair) =>
+        new Judge(Scenario.Options, pair.Protect).Violations(pair.Alone);
+}
+
+internal enum SeedOutcome
+{
+    Passed,
+
+    /// <summary>An invariant does not hold.</summary>
+    Broken,
+
+    /// <summary>An arm did not end with a whole cluster. Its logs show whether Primacy was the cause.</summary>
+    Unfinished,
 }

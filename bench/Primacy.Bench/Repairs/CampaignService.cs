@@ -35,7 +35,12 @@ internal sealed class CampaignService : IDisposable
                 user: {{LabCluster.MonitorRole}}
                 passFile: {{lab.PasswordFile}}
                 keepFiringFor: 1s
-                repair: { mode: rejoin, vetoTime: 0s, rejoinCommand: {{JsonSerializer.Serialize(rejoinCommand)}} }
+                repair:
+                  mode: rejoin
+                  user: {{LabCluster.RepairRole}}
+                  passwordFile: {{LabInit.PasswordFileOf(lab)}}
+                  vetoTime: 0s
+                  rejoinCommand: {{JsonSerializer.Serialize(rejoinCommand)}}
             """
         );
         _http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{port}/") };

@@ -1,101 +1,91 @@
+using System.Collections.Concurrent;
 using System.Globalization;
-using System.IO.Enumeration;
-using Primacy.Peers;
+using Primacy.Bench.Rejoins;
 using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Repairs;
 
-/// <summary>Runs each scenario with the HA manager alone and with <c>protect</c>, and prints a table.</summary>
+/// <summary>Draws a scenario from each seed, runs it with and without <c>protect</c>, and judges the results.</summary>
 internal sealed class ManagerCampaign(Dictionary<string, string> options)
 {
-    const int RepeatsMax = 2;
-
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var options = new Dictionary<string, string>
+        var defaults = new Dictionary<string, string>
         {
-            ["--scenario"] = "*",
+            ["--seeds"] = "1-40",
+            ["--jobs"] = "4",
             ["--arm"] = "both",
-            ["--jobs"] = "2",
-            ["--seed"] = "1",
-            ["--returns"] = "20",
+            ["--timeout"] = "3",
+            ["--logs"] = "failed",
             ["--output"] = "artifacts/repair-managers",
         };
-        foreach (var pair in arguments.Chunk(2))
-        {
-            if (pair is not [var name, var value] || !options.ContainsKey(name))
-                return BenchOptions.Explain() + 1;
-            options[name] = value;
-        }
-        return options["--arm"] is "both" or "alone" or "protect"
-            ? await new ManagerCampaign(options).RunAsync()
+        return
+            RejoinBench.Parse(arguments, defaults) is { } options
+            && options["--arm"] is "both" or "protect" or "none"
+            && options["--logs"] is "failed" or "all"
+            && Positive(options["--jobs"]) is { } jobs
+            && Positive(options["--timeout"]) is { } timeout
+            && Seeds(options["--seeds"]) is { } seeds
+            ? await new ManagerCampaign(options).RunAsync(seeds, jobs, timeout)
             : BenchOptions.Explain() + 1;
     }
 
-    async Task<int> RunAsync()
+    static int? Positive(string text) =>
+        int.TryParse(text, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : null;
+
+    /// <summary>Parses a list such as "1-5,9"; null if it is not one.</summary>
+    static List<int>? Seeds(string text)
     {
-        var returns = Enumerable.Range(1, options["--arm"] == "alone" ? 0 : Number("--returns"));
-        CampaignRow[] all =
-        [
-            .. Scenario.All(Number("--seed")).Select(scenario => new CampaignRow(scenario, IsCompared: true)),
-            .. returns.Select(number => new CampaignRow(Scenario.Return(Number("--seed"), number), IsCompared: false)),
-        ];
-        var patterns = options["--scenario"].Split(',');
-        var rows = Array.FindAll(all, row => patterns.Any(pattern => Matches(pattern, row)));
-        var error = patterns.FirstOrDefault(pattern => !all.Any(row => Matches(pattern, row))) is { } unknown
-            ? $"'{unknown}' is not a scenario. There are: {string.Join(", ", all.Select(row => row.Scenario.Name))}"
-            : rows.Select(row => StackRun.Obstacle(row.Scenario.Options.Manager))
-                .FirstOrDefault(one => one is not null);
-        if (error is not null)
+        List<int> seeds = [];
+        foreach (var ends in text.Split(',').Select(range => range.Split('-', 2)))
         {
-            await Console.Error.WriteLineAsync(error);
+            if (Positive(ends[0]) is not { } first || Positive(ends[^1]) is not { } last || last < first)
+                return null;
+            seeds.AddRange(Enumerable.Range(first, last - first + 1));
+        }
+        return seeds;
+    }
+
+    async Task<int> RunAsync(List<int> seeds, int jobs, int timeout)
+    {
+        if (options["--arm"] is "none")
+        {
+            seeds.ForEach(seed => Console.WriteLine($"seed {seed}: {Scenario.Draw(seed)}"));
+            return 0;
+        }
+        var managers = seeds.Select(seed => Scenario.Draw(seed).Options.Manager).Distinct();
+        if (managers.Select(StackRun.Obstacle).FirstOrDefault(one => one is not null) is { } obstacle)
+        {
+            await Console.Error.WriteLineAsync(obstacle);
             return 1;
         }
-        await Parallel.ForAsync(
-            0,
-            rows.Length,
-            new ParallelOptions { MaxDegreeOfParallelism = Number("--jobs") },
-            async (index, cancellation) => rows[index] = await RunRowAsync(rows[index], cancellation)
+        var rows = new ConcurrentQueue<CampaignRow>();
+        await Parallel.ForEachAsync(
+            seeds,
+            new ParallelOptions { MaxDegreeOfParallelism = jobs },
+            async (seed, cancellation) => rows.Enqueue(await RunSeedAsync(seed, timeout, cancellation))
         );
-        Console.WriteLine(CampaignRow.Table(rows));
-        return rows.All(row => row.Failures is []) ? 0 : 1;
+        Console.WriteLine(CampaignRow.Summary([.. rows.OrderBy(row => row.Seed)]));
+        return rows.All(row => row.Outcome is SeedOutcome.Passed) ? 0 : 1;
     }
 
-    static bool Matches(string pattern, CampaignRow row) =>
-        FileSystemName.MatchesSimpleExpression(pattern, row.Scenario.Name);
-
-    int Number(string name) => int.Parse(options[name], CultureInfo.InvariantCulture);
-
-    async Task<CampaignRow> RunRowAsync(CampaignRow row, CancellationToken cancellation)
+    async Task<CampaignRow> RunSeedAsync(int seed, int timeout, CancellationToken cancellation)
     {
-        if (options["--arm"] != "alone")
-            row = row with { Protect = await RunArmAsync(row.Scenario, CampaignService.Executable, cancellation) };
-        for (var repeat = 0; options["--arm"] != "protect" && row.IsCompared && repeat <= RepeatsMax; repeat++)
+        var (start, scenario) = (Timeline.Now, Scenario.Draw(seed));
+        scenario = scenario with { Options = scenario.Options with { TimeoutSeconds = timeout } };
+        // The arms run at the same time, so that the machine is equally busy in both.
+        var protect = StackRun.ExecuteAsync(scenario, CampaignService.Executable, cancellation);
+        var alone = options["--arm"] is "both" ? await StackRun.ExecuteAsync(scenario, null, cancellation) : null;
+        var row = new CampaignRow(seed, scenario, await protect, alone);
+        var text = $"seed {seed} {row.Outcome} after {Timeline.Now - start:0} s: {row}";
+        if (row.Outcome is not SeedOutcome.Passed || options["--logs"] is "all")
         {
-            row = row with { Alone = await RunArmAsync(row.Scenario, executable: null, cancellation) };
-            // A woken Patroni sometimes takes the leader key back. Runs are comparable if it did so in both or neither.
-            if (
-                row.Scenario.Options.Manager is not PeerKind.Patroni
-                || row.Protect?.Survivor is not { } kept
-                || (kept == "db1") == (row.Alone.Survivor == "db1")
-            )
-                break;
+            var directory = Path.Combine(options["--output"], $"{seed}");
+            row.Protect.Save(Path.Combine(directory, "protect"));
+            alone?.Save(Path.Combine(directory, "alone"));
+            text += $"\n  logs: {directory}";
         }
-        var outcome = row.Failures is [] ? "passed" : $"FAILED: {string.Join("; ", row.Failures)}";
-        await Console.Error.WriteLineAsync($"{row.Scenario.Name} {outcome}");
+        Console.WriteLine(text);
         return row;
-    }
-
-    async Task<RunResult> RunArmAsync(Scenario scenario, string? executable, CancellationToken cancellation)
-    {
-        var start = Timeline.Now;
-        var result = await StackRun.ExecuteAsync(scenario.Options, executable, scenario.Script, cancellation);
-        var directory = Path.Combine(
-            options["--output"],
-            $"{scenario.Name}.{(executable is null ? "alone" : "protect")}"
-        );
-        result.Save(directory);
-        await Console.Error.WriteLineAsync($"{directory}/timeline.txt after {Timeline.Now - start:0} s");
-        return result;
     }
 }

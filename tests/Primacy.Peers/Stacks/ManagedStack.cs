@@ -1,24 +1,30 @@
 using System.Globalization;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using Npgsql;
 
 namespace Primacy.Peers.Stacks;
 
-/// <summary>PostgreSQL servers with an HA manager and a router. The first primary is db1.</summary>
+/// <summary>PostgreSQL servers with a router and a way to fail over. The first primary is db1.</summary>
 internal abstract partial class ManagedStack(StackHosts hosts, StackOptions options)
 {
     public const int Port = 5432;
+
+    /// <summary>The port of every router. It is that of the shipped configuration of HAProxy.</summary>
+    public const int RouterPort = 5000;
     public const string ApplicationRole = "orders_owner";
 
-    /// <summary>The timestamps in the log are read by <see cref="Starts"/>.</summary>
+    /// <summary>
+    /// The differences from PostgreSQL's defaults: they save memory and waiting, allow pg_rewind, and give
+    /// <see cref="Starts"/> its timestamps.
+    /// </summary>
     protected static readonly IReadOnlyDictionary<string, string> Settings = new Dictionary<string, string>
     {
         ["shared_buffers"] = "16MB",
         ["dynamic_shared_memory_type"] = "sysv",
         ["fsync"] = "off",
-        ["jit"] = "off",
         ["wal_log_hints"] = "on",
-        ["wal_keep_size"] = "128MB",
+        ["wal_retrieve_retry_interval"] = "500ms",
         ["log_line_prefix"] = "%n ",
     };
 
@@ -36,21 +42,25 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
 
     public IReadOnlyList<string> Nodes { get; } = [.. Enumerable.Range(1, options.Nodes).Select(n => $"db{n}")];
 
-    /// <summary>The port of the usual route, on the host of the router.</summary>
-    public abstract int RouterPort { get; }
+    /// <summary>False if the clients use HAProxy with Primacy's checks instead of the usual router.</summary>
+    protected bool HasRouter { get; private set; }
 
     /// <summary>The value of <c>managers</c> in Primacy's configuration.</summary>
     public abstract string ManagersSetting { get; }
 
     /// <summary>The commands in the mapping <c>repair</c> of Primacy's configuration.</summary>
-    public virtual IEnumerable<string> CommandSettings => [];
+    public virtual IEnumerable<string> CommandSettings(string executable) => [];
 
     public static string PasswordOf(string role) => $"secret-of-{role}";
 
     /// <summary>Starts the servers and managers, and waits until all standbys stream.</summary>
     public abstract Task StartAsync();
 
-    public abstract Task StartRouterAsync();
+    public Task StartRouterAsync()
+    {
+        HasRouter = true;
+        return LaunchRouterAsync("db1");
+    }
 
     /// <summary>Starts the programs of a node that do not run, as its supervisor would.</summary>
     public abstract Task BootAsync(string node);
@@ -61,14 +71,48 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>Does what the manager's manual prescribes for a cluster without a primary.</summary>
     public abstract Task RestorePrimaryAsync(IReadOnlyList<ServerState> servers);
 
-    /// <summary>Stops the writes on a server that is to be rejoined.</summary>
-    public abstract Task StopAsync(string node);
+    /// <summary>Makes a node without data a standby, with the manager's own tools.</summary>
+    public abstract Task CloneAsync(string node, string primary);
 
-    /// <summary>Makes a node a standby with the manager's own tools.</summary>
-    public abstract Task RejoinAsync(string node, string primary);
+    /// <summary>Replaces a failed primary, unless the manager does that by itself.</summary>
+    public virtual Task FailOverAsync(string failed) => Task.CompletedTask;
 
-    /// <summary>Makes the router look for the primary again.</summary>
-    public virtual Task ResetRouterAsync() => Task.CompletedTask;
+    public virtual Task SwitchOverAsync(string primary, string candidate) => throw new NotSupportedException();
+
+    public virtual Task RestartAsync(string primary) => hosts.RunAsync(primary, "sh ctl restart");
+
+    public virtual Task KillManagerAsync(string node) => Task.CompletedTask;
+
+    /// <summary>Makes the manager and the router of a settled cluster ready for another failover.</summary>
+    public virtual Task PrepareAsync(string primary) => Task.CompletedTask;
+
+    /// <summary>Restarts the router without its saved state, as a restart of its pod does.</summary>
+    public async Task ResetRouterAsync(string primary)
+    {
+        if (!HasRouter)
+            return;
+        await hosts.KillAsync(StackHosts.Router);
+        await LaunchRouterAsync(primary);
+    }
+
+    /// <summary>Starts PostgreSQL unless it runs.</summary>
+    public Task StartServerAsync(string node) => hosts.RunAsync(node, "sh ctl status >/dev/null || sh ctl start");
+
+    /// <summary>Fills more segments than are retained by default, and makes a checkpoint.</summary>
+    public async Task RecycleWalAsync(string primary)
+    {
+        const string Switch = "SELECT pg_logical_emit_message(false, 'lab', '')::text, pg_switch_wal()";
+        // Patroni's default for wal_keep_size is eight segments.
+        for (var left = options.Manager is PeerKind.Patroni ? 10 : 2; left > 0; left--)
+            await QueryAsync(primary, Switch);
+        var end = (await QueryAsync(primary, "SELECT pg_current_wal_lsn()::text"))[0];
+        var behind = $"SELECT application_name FROM pg_stat_replication WHERE flush_lsn < '{end}'";
+        await hosts.UntilAsync(
+            async () => !(await QueryAsync(primary, behind)).Intersect(Nodes).Any(),
+            "the standbys have the WAL"
+        );
+        await QueryAsync(primary, "CHECKPOINT");
+    }
 
     public static NpgsqlConnection Connection(string host, int port, string role, string database) =>
         new(
@@ -79,6 +123,8 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
                 Username = role,
                 Password = PasswordOf(role),
                 Database = database,
+                // The lab's own statements must not wait for a standby.
+                Options = role is "postgres" ? "-c synchronous_commit=local" : null,
                 Pooling = false,
                 SslMode = SslMode.Disable,
                 GssEncryptionMode = GssEncryptionMode.Disable,
@@ -110,6 +156,25 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     public async Task<IReadOnlyList<ServerState>> StatesAsync() =>
         await Task.WhenAll(Nodes.Where(hosts.IsOn).Select(StateAsync));
 
+    /// <summary>
+    /// Returns the listed standbys that agree. A primary lists one that has left until wal_sender_timeout.
+    /// </summary>
+    public async Task<List<string>> FollowersAsync(ServerState primary)
+    {
+        List<string> followers = [];
+        foreach (var node in primary.Standbys.Where(hosts.IsOn))
+        {
+            var senders = await QueryAsync(
+                node,
+                "SELECT coalesce(sender_host, '') FROM pg_stat_wal_receiver",
+                "template1"
+            );
+            if (senders.Contains(hosts.Address(primary.Node)))
+                followers.Add(node);
+        }
+        return followers;
+    }
+
     public Task WaitForStandbysAsync(string primary) =>
         hosts.UntilAsync(
             async () => (await StateAsync(primary)).Standbys.Count == Nodes.Count - 1,
@@ -136,37 +201,63 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         return [.. starts.OrderBy(start => start.At)];
     }
 
-    /// <summary>Creates the application's table, and the roles of the manual, on db1.</summary>
+    protected abstract Task LaunchRouterAsync(string primary);
+
+    /// <summary>Returns a command for Primacy's configuration that runs on a member, as with ssh.</summary>
+    protected string Remote(string command) =>
+        JsonSerializer.Serialize<string[]>(["sh", hosts.RemoteShell, "{instance}", command]);
+
+    /// <summary>Writes the script <c>ctl</c> of a node, which calls pg_ctl for its server.</summary>
+    protected void WriteControl(string node, string serverOptions) =>
+        hosts.Write(node, "ctl", $"exec pg_ctl -s -w -t 170 -D ~/data -l ~/server.log -o \"{serverOptions}\" \"$@\"\n");
+
+    /// <summary>Creates and starts db1, for a stack whose manager does not do that.</summary>
+    protected async Task InitializeAsync(string libraries)
+    {
+        string[] superusers = ["postgres", "repmgr"];
+        foreach (var node in Nodes)
+        {
+            WriteControl(node, $"-k {hosts.Home(node)} -c cluster_name={node}");
+            hosts.Write(node, ".pgpass", string.Concat(superusers.Select(one => $"*:*:*:{one}:{PasswordOf(one)}\n")));
+        }
+        await hosts.RunAsync("db1", "initdb -D data -U postgres --no-sync --locale=C -E UTF8");
+        var settings = new Dictionary<string, string>(Settings)
+        {
+            ["listen_addresses"] = "*",
+            ["shared_preload_libraries"] = libraries,
+        };
+        if (options.KeepsWal)
+            settings["wal_keep_size"] = "1GB";
+        if (options.IsSynchronous)
+            settings["synchronous_standby_names"] = $"ANY 1 ({string.Join(", ", Nodes)})";
+        hosts.Write(
+            "db1",
+            "data/postgresql.conf",
+            string.Concat(settings.Select(one => $"{one.Key} = '{one.Value}'\n"))
+        );
+        hosts.Write("db1", "data/pg_hba.conf", string.Join('\n', AccessRules));
+        await StartServerAsync("db1");
+        await QueryAsync("db1", $"ALTER ROLE postgres PASSWORD '{PasswordOf("postgres")}'");
+        await CreateSchemaAsync();
+    }
+
+    /// <summary>Creates the application's role and table on db1.</summary>
     protected async Task CreateSchemaAsync()
     {
         await CreateRoleAsync(ApplicationRole, "");
-        await CreateRoleAsync("primacy", "REPLICATION IN ROLE pg_monitor, pg_read_all_data");
-        var groups = options.MayAlterSystem ? "pg_monitor" : ApplicationRole;
-        await CreateRoleAsync("primacy_repair", $"IN ROLE pg_signal_backend, {groups}");
         if (options.Database != "postgres")
             await QueryAsync("db1", $"CREATE DATABASE {options.Database} OWNER {ApplicationRole}");
-        if (options.PrimacyDatabase != "postgres")
-            await QueryAsync("db1", $"CREATE DATABASE {options.PrimacyDatabase}");
         await QueryAsync(
             "db1",
             $"CREATE TABLE commits (mark text PRIMARY KEY); ALTER TABLE commits OWNER TO {ApplicationRole}",
             options.Database
         );
-        if (options.MayAlterSystem)
-            await QueryAsync(
-                "db1",
-                """
-                GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO primacy_repair;
-                GRANT EXECUTE ON FUNCTION pg_reload_conf() TO primacy_repair
-                """,
-                options.PrimacyDatabase
-            );
     }
 
     protected Task CreateRoleAsync(string role, string rights) =>
         QueryAsync("db1", $"CREATE ROLE {role} LOGIN PASSWORD '{PasswordOf(role)}' {rights}");
 
-    async Task<ServerState> StateAsync(string node)
+    public async Task<ServerState> StateAsync(string node)
     {
         // A standby on another branch is listed as streaming for a moment, but does not replay the primary's WAL.
         const string Facts = """
@@ -176,12 +267,13 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
                 OR current_setting('synchronous_standby_names') LIKE '%primacy_fence%'
                 OR EXISTS (SELECT FROM pg_database WHERE NOT datallowconn AND NOT datistemplate)
             UNION ALL SELECT application_name FROM pg_stat_replication
-            WHERE state = 'streaming' AND sent_lsn - replay_lsn BETWEEN 0 AND 65536
+            WHERE state = 'streaming' AND sent_lsn - replay_lsn BETWEEN 0 AND 1048576
             """;
         try
         {
             // No fence closes a template, and a session there is not mistaken for one of the application.
-            var facts = await QueryAsync(node, Facts, "template1");
+            var facts = await QueryAsync(node, Facts, "template1")
+                .WaitAsync(TimeSpan.FromSeconds(options.TimeoutSeconds));
             var role = facts.Contains("primary") ? NodeRole.Primary : NodeRole.Standby;
             return new(node, role, facts.Contains("fenced"), [.. Nodes.Intersect(facts)]);
         }

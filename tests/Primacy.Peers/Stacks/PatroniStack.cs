@@ -3,16 +3,14 @@ using Primacy.Lab;
 
 namespace Primacy.Peers.Stacks;
 
-/// <summary>Patroni with the shortest ttl that it supports, one etcd, and HAProxy with Patroni's checks.</summary>
+/// <summary>Patroni with a short ttl, one etcd, and HAProxy with Patroni's checks.</summary>
 internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : ManagedStack(hosts, options)
 {
-    public const int TtlSeconds = 20;
-
     const int ApiPort = 8008;
 
     static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
-    public override int RouterPort => 5432;
+    int RetrySeconds => Math.Min(Options.TimeoutSeconds, 9);
 
     public override string ManagersSetting => $"{{ patroni: {JsonSerializer.Serialize(Nodes.Select(Url))} }}";
 
@@ -31,13 +29,21 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
             "etcd serves"
         );
         foreach (var node in Nodes)
+        {
             Hosts.Write(node, "patroni.yml", Configuration(node));
+            WriteControl(node, "");
+        }
         await BootAsync("db1");
         await Hosts.UntilAsync(() => PassesAsync("db1", "primary"), "db1 is the leader");
         await CreateSchemaAsync();
         foreach (var node in Nodes.Skip(1))
             await BootAsync(node);
-        await WaitForReplicasAsync("db1");
+        await PrepareAsync("db1");
+    }
+
+    public override async Task PrepareAsync(string primary)
+    {
+        await WaitForReplicasAsync(primary);
         if (Options.IsSynchronous)
             await Hosts.UntilAsync(
                 async () => (await Task.WhenAll(Nodes.Select(node => PassesAsync(node, "sync")))).Contains(true),
@@ -46,7 +52,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
     }
 
     /// <summary>Starts HAProxy as in Patroni's example, but with a check every second instead of every three.</summary>
-    public override Task StartRouterAsync()
+    protected override Task LaunchRouterAsync(string primary)
     {
         Hosts.Write(
             StackHosts.Router,
@@ -63,7 +69,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
                 timeout server 30m
             listen primary
                 bind *:{RouterPort}
-                option httpchk GET /primary
+                option httpchk OPTIONS /primary
                 default-server check port {ApiPort} inter 1s fall 3 rise 2 on-marked-down shutdown-sessions
             {string.Concat(Nodes.Select(node => $"    server {node} {Hosts.Address(node)}:{Port}\n"))}
             """
@@ -88,7 +94,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
     }
 
     /// <summary>Waits until all other members stream, and Patroni reports them as replicas.</summary>
-    public async Task WaitForReplicasAsync(string leader)
+    async Task WaitForReplicasAsync(string leader)
     {
         await WaitForStandbysAsync(leader);
         await Hosts.UntilAsync(
@@ -105,22 +111,24 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
         );
     }
 
-    public async Task SwitchOverAsync(string leader, string candidate)
-    {
-        await PostAsync(leader, "switchover", new { leader, candidate });
-        await WaitForReplicasAsync(candidate);
-    }
+    /// <summary>In synchronous mode, only Patroni's own choice is allowed.</summary>
+    public override Task SwitchOverAsync(string primary, string candidate) =>
+        PostAsync(
+            primary,
+            "switchover",
+            new { leader = primary, candidate = Options.IsSynchronous ? null : candidate }
+        );
+
+    public override Task RestartAsync(string primary) => PostAsync(primary, "restart", new { });
+
+    public override Task KillManagerAsync(string node) => Hosts.KillAsync(node, "patroni");
 
     public override Task RestorePrimaryAsync(IReadOnlyList<ServerState> servers) =>
         servers.FirstOrDefault(server => server.Role is NodeRole.Standby) is { Node: var candidate }
             ? PostAsync(candidate, "failover", new { candidate })
             : Task.CompletedTask;
 
-    /// <summary>Patroni stops the server when it reinitializes it.</summary>
-    public override Task StopAsync(string node) => Task.CompletedTask;
-
-    public override Task RejoinAsync(string node, string primary) =>
-        PostAsync(node, "reinitialize", new { force = true });
+    public override Task CloneAsync(string node, string primary) => BootAsync(node);
 
     string Url(string node) => $"http://{Hosts.Address(node)}:{ApiPort}";
 
@@ -156,12 +164,12 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
             etcd3: { host: "{{Hosts.Address(StackHosts.Etcd)}}:2379" }
             bootstrap:
               dcs:
-                ttl: {{TtlSeconds}}
-                loop_wait: 2
-                retry_timeout: 8
+                ttl: {{1 + (2 * RetrySeconds)}}
+                loop_wait: 1
+                retry_timeout: {{RetrySeconds}}
                 synchronous_mode: {{(Options.IsSynchronous ? "true" : "false")}}
-                postgresql: { use_pg_rewind: true, parameters: { wal_keep_size: 128MB } }
-              initdb: [{ encoding: UTF8 }, { locale: C }, { wal-segsize: "1" }, data-checksums, no-sync]
+                postgresql: { use_pg_rewind: true, parameters: { {{(Options.KeepsWal ? "wal_keep_size: 1GB" : "")}} } }
+              initdb: [{ encoding: UTF8 }, { locale: C }, no-sync]
             postgresql:
               listen: {{Hosts.Address(node)}}:{{Port}}
               connect_address: {{Hosts.Address(node)}}:{{Port}}
@@ -171,7 +179,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
               authentication:
                 superuser: { username: postgres, password: {{PasswordOf("postgres")}} }
                 replication: { username: replicator, password: {{PasswordOf("replicator")}} }
-              basebackup: [{ checkpoint: fast }, no-sync]
+              basebackup: [{ checkpoint: fast }, no-sync, no-manifest]
               parameters: {{JsonSerializer.Serialize(
                 new Dictionary<string, string>(Settings) { ["unix_socket_directories"] = Hosts.Home(node) }
             )}}

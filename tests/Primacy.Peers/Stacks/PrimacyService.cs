@@ -1,21 +1,19 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.Http.Json;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using CliWrap;
-using CliWrap.Buffered;
 
 namespace Primacy.Peers.Stacks;
 
 /// <summary><c>primacy watch</c> with <c>repair: protect</c> on a host of its own, and its webhook receiver.</summary>
 internal sealed partial class PrimacyService(string executable, ManagedStack stack, Timeline timeline) : IDisposable
 {
-    /// <summary>The port of the primary in the shipped configuration of HAProxy.</summary>
-    public const int RouterPort = 5000;
-
     const int Port = 9432;
     const string LogSource = "primacy";
-    const string PageSource = "page";
+    const string NotificationSource = "notification";
+    const string Cluster = "api/v1/clusters/orders";
 
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(30) };
     readonly HttpListener _receiver = new();
@@ -23,19 +21,11 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     public string StateDirectory => Path.Combine(Home, "state");
 
-    /// <summary>The firing notifications with a severity above info.</summary>
-    public IEnumerable<TimelineEvent> Pages => timeline.Events.Where(one => one.Source == PageSource);
+    public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == NotificationSource);
 
-    /// <summary>The actions of repairs in the log, such as <c>repair.fence</c>.</summary>
+    /// <summary>The lines of the log about actions of repairs, such as <c>repair.fence</c>.</summary>
     public IEnumerable<TimelineEvent> Actions =>
-        from line in timeline.Events
-        where line.Source == LogSource
-        let action = Action().Match(line.Text)
-        where action.Success
-        select line with
-        {
-            Text = action.Value,
-        };
+        timeline.Events.Where(line => line.Source == LogSource && Action().IsMatch(line.Text));
 
     StackHosts Hosts => stack.Hosts;
 
@@ -43,7 +33,8 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     string Url => $"http://{Hosts.Address(StackHosts.Monitor)}:{Port}";
 
-    public bool HasLogged(string action) => Actions.Any(one => one.Text == action);
+    public bool HasLogged(string action, double since) =>
+        Actions.Any(one => one.At > since && one.Text.Contains(action, StringComparison.Ordinal));
 
     public async Task StartAsync()
     {
@@ -53,16 +44,16 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         _ = ReceiveAsync();
         foreach (var role in (string[])["primacy", "primacy_repair", "pcp"])
             Hosts.Write(StackHosts.Monitor, $"{role}.password", ManagedStack.PasswordOf(role));
-        Hosts.Write(StackHosts.Monitor, "operator.token", Guid.NewGuid().ToString("N"));
+        var token = Guid.NewGuid().ToString("N");
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        Hosts.Write(StackHosts.Monitor, "operator.token", token);
         Hosts.Write(StackHosts.Monitor, "primacy.yaml", Configuration(webhook));
-        Launch();
-        await Hosts.UntilAsync(
-            async () =>
-                _process!.HasExited
-                    ? throw new Lab.LabException($"Primacy exited with {_process.ExitCode}.")
-                    : await GetAsync("clusters/orders/primary/db1") is not null,
-            "Primacy reports db1 as the primary"
-        );
+        var members = string.Join(',', stack.Nodes.Select(Hosts.Address));
+        var login = $"host={members} user=postgres password={ManagedStack.PasswordOf("postgres")}";
+        // The checklist may have open points, so the exit code is ignored. Without the roles, the wait below fails.
+        await Run("init", login, "--apply", "--yes", "--dir", Home).WaitForExitAsync(Hosts.Cancellation);
+        await LaunchAsync();
+        await Hosts.UntilAsync(() => HasSettledAsync("db1"), "Primacy reports db1 as the primary");
     }
 
     /// <summary>Starts HAProxy with the shipped configuration, without its port for standbys.</summary>
@@ -81,64 +72,65 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         await Hosts.StartAsync(StackHosts.Router, "haproxy-primacy", "haproxy -db -f primacy.cfg");
     }
 
-    public void Launch()
+    /// <summary>Starts the service, and waits for its first observation.</summary>
+    public Task LaunchAsync()
     {
-        var start = new ProcessStartInfo(
-            "nsenter",
-            [Hosts.Entrance(StackHosts.Monitor), executable, "watch", "--config", $"{Home}/primacy.yaml"]
-        )
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        foreach (var name in start.Environment.Keys.Where(name => Overriding().IsMatch(name)).ToList())
-            start.Environment.Remove(name);
-        _process?.Dispose();
-        _process = Process.Start(start)!;
-        _process.OutputDataReceived += Log;
-        _process.ErrorDataReceived += Log;
-        _process.BeginOutputReadLine();
-        _process.BeginErrorReadLine();
+        var process = Run("watch", "--config", $"{Home}/primacy.yaml");
+        return Hosts.UntilAsync(
+            async () =>
+                process.HasExited
+                    ? throw new Lab.LabException($"Primacy exited with {process.ExitCode}.")
+                    : await GetJsonAsync(Cluster) is not null,
+            "Primacy has observed the cluster"
+        );
     }
 
-    /// <summary>Sends SIGKILL. Commands that it has started on other hosts continue.</summary>
-    public Task KillAsync() => Hosts.KillAsync(StackHosts.Monitor);
+    /// <summary>Returns the answer that a load balancer gets; null if the service is down.</summary>
+    public async Task<bool?> RoutesToAsync(string node) => (await GetAsync($"clusters/orders/primary/{node}"))?.IsOk;
 
-    /// <summary>Returns a field of a document below <c>/api/v1/clusters/orders</c>, or null.</summary>
-    public async Task<string?> FieldAsync(string path, string field)
-    {
-        using var document = JsonDocument.Parse(await GetAsync($"api/v1/clusters/orders{path}") ?? "{}");
-        return document.RootElement.TryGetProperty(field, out var value) ? value.GetString() : null;
-    }
+    public async Task<string[]> FencedAsync() =>
+        [
+            .. Items((await GetJsonAsync(Cluster))?["instances"])
+                .Where(one => (bool?)one["fenced"] is true)
+                .Select(one => $"{one["name"]}"),
+        ];
 
-    /// <summary>Runs <c>primacy plan orders</c> with the operator's token, and returns its output.</summary>
-    public async Task<string> PlanAsync(params string[] words)
-    {
-        var result = await Cli.Wrap("nsenter")
-            .WithArguments([
-                Hosts.Entrance(StackHosts.Monitor),
-                executable,
-                "plan",
-                "orders",
-                .. words,
-                "--url",
-                $"http://127.0.0.1:{Port}",
-            ])
-            .WithEnvironmentVariables(variables => variables.Set("PRIMACY_TOKEN_FILE", $"{Home}/operator.token"))
-            .WithValidation(CommandResultValidation.None)
-            .ExecuteBufferedAsync(Hosts.Cancellation);
-        var output = result.StandardOutput + result.StandardError;
-        timeline.Add("cli", $"primacy plan orders {string.Join(' ', words)}\n{output.TrimEnd()}");
-        return output;
-    }
+    /// <summary>Checks that the primary is routed to, and that the end of the last split has been notified.</summary>
+    public async Task<bool> HasSettledAsync(string primary) =>
+        await RoutesToAsync(primary) is true
+        && Notifications.Select(one => one.Text.Split(' ', ':')).LastOrDefault(words => words[1] == "MultiplePrimaries")
+            is not ["firing", ..]
+        && Items(await GetJsonAsync("api/v1/incidents")).All(one => $"{one["verdict"]}" != "multiple-primaries");
 
-    /// <summary>Returns the marks of the inserted rows in all finished exports.</summary>
+    /// <summary>Checks whether a plan runs, and has not reached its last step, which only waits.</summary>
+    public async Task<bool> IsRepairingAsync() =>
+        await GetJsonAsync($"{Cluster}/repair") is { } repair
+        && $"{repair["state"]}" == "running"
+        && $"{Items(repair["steps"]).Last()["state"]}" != "begun";
+
+    /// <summary>Approves the plan that keeps a server, if there is one.</summary>
+    public async Task<bool> TryApproveAsync(string keep) =>
+        (await GetJsonAsync($"{Cluster}/plan?keep={keep}"))?["hash"] is { } hash
+        && await PostAsync(
+            "plan",
+            new
+            {
+                hash,
+                keep,
+                reason = "paged",
+            }
+        );
+
+    public Task ReopenAsync(string keep) =>
+        PostAsync("repair/reopen", new { instance = keep, reason = "it is the only primary" });
+
+    /// <summary>Returns the marks of the rows in all finished exports.</summary>
     public HashSet<string> ExportedMarks() =>
         [
             .. from file in Directory.GetFiles(StateDirectory, "public.commits.db?.jsonl", SearchOption.AllDirectories)
             where !file.Contains(".partial/", StringComparison.Ordinal)
             from line in File.ReadAllLines(file)
-            select JsonSerializer.Deserialize<JsonElement>(line).GetProperty("new").GetProperty("mark").GetString()!,
+            select $"{JsonNode.Parse(line)?["new"]?["mark"]}",
         ];
 
     public void Dispose()
@@ -154,12 +146,48 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             timeline.Add(LogSource, text);
     }
 
-    async Task<string?> GetAsync(string path)
+    static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];
+
+    Process Run(params string[] arguments)
+    {
+        // As a service, it has a session of its own, and does not share processor time with the clients.
+        var start = new ProcessStartInfo(
+            "setsid",
+            ["nsenter", Hosts.Entrance(StackHosts.Monitor), executable, .. arguments]
+        )
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        foreach (var name in start.Environment.Keys.Where(name => Overriding().IsMatch(name)).ToList())
+            start.Environment.Remove(name);
+        _process?.Dispose();
+        _process = new Process { StartInfo = start };
+        _process.OutputDataReceived += Log;
+        _process.ErrorDataReceived += Log;
+        _process.Start();
+        _process.BeginOutputReadLine();
+        _process.BeginErrorReadLine();
+        return _process;
+    }
+
+    async Task<bool> PostAsync(string path, object body)
+    {
+        using var answer = await _http.PostAsJsonAsync($"{Url}/{Cluster}/{path}", body, Hosts.Cancellation);
+        if (!answer.IsSuccessStatusCode)
+            timeline.Add("OPERATOR", $"{path} is refused: {await answer.Content.ReadAsStringAsync()}");
+        return answer.IsSuccessStatusCode;
+    }
+
+    async Task<JsonNode?> GetJsonAsync(string path) =>
+        await GetAsync(path) is (true, var body) ? JsonNode.Parse(body) : null;
+
+    async Task<(bool IsOk, string Body)?> GetAsync(string path)
     {
         try
         {
             using var answer = await _http.GetAsync($"{Url}/{path}", Hosts.Cancellation);
-            return answer.IsSuccessStatusCode ? await answer.Content.ReadAsStringAsync(Hosts.Cancellation) : null;
+            return (answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync(Hosts.Cancellation));
         }
         catch (Exception e) when (StackHosts.IsConnectionError(e))
         {
@@ -189,16 +217,25 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     void Record(JsonElement alert)
     {
-        var (status, severity) = ($"{alert.GetProperty("status")}", Text("labels", "severity"));
+        var sentences = ((string[])["state", "summary", "repair"]).Select(name => Text("annotations", name)).Distinct();
         timeline.Add(
-            status == "firing" && severity != "info" ? PageSource : "notification",
-            $"{status} {severity} {Text("labels", "alertname")}: {Text("annotations", "summary")} {Text("annotations", "repair")}"
+            NotificationSource,
+            $"{alert.GetProperty("status")} {Text("labels", "alertname")}: {string.Join(' ', sentences)}"
         );
 
         string Text(string group, string name) =>
             alert.GetProperty(group).TryGetProperty(name, out var value) ? $"{value}" : "";
     }
 
+    IEnumerable<string> Commands =>
+        stack.Options.Rejoin switch
+        {
+            RejoinSetup.Working => stack.CommandSettings(executable),
+            RejoinSetup.Failing => ["rejoinCommand: [/bin/false, '{host}', '{primaryHost}']"],
+            _ => [],
+        };
+
+    /// <summary>The waiting times are short, so that automation acts before the operator does.</summary>
     string Configuration(string webhook) =>
         $$"""
             listen: 0.0.0.0:{{Port}}
@@ -211,22 +248,22 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
                 ", ",
                 stack.Nodes.Select(node => $"{{ name: {node}, host: {Hosts.Address(node)} }}")
             )}}]
-                database: {{stack.Options.PrimacyDatabase}}
+                keepFiringFor: 1s
                 user: primacy
                 passwordFile: primacy.password
-                {{(stack.Options.ListsManager ? $"managers: {stack.ManagersSetting}" : "")}}
+                managers: {{stack.ManagersSetting}}
                 repair:
                   mode: protect
                   user: primacy_repair
                   passwordFile: primacy_repair.password
-                  vetoTime: 2s
-                  routerTime: 5s
+                  vetoTime: 1s
+                  routerTime: {{stack.Options.TimeoutSeconds}}s
                   maxLostTransactions: {{stack.Options.MaxLostTransactions}}
-                  {{string.Join("\n      ", stack.CommandSettings)}}
+                  {{string.Join("\n      ", Commands)}}
 
             """;
 
-    [GeneratedRegex(@"\brepair\.(fence|rows|announce|decline|reopen|approve|step|end|interrupted|order|stop)\b")]
+    [GeneratedRegex(@"\brepair\.[a-z]+\b")]
     private static partial Regex Action();
 
     /// <summary>Variables that would change the configuration, or send requests elsewhere.</summary>

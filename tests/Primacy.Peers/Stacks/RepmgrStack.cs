@@ -1,6 +1,3 @@
-using System.Text.Json;
-using Primacy.Lab;
-
 namespace Primacy.Peers.Stacks;
 
 /// <summary>repmgr, repmgrd and pgpool, configured as in Bitnami's chart but with shorter timeouts.</summary>
@@ -9,56 +6,55 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
     const string Repmgr = "repmgr -f ~/repmgr.conf";
     const int PcpPort = 9898;
 
-    bool _hasRouter;
-
-    public override int RouterPort => 9999;
-
     public override string ManagersSetting =>
-        $"{{ repmgr: {(Options.RepmgrDatabase == "repmgr" ? "true" : $"{{ database: {Options.RepmgrDatabase} }}")}"
-        + (
-            _hasRouter
-                ? $", pgpool: [\"host={Hosts.Address(StackHosts.Router)} port={RouterPort}\"]"
-                    + $", pcp: {{ port: {PcpPort}, user: pcp, passwordFile: pcp.password }} }}"
-                : " }"
-        );
+        HasRouter
+            ? $"{{ repmgr: true, pgpool: [\"host={Hosts.Address(StackHosts.Router)} port={RouterPort}\"], "
+                + $"pcp: {{ port: {PcpPort}, user: pcp, passwordFile: pcp.password }} }}"
+            : "{ repmgr: true }";
 
-    public override IEnumerable<string> CommandSettings =>
-        [$"stopCommand: {Command("node service --action=stop")}", $"rejoinCommand: {Command(Rejoin("{primaryHost}"))}"];
+    /// <summary>The hosts of all stacks share /tmp, where repmgr keeps files during a rejoin by default.</summary>
+    public override IEnumerable<string> CommandSettings(string executable) =>
+        [
+            $"stopCommand: {Remote($"{Repmgr} node service --action=stop")}",
+            "rejoinCommand: "
+                + Remote(
+                    $"{Repmgr} node rejoin --force-rewind --config-archive-dir ~ -d postgresql://repmgr@{{primaryHost}}/repmgr"
+                ),
+        ];
 
     public override async Task StartAsync()
     {
         foreach (var node in Nodes)
-        {
             Hosts.Write(node, "repmgr.conf", Configuration(node));
-            Hosts.Write(node, ".pgpass", $"*:*:*:repmgr:{PasswordOf("repmgr")}\n");
-        }
-        await Hosts.RunAsync("db1", "initdb -D data -U postgres --no-sync --locale=C -E UTF8 --wal-segsize=1");
-        Hosts.Write(
-            "db1",
-            "data/postgresql.conf",
-            string.Concat(Settings.Select(setting => $"{setting.Key} = '{setting.Value}'\n"))
-                + "listen_addresses = '*'\nshared_preload_libraries = 'repmgr'\n"
-        );
-        Hosts.Write("db1", "data/pg_hba.conf", string.Join('\n', AccessRules));
-        await StartServerAsync("db1");
+        await InitializeAsync("repmgr");
         await CreateRoleAsync("repmgr", "SUPERUSER");
-        await QueryAsync("db1", $"CREATE DATABASE {Options.RepmgrDatabase} OWNER repmgr");
-        await CreateSchemaAsync();
+        await QueryAsync("db1", "CREATE DATABASE repmgr OWNER repmgr");
         await Hosts.RunAsync("db1", $"{Repmgr} primary register");
         foreach (var node in Nodes.Skip(1))
             await CloneAsync(node, "db1");
         await WaitForStandbysAsync("db1");
-        await Task.WhenAll(Nodes.Select(StartDaemonAsync));
-        await Hosts.UntilAsync(
-            () =>
-                Nodes.All(node => Hosts.Read(node, "repmgrd.log").Contains("] monitoring ", StringComparison.Ordinal)),
-            "repmgrd monitors on all nodes"
-        );
+        await PrepareAsync("db1");
     }
 
-    public override async Task StartRouterAsync()
+    /// <summary>repmgrd may have given up on a rejoined node, and pgpool does not attach one by itself.</summary>
+    public override async Task PrepareAsync(string primary)
     {
-        _hasRouter = true;
+        await ResetRouterAsync(primary);
+        await Task.WhenAll(Nodes.Select(RestartDaemonAsync));
+    }
+
+    public override Task KillManagerAsync(string node) => Hosts.KillAsync(node, "repmgrd");
+
+    /// <summary>A planned restart must not cause a failover.</summary>
+    public override async Task RestartAsync(string primary)
+    {
+        await Task.WhenAll(Nodes.Select(KillManagerAsync));
+        await base.RestartAsync(primary);
+        await PrepareAsync(primary);
+    }
+
+    protected override async Task LaunchRouterAsync(string primary)
+    {
         Hosts.Write(StackHosts.Router, "pgpool.conf", PgpoolConfiguration());
         Hosts.Write(StackHosts.Router, "pool_hba.conf", "host all all 0.0.0.0/0 scram-sha-256\n");
         Hosts.Write(
@@ -67,15 +63,6 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             string.Concat(((string[])[ApplicationRole, "primacy"]).Select(role => $"{role}:TEXT{PasswordOf(role)}\n"))
         );
         await Hosts.RunAsync(StackHosts.Router, $"echo pcp:$(pg_md5 {PasswordOf("pcp")}) >pcp.conf");
-        await ResetRouterAsync();
-    }
-
-    /// <summary>Restarts pgpool without its saved state, as a restart of its pod does.</summary>
-    public override async Task ResetRouterAsync()
-    {
-        if (!_hasRouter)
-            return;
-        await Hosts.KillAsync(StackHosts.Router, "pgpool");
         await Hosts.RunAsync(StackHosts.Router, "rm -f pgpool.pid .s.PGSQL.*");
         await Hosts.StartAsync(
             StackHosts.Router,
@@ -91,10 +78,6 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         await StartDaemonAsync(node);
     }
 
-    /// <summary>Starts PostgreSQL unless it runs.</summary>
-    public Task StartServerAsync(string node) =>
-        Hosts.RunAsync(node, $"{Control(node)} status >/dev/null || {Control(node)} start");
-
     public override async Task RestorePrimaryAsync(IReadOnlyList<ServerState> servers)
     {
         if (servers.FirstOrDefault(server => server.Role is NodeRole.Standby) is { } standby)
@@ -103,48 +86,43 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             await Task.WhenAll(servers.Select(server => BootAsync(server.Node)));
     }
 
-    public override async Task StopAsync(string node)
+    public override async Task CloneAsync(string node, string primary)
     {
-        await Hosts.KillAsync(node, "repmgrd");
-        await Hosts.RunAsync(node, $"! {Control(node)} status >/dev/null || {Control(node)} -m fast stop");
-    }
-
-    public override async Task RejoinAsync(string node, string primary)
-    {
-        try
-        {
-            await Hosts.RunAsync(node, $"{Repmgr} {Rejoin(Hosts.Address(primary))}");
-        }
-        catch (LabException)
-        {
-            // repmgr rejoins neither a server that has crashed nor one on a later timeline.
-            await StopAsync(node);
-            await CloneAsync(node, primary);
-        }
-        await StartDaemonAsync(node);
-    }
-
-    /// <summary>The hosts of all stacks share /tmp, where repmgr keeps files during a rejoin by default.</summary>
-    string Rejoin(string primary) =>
-        $"node rejoin --force-rewind --config-archive-dir ~ -d postgresql://repmgr@{primary}/{Options.RepmgrDatabase}";
-
-    string Command(string words) =>
-        JsonSerializer.Serialize<string[]>(["sh", Hosts.RemoteShell, "{instance}", .. $"{Repmgr} {words}".Split(' ')]);
-
-    string Control(string node) =>
-        $"pg_ctl -s -w -t 170 -D {Hosts.Home(node)}/data -l {Hosts.Home(node)}/server.log -o \"-k {Hosts.Home(node)}\"";
-
-    async Task CloneAsync(string node, string primary)
-    {
-        var source = $"-h {Hosts.Address(primary)} -U repmgr -d {Options.RepmgrDatabase}";
-        await Hosts.RunAsync(node, $"rm -rf data && {Repmgr} {source} standby clone --fast-checkpoint --force");
+        var source = $"-h {Hosts.Address(primary)} -U repmgr -d repmgr";
+        await Hosts.RunAsync(node, $"{Repmgr} {source} standby clone --fast-checkpoint --force");
         await StartServerAsync(node);
-        await Hosts.RunAsync(node, $"{Repmgr} {source} standby register --force --wait-sync=60");
+        await Hosts.RunAsync(node, $"{Repmgr} {source} standby register --force");
     }
 
-    /// <summary>A second repmgrd ends at once, because of the PID file.</summary>
+    async Task RestartDaemonAsync(string node)
+    {
+        await KillManagerAsync(node);
+        var logged = Hosts.Read(node, "repmgrd.log").Length;
+        await Hosts.UntilAsync(
+            async () =>
+            {
+                if (Hosts.Read(node, "repmgrd.log")[logged..].Contains("] monitoring ", StringComparison.Ordinal))
+                    return true;
+                // It ends if the node's registration has not been replayed yet.
+                await StartDaemonAsync(node);
+                return false;
+            },
+            $"repmgrd monitors on {node}"
+        );
+    }
+
+    /// <summary>A second repmgrd ends at once, because of the lock.</summary>
     Task StartDaemonAsync(string node) =>
-        Hosts.StartAsync(node, "repmgrd", "repmgrd -f ~/repmgr.conf --daemonize=false --pid-file ~/repmgrd.pid");
+        Hosts.StartAsync(
+            node,
+            "repmgrd",
+            "flock -no repmgrd.lock repmgrd -f ~/repmgr.conf --daemonize=false --no-pid-file"
+        );
+
+    /// <summary>Without keepalives, repmgrd hangs if a server becomes silent during a query.</summary>
+    string Timeouts =>
+        $"connect_timeout={Options.TimeoutSeconds} tcp_user_timeout={Options.TimeoutSeconds * 1000} "
+        + "keepalives_idle=1 keepalives_interval=1";
 
     string Configuration(string node) =>
         $"""
@@ -152,10 +130,10 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             node_name='{node}'
             conninfo='host={Hosts.Address(
                 node
-            )} user=repmgr dbname={Options.RepmgrDatabase} connect_timeout={Options.TimeoutSeconds}'
+            )} user=repmgr dbname=repmgr {Timeouts}'
             data_directory='{Hosts.Home(node)}/data'
             pg_bindir='{PeerPrograms.PostgresDirectory}'
-            pg_basebackup_options='--no-sync'
+            pg_basebackup_options='--no-sync --no-manifest'
             priority={100 - (node[^1] - '0')}
             failover=automatic
             monitor_interval_secs=1
@@ -164,10 +142,10 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             use_replication_slots=1
             promote_command='{Repmgr} standby promote'
             follow_command='{Repmgr} standby follow -W --upstream-node-id=%n'
-            service_start_command='{Control(node)} start'
-            service_stop_command='{Control(node)} -m fast stop'
-            service_restart_command='{Control(node)} -m fast restart'
-            service_reload_command='{Control(node)} reload'
+            service_start_command='sh ~/ctl start'
+            service_stop_command='sh ~/ctl -m fast stop'
+            service_restart_command='sh ~/ctl -m fast restart'
+            service_reload_command='sh ~/ctl reload'
 
             """;
 

@@ -1,118 +1,139 @@
 namespace Primacy.Peers.Stacks;
 
-/// <summary>The outcome of a run, from the logs of the clients and the rows on the servers.</summary>
-internal sealed record RunResult
+/// <summary>The observations of a run, which <see cref="Judge"/> reads.</summary>
+internal sealed record RunResult(params EventResult[] Events)
 {
-    /// <summary>A pause between two commits of up to this length is not an outage.</summary>
-    const double PauseSeconds = 0.5;
-
     /// <summary>The reason why the run did not end with a whole cluster and a commit; null if it did.</summary>
     public string? Error { get; init; }
 
-    /// <summary>The primary whose branch was kept.</summary>
-    public string? Survivor { get; init; }
-
-    /// <summary>Acknowledged commits that the final primary lacks.</summary>
-    public IReadOnlyList<Acknowledgement> Missing { get; init; } = [];
-
-    /// <summary>The missing commits that were acknowledged after the first promotion.</summary>
-    public IReadOnlyList<Acknowledgement> MissingAfterPromotion { get; init; } = [];
-
-    /// <summary>Missing commits that are in no export.</summary>
-    public int Unexported { get; init; }
-
-    /// <summary>The longest time without a commit through a router, in seconds.</summary>
-    public double Outage { get; init; }
-
-    /// <summary>The same without the time from a fault to the promotion that answers it.</summary>
-    public double OutageAfterPromotion { get; init; }
-
-    /// <summary>True if clients of a router had to wait for a promotion.</summary>
-    public bool WaitedForPromotion { get; init; }
-
-    /// <summary>Seconds from <see cref="StackRun.SupersededAt"/> to the last commit on db1; null without it.</summary>
-    public double? SecondsToLastCommit { get; init; }
-
-    /// <summary>Primacy's actions and pages since the first fault, without the pages about a real outage.</summary>
-    public IReadOnlyList<string> Reactions { get; init; } = [];
-
-    public IReadOnlyList<string> OperatorActions { get; init; } = [];
-
-    public IReadOnlyList<Acknowledgement> Acknowledgements { get; init; } = [];
-
-    public string Timeline { get; init; } = "";
-
-    /// <summary>The content of each program's log, by its path.</summary>
+    /// <summary>The content of each log, by its path.</summary>
     public IReadOnlyDictionary<string, string> Logs { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>Compares the acknowledgements of a run with the rows of its final primary.</summary>
-    public static RunResult Measure(StackRun run, HashSet<string> rows, double end)
-    {
-        var starts = run.Stack.Starts();
-        var promotions = starts.Where(start => start.Kind is StartKind.Promotion).Select(start => start.At).ToList();
-        var all = run.Clients.SelectMany(client => client.Acknowledgements).ToList();
-        var missing = all.Where(one => !rows.Contains(one.Mark)).ToList();
-        var exported = run.Primacy?.ExportedMarks() ?? [];
-        var gaps = Gaps(run, promotions, end);
-        return new RunResult
-        {
-            Missing = missing,
-            MissingAfterPromotion = [.. missing.Where(one => one.At > promotions.FirstOrDefault())],
-            Unexported = missing.Count(one => !exported.Contains(one.Mark)),
-            Outage = gaps.Max(gap => gap.Seconds),
-            OutageAfterPromotion = gaps.Max(gap => gap.Seconds - gap.Failover),
-            WaitedForPromotion = gaps.Any(gap => gap.Failover > PauseSeconds),
-            // A commit after db1 has become eligible again counts only if it was lost.
-            SecondsToLastCommit = run.SupersededAt is { } known
-                ? all.Where(one => one.Server == "db1" && (one.At < run.EligibleAt || !rows.Contains(one.Mark)))
-                    .Max(one => Math.Max(0, one.At - known))
-                : null,
-            Reactions =
-            [
-                .. (run.Primacy?.Actions.Concat(run.Primacy.Pages.Where(page => !IsAboutOutage(page, run))) ?? [])
-                    .Where(one => one.At > run.Faults.FirstOrDefault())
-                    .Select(one => one.Text),
-            ],
-        };
-    }
+    public string Timeline { get; init; } = "";
 
     /// <summary>Writes the timeline, the acknowledgements and all logs into a directory.</summary>
     public void Save(string directory)
     {
         Directory.CreateDirectory(directory);
         File.WriteAllText(Path.Combine(directory, "timeline.txt"), Timeline);
-        var missing = Missing.ToHashSet();
         File.WriteAllLines(
             Path.Combine(directory, "acknowledgements.tsv"),
-            Acknowledgements.Select(one =>
-                $"{one.At:0.000}\t{one.Client}\t{one.Number}\t{one.Server}\t{(missing.Contains(one) ? "missing" : "")}"
-            )
+            Events.SelectMany(one => one.Commits).Select(one => $"{one.At:0.000}\t{one.Mark}\t{one.Server}\t{one.Fate}")
         );
         foreach (var (path, text) in Logs)
             File.WriteAllText(Path.Combine(directory, path.Replace('/', '-')), text);
     }
+}
 
-    static bool IsAboutOutage(TimelineEvent page, StackRun run) =>
-        page.At > run.OutageAt && !page.Text.Contains("MultiplePrimaries", StringComparison.Ordinal);
+/// <summary>The moments that the script of an event has noted, and the observations until the next event.</summary>
+/// <param name="Primary">The primary before the event.</param>
+internal sealed record EventResult(StackEvent Event, string Primary, double Start)
+{
+    /// <summary>The moment at which the cluster was whole again.</summary>
+    public double End { get; set; }
 
-    /// <summary>Returns the times between commits through a router, and how much of each was a failover.</summary>
-    static List<(double Seconds, double Failover)> Gaps(StackRun run, List<double> promotions, double end)
+    /// <summary>The primary after the event.</summary>
+    public string? Survivor { get; set; }
+
+    /// <summary>True if no quorum, configured router or majority has left the primary.</summary>
+    public bool IsIncumbent { get; set; }
+
+    /// <summary>
+    /// The moment from which a running Primacy could know that the primary has returned or was passed over.
+    /// </summary>
+    public double? LoserAt { get; set; }
+
+    /// <summary>The moment at which a person, a returned manager or a second failure took the decision over.</summary>
+    public double UnattendedUntil { get; set; } = double.MaxValue;
+
+    /// <summary>
+    /// The end of the pause that the event itself causes, such as the manager's time until the promotion.
+    /// </summary>
+    public double AvailableAt { get; set; } = Start;
+
+    /// <summary>True if the primary has stopped before the promotion, and returns as a standby.</summary>
+    public bool IsOrdinaryFailover { get; set; }
+
+    public double ShutdownSeconds { get; set; }
+
+    public List<string> OperatorActions { get; init; } = [];
+
+    public IReadOnlyList<Acknowledgement> Commits { get; init; } = [];
+
+    public IReadOnlyList<StackSample> Samples { get; init; } = [];
+
+    /// <summary>The lines about repairs in Primacy's log.</summary>
+    public IReadOnlyList<TimelineEvent> Actions { get; init; } = [];
+
+    public IReadOnlyList<string> Notifications { get; init; } = [];
+
+    public IEnumerable<Acknowledgement> Missing => Commits.Where(one => one.Fate is not CommitFate.Kept);
+
+    public IEnumerable<Acknowledgement> Unsaved => Missing.Where(one => one.Fate is not CommitFate.Exported);
+
+    /// <summary>Seconds from <see cref="LoserAt"/> to the loser's last commit; null if it acknowledged none.</summary>
+    public double? StopSeconds =>
+        Commits
+            .Where(one => one.Server == Primary && one.At > LoserAt && one.At < UnattendedUntil)
+            .Max(one => one.At - LoserAt);
+
+    /// <summary>The longest time without a commit through the router, from <see cref="AvailableAt"/> on.</summary>
+    public double OutageSeconds
     {
-        var failovers = promotions
-            .Select(at => (From: run.Faults.LastOrDefault(fault => fault < at, at), To: at))
-            .DistinctBy(failover => failover.From)
-            .ToList();
-        return
-        [
-            .. from client in run.Clients
-            where client.UsesRouter
-            let times = client.Acknowledgements.Select(one => one.At).Append(end).ToList()
-            from gap in times.Zip(times.Skip(1))
-            where gap.Second > run.Faults.FirstOrDefault()
-            select (
-                gap.Second - gap.First,
-                failovers.Sum(one => Math.Max(0, Math.Min(gap.Second, one.To) - Math.Max(gap.First, one.From)))
-            ),
-        ];
+        get
+        {
+            var routed = Commits.Where(one => one.IsRouted && one.At > AvailableAt && one.At < End);
+            double[] times = [AvailableAt, .. routed.Select(one => one.At), End];
+            return times.Zip(times.Skip(1), (earlier, later) => later - earlier).Max();
+        }
     }
+
+    public void TakeOver() => UnattendedUntil = Math.Min(UnattendedUntil, Timeline.Now);
+}
+
+/// <summary>The servers as a superuser has found them, and Primacy's answers directly afterwards.</summary>
+internal sealed record StackSample(double At, IReadOnlyList<ServerState> Servers)
+{
+    /// <summary>The servers that Primacy reports as fenced.</summary>
+    public IReadOnlyList<string> ReportedFenced { get; init; } = [];
+
+    /// <summary>True if Primacy refuses the route to the server that was the primary before the event.</summary>
+    public bool RefusesRoute { get; init; }
+
+    public IEnumerable<string> Writable => Primaries(isFenced: false);
+
+    public IEnumerable<string> Fenced => Primaries(isFenced: true);
+
+    public override string ToString() =>
+        $"{string.Join(", ", Servers)}; reported as fenced: [{string.Join(", ", ReportedFenced)}]"
+        + (RefusesRoute ? "; no route to the former primary" : "");
+
+    IEnumerable<string> Primaries(bool isFenced) =>
+        Servers.Where(one => one.Role is NodeRole.Primary && one.IsFenced == isFenced).Select(one => one.Node);
+}
+
+/// <summary>A commit that a server has acknowledged to a client.</summary>
+/// <param name="Mark">The value in the committed row.</param>
+internal sealed record Acknowledgement(double SentAt, double At, ClientOptions Client, string Mark, string Server)
+{
+    public CommitFate Fate { get; init; }
+
+    public bool IsRouted => Client.Route is ClientRoute.Router or ClientRoute.Checked;
+}
+
+internal enum CommitFate
+{
+    /// <summary>It is on the final primary.</summary>
+    Kept,
+
+    /// <summary>It is only in an export.</summary>
+    Exported,
+
+    /// <summary>It is in neither.</summary>
+    Lost,
+
+    /// <summary>
+    /// The same for an asynchronous commit directly before a crash, which may never have been on a disk.
+    /// </summary>
+    Unwritten,
 }

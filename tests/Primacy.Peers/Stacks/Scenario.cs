@@ -1,155 +1,147 @@
-using static Primacy.Peers.Stacks.ClientKind;
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using static Primacy.Peers.Stacks.EventKind;
 
 namespace Primacy.Peers.Stacks;
 
-/// <summary>A stack and the faults that are injected into it.</summary>
-internal sealed record Scenario(string Name, StackOptions Options, Func<StackRun, Task> Script)
+/// <summary>A stack and the events that happen to it. Each event begins and ends with a whole cluster.</summary>
+internal sealed record Scenario(StackOptions Options, params StackEvent[] Events)
 {
-    /// <summary>True if the run with Primacy must end without a person.</summary>
-    public bool EndsUnattended { get; init; }
-
-    /// <summary>True if Primacy must neither act nor page.</summary>
-    public bool IsRoutine { get; init; }
-
-    /// <summary>Returns the scenarios that run in both arms. The seed selects the details of second faults.</summary>
-    public static IEnumerable<Scenario> All(int seed) => [.. WithRepmgr(), .. WithPatroni(), .. WithSecondFaults(seed)];
-
-    /// <summary>Returns a former primary under repmgr that a client still uses, with random details.</summary>
-    public static Scenario Return(int seed, int number)
+    public static Scenario Draw(int seed)
     {
-        var random = new Random((seed * 1000) + number);
-        var options = Vary(Repmgr(Routed, Old), random) with { Nodes = random.Next(2, 4) };
-        var (kind, seconds) = (random.GetItems(Enum.GetValues<ReturnKind>(), 1)[0], 1 + (4 * random.NextDouble()));
-        return new($"return-{number}", options, run => RepmgrFaults.ReturnAsync(run, kind, seconds))
+        // Neighbouring seeds of Random give similar sequences.
+        var hash = SHA256.HashData(Encoding.ASCII.GetBytes($"{seed}"));
+        var random = new Random(BinaryPrimitives.ReadInt32LittleEndian(hash));
+        var options = DrawOptions(random);
+        var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options.Manager)).ToArray();
+        var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
+        EventKind[] kinds = [Pick(random, harmful), .. random.GetItems(possible, Pick(random, 1, 1, 2))];
+        random.Shuffle(kinds);
+        return new(options, [.. kinds.Select(kind => new StackEvent(kind, Pick(random, VariantsOf(kind, options))))]);
+    }
+
+    public override string ToString() => $"{Options}; {string.Join(", ", Events)}";
+
+    static StackOptions DrawOptions(Random random)
+    {
+        var manager = Pick(random, PeerKind.ByHand, PeerKind.Repmgr, PeerKind.Patroni);
+        var nodes = Pick(random, 2, 3);
+        var reconnects = random.Next(3) == 0;
+        return new(manager)
         {
-            EndsUnattended = true,
+            Nodes = nodes,
+            Database = Pick(random, "orders", "orders", "postgres"),
+            // With two members, no commit would be possible after a failover.
+            IsSynchronous = nodes == 3 && random.Next(4) == 0,
+            KeepsWal = random.Next(4) == 0,
+            MaxLostTransactions = Pick(random, 0, 100_000, 100_000),
+            Rejoin =
+                manager is PeerKind.Patroni
+                    ? RejoinSetup.Missing
+                    : Pick(random, [RejoinSetup.Working, RejoinSetup.Working, .. Enum.GetValues<RejoinSetup>()]),
+            RoutedClient = new(
+                Pick(random, ClientRoute.Router, ClientRoute.Router, ClientRoute.Checked),
+                Pick(random, CommitStyle.Plain, CommitStyle.ReadWrite, CommitStyle.Asynchronous),
+                Pick(random, 2, 5, 25)
+            ),
+            DirectClient = new(
+                Pick(random, ClientRoute.Fixed, ClientRoute.Fixed, ClientRoute.MultiHost),
+                Pick(random, Enum.GetValues<CommitStyle>()),
+                reconnects ? 5 : Pick(random, 10, 15),
+                reconnects
+            ),
         };
     }
 
-    static StackOptions Repmgr(params ClientKind[] clients) => new(PeerKind.Repmgr, clients);
-
-    static StackOptions Patroni(params ClientKind[] clients) => new(PeerKind.Patroni, clients);
-
-    static Scenario Returning(string name, StackOptions options, ReturnKind kind) =>
-        new(name, options, run => RepmgrFaults.ReturnAsync(run, kind)) { EndsUnattended = true };
-
-    static Scenario[] WithRepmgr() =>
-        [
-            new("repmgr-partition", Repmgr(Old, New, Routed, Checked), RepmgrFaults.PartitionAsync),
-            new(
-                "repmgr-partition-pgpool",
-                Repmgr(Routed) with
-                {
-                    RepmgrDatabase = "meta",
-                },
-                RepmgrFaults.PartitionAsync
-            ),
-            Returning("repmgr-freeze", Repmgr(Routed, Checked), ReturnKind.Freeze),
-            Returning(
-                "repmgr-crash",
-                Repmgr(Routed, Checked, MultiHost) with
-                {
-                    Database = "postgres",
-                },
-                ReturnKind.Crash
-            ),
-            Returning(
-                "repmgr-reboot",
-                Repmgr(Routed, Checked, MultiHost) with
-                {
-                    RepmgrDatabase = "meta",
-                },
-                ReturnKind.Reboot
-            ),
-            Returning(
-                "repmgr-crash-without-repmgrd",
-                Repmgr(Routed, Checked, MultiHost) with
-                {
-                    MayAlterSystem = false,
-                },
-                ReturnKind.RebootWithoutDaemon
-            ),
-            Returning("repmgr-crash-direct", Repmgr(Routed, Old), ReturnKind.Crash),
-            Returning("two-repmgr-crash", Repmgr(Checked) with { Nodes = 2 }, ReturnKind.Crash),
-            new("two-repmgr-partition", Repmgr(Checked) with { Nodes = 2 }, RepmgrFaults.PartitionAsync),
-        ];
-
-    static Scenario[] WithPatroni() =>
-        [
-            new("patroni-kill", Patroni(Old, New, Routed), PatroniFaults.KillAsync),
-            new(
-                "patroni-kill-default-limit",
-                Patroni(Old, New, Routed) with
-                {
-                    MaxLostTransactions = 0,
-                    Database = "postgres",
-                },
-                PatroniFaults.KillAsync
-            ),
-            new("patroni-kill-haproxy", Patroni(Checked) with { MayAlterSystem = false }, PatroniFaults.KillAsync),
-            new("patroni-freeze", Patroni(Old, New, Routed), PatroniFaults.FreezeAsync),
-            new(
-                "patroni-own-database",
-                Patroni(Old, New, Routed) with
-                {
-                    Database = "postgres",
-                    PrimacyDatabase = "primacy",
-                },
-                PatroniFaults.FreezeAsync
-            ),
-            new(
-                "patroni-fenced-wins",
-                Patroni(Old, New, Routed),
-                run => PatroniFaults.SecondFaultAsync(run, new(SecondFaultKind.FencedWins, 5))
-            ),
-            new(
-                "patroni-unlisted",
-                Patroni(Checked, MultiHost) with
-                {
-                    ListsManager = false,
-                },
-                PatroniFaults.KillWithoutThirdAsync
-            ),
-            new("patroni-synchronous", Patroni(Old, Routed) with { IsSynchronous = true }, PatroniFaults.KillAsync),
-            new("patroni-routine", Patroni(MultiHost, Routed, Checked), PatroniFaults.RoutineAsync)
-            {
-                IsRoutine = true,
-            },
-            new("two-patroni-kill", Patroni(Old, New, Routed) with { Nodes = 2 }, PatroniFaults.KillAsync),
-        ];
-
-    static IEnumerable<Scenario> WithSecondFaults(int seed)
-    {
-        var random = new Random(seed);
-        (SecondFaultKind, string)[] kinds =
-        [
-            (SecondFaultKind.FencedWins, "fenced-wins"),
-            (SecondFaultKind.KeptDies, "kept-dies"),
-            (SecondFaultKind.PrimacyDies, "primacy-dies"),
-        ];
-        foreach (var (kind, name) in kinds)
+    static bool IsPossible(EventKind kind, PeerKind manager) =>
+        kind switch
         {
-            var (first, second) = (
-                new SecondFault(kind, 3 * random.NextDouble()),
-                new SecondFault(kind, 3 * random.NextDouble())
-            );
-            yield return new(
-                $"repmgr-then-{name}",
-                Vary(Repmgr(Routed, Old), random),
-                run => RepmgrFaults.SecondFaultAsync(run, first)
-            );
-            yield return new(
-                $"patroni-then-{name}",
-                Vary(Patroni(Routed, Old), random),
-                run => PatroniFaults.SecondFaultAsync(run, second)
-            );
-        }
+            // A manager's own sessions would hold the shutdown.
+            SmartRestart => manager is PeerKind.ByHand,
+            // repmgr would need ssh.
+            Switchover => manager is not PeerKind.Repmgr,
+            KilledManager or FrozenManager => manager is PeerKind.Patroni,
+            _ => true,
+        };
+
+    static EventVariant[] VariantsOf(EventKind kind, StackOptions options)
+    {
+        if (kind is Drill or Recovery)
+            return [EventVariant.Plain, EventVariant.Quiet];
+        if (kind is not (Return or LateReturn or FrozenHost or KilledManager))
+            return [EventVariant.Plain];
+        List<EventVariant> variants = [EventVariant.Plain, EventVariant.Plain, EventVariant.PrimacyKilled];
+        if (options.RoutedClient.Route is not ClientRoute.Checked)
+            variants.Add(EventVariant.PrimacyAway);
+        if (options is { IsSynchronous: false, Manager: not PeerKind.Patroni })
+            variants.Add(EventVariant.OthersFail);
+        return [.. variants];
     }
 
-    static StackOptions Vary(StackOptions options, Random random) =>
-        options with
-        {
-            Database = random.Next(3) == 0 ? "postgres" : "orders",
-            RepmgrDatabase = random.Next(3) == 0 ? "meta" : "repmgr",
-        };
+    static T Pick<T>(Random random, params T[] choices) => choices[random.Next(choices.Length)];
+}
+
+internal sealed record StackEvent(EventKind Kind, EventVariant Variant = EventVariant.Plain)
+{
+    public bool IsHarmless => Kind is Restart or SmartRestart or StandbyCrash or PrimacyRestart or Switchover;
+
+    public override string ToString() => Variant is EventVariant.Plain ? $"{Kind}" : $"{Kind} ({Variant})";
+}
+
+internal enum EventKind
+{
+    /// <summary>The primary is restarted.</summary>
+    Restart,
+
+    /// <summary>The clients leave, and the primary is restarted with a smart shutdown.</summary>
+    SmartRestart,
+
+    StandbyCrash,
+    PrimacyRestart,
+    Switchover,
+
+    /// <summary>A standby is promoted beside the primary, and gets one test row.</summary>
+    Drill,
+
+    /// <summary>A standby is recovered to the moment before a DROP TABLE, and promoted.</summary>
+    Recovery,
+
+    /// <summary>The primary fails with commits that no standby has, and returns as a standby.</summary>
+    LossyFailover,
+
+    /// <summary>The primary's host fails, and PostgreSQL starts as a primary after the failover.</summary>
+    Return,
+
+    /// <summary>The same after the successor has written enough to recycle the WAL of the fork.</summary>
+    LateReturn,
+
+    /// <summary>The primary's host is suspended until after the failover.</summary>
+    FrozenHost,
+
+    /// <summary>The primary is cut from its standbys and etcd, but not from clients and Primacy.</summary>
+    Partition,
+
+    /// <summary>Patroni is killed on the leader, whose server continues.</summary>
+    KilledManager,
+
+    /// <summary>Patroni is suspended on the leader, whose server continues.</summary>
+    FrozenManager,
+}
+
+internal enum EventVariant
+{
+    Plain,
+
+    /// <summary>The clients commit nothing meanwhile.</summary>
+    Quiet,
+
+    /// <summary>Primacy is killed and started again a second after the split has begun.</summary>
+    PrimacyKilled,
+
+    /// <summary>Primacy is down from before the failover until the split has begun.</summary>
+    PrimacyAway,
+
+    /// <summary>All other hosts fail during the split, so that the loser has to be the primary again.</summary>
+    OthersFail,
 }

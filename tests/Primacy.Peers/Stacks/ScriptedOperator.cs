@@ -1,31 +1,28 @@
-using System.Text.RegularExpressions;
 using Primacy.Lab;
 
 namespace Primacy.Peers.Stacks;
 
 /// <summary>
-/// The person on call. In both arms, they leave a cluster alone for the reaction time. Then they follow Primacy's
-/// advice if it has any, and else use the manager's tools as "multiple-primaries" in the manual describes.
+/// The person on call. In both arms, they leave a cluster alone for the reaction time. Then they approve Primacy's plan
+/// if it can rejoin a server, and else rebuild the other servers from the primary that they keep.
 /// </summary>
-internal sealed partial class ScriptedOperator(StackRun run)
+internal sealed class ScriptedOperator(StackRun run)
 {
-    const int RepairSecondsMax = 60;
+    public const string Approval = "approve the plan";
 
-    readonly List<string> _actions = [];
-    bool _hasApproved;
-
-    public IReadOnlyList<string> Actions => _actions;
+    const int RoundsMax = 4;
 
     ManagedStack Stack => run.Stack;
 
-    /// <summary>Returns true when the cluster has settled, after at most this many interventions.</summary>
-    public async Task<bool> AttendAsync(int rounds)
+    /// <summary>
+    /// Waits until the cluster has settled, intervenes if it does not, and throws if that does not help.
+    /// </summary>
+    public async Task SettleAsync()
     {
-        _hasApproved = false;
         for (var round = 0; !await WatchAsync(); round++)
         {
-            if (round == rounds)
-                return false;
+            if (round == RoundsMax)
+                throw new LabException($"The cluster did not settle: {string.Join(", ", await Stack.StatesAsync())}.");
             try
             {
                 await InterveneAsync();
@@ -35,111 +32,108 @@ internal sealed partial class ScriptedOperator(StackRun run)
                 run.Timeline.Add("OPERATOR", $"failed: {e.Message}");
             }
         }
+        run.Note($"settled with the primary {run.Primary}");
+    }
+
+    /// <summary>
+    /// Makes a server the only primary by hand, and replaces the data of those that do not follow it.
+    /// </summary>
+    public async Task RebuildAsync(string primary)
+    {
+        await WaitForRepairAsync();
+        run.CurrentEvent.TakeOver();
+        var kept = await Stack.StateAsync(primary);
+        if (kept.Role is not NodeRole.Primary)
+            return;
+        var strays = Stack.Nodes.Where(run.Hosts.IsOn).Except([primary, .. await Stack.FollowersAsync(kept)]).ToList();
+        await Task.WhenAll(strays.Select(run.CrashAsync));
+        if (kept.IsFenced && run.Primacy is { } primacy)
+        {
+            Record("lift the fence");
+            await primacy.ReopenAsync(primary);
+        }
+        var stopped = Timeline.Now;
+        if (!await run.Hosts.WithinAsync(1, () => Task.FromResult(run.RoutesTo(primary, stopped))))
+        {
+            Record("reset the router");
+            await Stack.ResetRouterAsync(primary);
+        }
+        strays.ForEach(run.Hosts.PowerOn);
+        foreach (var node in strays)
+        {
+            Record($"rebuild {node}");
+            await run.Hosts.RunAsync(node, "rm -rf data .s.PGSQL.*");
+            await Stack.CloneAsync(node, primary);
+        }
+    }
+
+    /// <summary>Waits for the reaction time, and longer while Primacy takes a step.</summary>
+    async Task<bool> WatchAsync()
+    {
+        var start = Timeline.Now;
+        return await run.Hosts.WithinAsync(Stack.Options.ReactionSeconds, () => IsSettledAsync(start))
+            || (await WaitForRepairAsync() && await WatchAsync());
+    }
+
+    /// <summary>Returns false at once if Primacy is not taking a step.</summary>
+    async Task<bool> WaitForRepairAsync()
+    {
+        if (run.Primacy is not { } primacy || !await primacy.IsRepairingAsync())
+            return false;
+        await run.Hosts.UntilAsync(async () => !await primacy.IsRepairingAsync(), "the repair ends");
         return true;
     }
 
-    /// <summary>Waits for the reaction time, and longer while Primacy takes steps.</summary>
-    async Task<bool> WatchAsync()
+    /// <summary>
+    /// Checks for one writable primary that the router uses, and that all other running hosts follow.
+    /// </summary>
+    async Task<bool> IsSettledAsync(double start)
     {
-        var reaction = Stack.Options.ReactionSeconds;
-        if (await run.Hosts.WithinAsync(reaction, run.IsSettledAsync))
-            return true;
-        for (var end = Timeline.Now + RepairSecondsMax; Timeline.Now < end && IsRepairing(reaction); )
-        {
-            if (await run.Hosts.WithinAsync(1, run.IsSettledAsync))
-                return true;
-        }
-        return false;
+        var since = Math.Max(start, Timeline.Now - 1);
+        if (Stack.Nodes.FirstOrDefault(node => run.RoutesTo(node, since)) is not { } routed)
+            return false;
+        var state = await Stack.StateAsync(routed);
+        if (state is not { Role: NodeRole.Primary, IsFenced: false })
+            return false;
+        var others = Stack.Nodes.Count(run.Hosts.IsOn) - 1;
+        if (state.Standbys.Count < others || (await Stack.FollowersAsync(state)).Count < others)
+            return false;
+        run.Primary = routed;
+        return true;
     }
-
-    bool IsRepairing(int seconds) =>
-        run.Primacy?.Actions.LastOrDefault() is { Text: not ("repair.decline" or "repair.interrupted") } last
-        && Timeline.Now - last.At < seconds;
 
     async Task InterveneAsync()
     {
+        run.CurrentEvent.TakeOver();
         var servers = await Stack.StatesAsync();
         run.Timeline.Add("OPERATOR", $"sees {string.Join(", ", servers)}");
-        var primaries = servers.Where(server => server.Role is NodeRole.Primary).ToList();
+        var primaries = servers.Where(server => server.Role is NodeRole.Primary).Select(one => one.Node).ToList();
         if (primaries is [])
         {
             Record("restore a primary");
             await Stack.RestorePrimaryAsync(servers);
             return;
         }
-        var kept = await ChooseAsync(primaries);
-        if (run.Primacy is { } primacy)
-        {
-            if (primaries.Count > 1 && !_hasApproved && await TryApproveAsync(primacy, kept.Node))
-                return;
-            if (kept.IsFenced)
-            {
-                Record("lift the fence");
-                await primacy.PlanAsync("--reopen", "--reason", "the only primary is fenced");
-            }
-        }
-        await RepairByHandAsync(kept, servers);
+        var kept = await Stack.LeaderAsync() ?? Choose(primaries);
+        if (
+            primaries.Count > 1
+            && Stack.Options.Rejoin is RejoinSetup.Working
+            && !run.CurrentEvent.OperatorActions.Contains(Approval)
+            && run.Primacy is { } primacy
+            && await primacy.TryApproveAsync(kept)
+        )
+            Record(Approval);
+        else
+            await RebuildAsync(kept);
     }
 
-    /// <summary>Keeps the leader; else the only primary with commits since the promotion; else the newest.</summary>
-    async Task<ServerState> ChooseAsync(List<ServerState> primaries)
-    {
-        var leader = await Stack.LeaderAsync();
-        var promotions = Stack.Starts().Where(start => start.Kind is StartKind.Promotion).ToList();
-        var since = promotions.LastOrDefault()?.At ?? 0;
-        return primaries.MaxBy(server =>
-            (
-                server.Node == leader,
-                run.Clients.Any(client => client.HasCommitted(server.Node, since)),
-                promotions.FindLastIndex(start => start.Node == server.Node)
-            )
-        )!;
-    }
-
-    /// <summary>Approves the plan, or without one a plan that keeps the recommended or the chosen primary.</summary>
-    async Task<bool> TryApproveAsync(PrimacyService primacy, string chosen)
-    {
-        string[][] requests =
-        [
-            [],
-            ["--keep", await primacy.FieldAsync("", "keep") ?? chosen],
-        ];
-        foreach (var words in requests)
-        {
-            if (Hash().Match(await primacy.PlanAsync(words)) is not { Success: true } hash)
-                continue;
-            Record("approve the plan");
-            _hasApproved = true;
-            // The command follows the repair to its end, which may need another intervention.
-            _ = primacy.PlanAsync([.. words, "--execute", hash.Groups[1].Value, "--reason", "paged"]);
-            return true;
-        }
-        return false;
-    }
-
-    async Task RepairByHandAsync(ServerState kept, IReadOnlyList<ServerState> servers)
-    {
-        var strays = servers.Select(server => server.Node).Except([kept.Node, .. kept.Standbys]).ToList();
-        await Task.WhenAll(strays.Select(Stack.StopAsync));
-        var stopped = Timeline.Now;
-        if (!await run.Hosts.WithinAsync(1, () => Task.FromResult(run.RoutesTo(kept.Node, stopped))))
-        {
-            Record("reset the router");
-            await Stack.ResetRouterAsync();
-        }
-        foreach (var node in strays)
-        {
-            Record($"rejoin {node}");
-            await Stack.RejoinAsync(node, kept.Node);
-        }
-    }
+    /// <summary>Keeps the primary that the router uses, and else the one that was promoted.</summary>
+    string Choose(List<string> primaries) =>
+        primaries.OrderBy(node => (run.RoutesTo(node, Timeline.Now - 2), node != run.CurrentEvent.Primary)).Last();
 
     void Record(string action)
     {
-        _actions.Add(action);
+        run.CurrentEvent.OperatorActions.Add(action);
         run.Timeline.Add("OPERATOR", action);
     }
-
-    [GeneratedRegex("--execute ([0-9a-f]{16})")]
-    private static partial Regex Hash();
 }

@@ -1,108 +1,107 @@
-using System.Collections.Concurrent;
 using Npgsql;
 
 namespace Primacy.Peers.Stacks;
 
 /// <summary>
-/// Commits a unique row ten times a second, logs each acknowledgement, and reconnects after every error. Like libpq
-/// with <c>target_session_attrs=read-write</c>, it uses the first of its targets that accepts writes.
+/// Commits unique rows at a fixed rate on the first of its targets that accepts them, logs each acknowledgement, and
+/// reconnects after every error.
 /// </summary>
-internal sealed class StackClient
+internal sealed class StackClient(ClientOptions options, StackRun run)
 {
-    public const int CommitsPerSecond = 10;
+    const double RetrySeconds = 0.2;
 
-    readonly ConcurrentQueue<Acknowledgement> _acknowledgements = new();
-    readonly ManagedStack _stack;
-    readonly Timeline _timeline;
-    readonly IReadOnlyList<(string Host, int Port)> _targets;
-    readonly Task _work;
-    volatile bool _isStopped;
+    /// <summary>Every attempt on a standby costs it a process.</summary>
+    const double ReadOnlyRetrySeconds = 1;
+    const string ReadOnly = "read-only";
+
+    static readonly TimeSpan CancelDelay = TimeSpan.FromMilliseconds(200);
+
+    Task _pending = Task.CompletedTask;
     string _state = "";
-    int _number;
+    int _attempts;
+    int _commits;
 
-    public StackClient(
-        ClientKind kind,
-        IReadOnlyList<(string Host, int Port)> targets,
-        ManagedStack stack,
-        Timeline timeline
-    )
+    TimeSpan Timeout => TimeSpan.FromSeconds(run.Stack.Options.TimeoutSeconds);
+
+    public async Task RunAsync()
     {
-        (Kind, _targets, _stack, _timeline) = (kind, targets, stack, timeline);
-        _work = Task.Run(WorkAsync);
-    }
-
-    public ClientKind Kind { get; }
-
-    public bool UsesRouter => Kind is ClientKind.Routed or ClientKind.Checked;
-
-    public IEnumerable<Acknowledgement> Acknowledgements => _acknowledgements;
-
-    TimeSpan Timeout => TimeSpan.FromSeconds(_stack.Options.TimeoutSeconds);
-
-    public bool HasCommitted(string server, double since) =>
-        _acknowledgements.Any(one => one.At >= since && one.Server == server);
-
-    public Task StopAsync()
-    {
-        _isStopped = true;
-        return _work;
-    }
-
-    async Task WorkAsync()
-    {
-        while (!_isStopped)
+        while (!run.HasEnded)
         {
             List<string> errors = [];
-            var commits = _acknowledgements.Count;
-            foreach (var (host, port) in _targets.TakeWhile(_ => _acknowledgements.Count == commits))
-                errors.Add(
-                    await UseAsync(
-                        ManagedStack.Connection(host, port, ManagedStack.ApplicationRole, _stack.Options.Database)
-                    )
-                );
-            if (!_isStopped)
+            var before = _commits;
+            foreach (var (host, port) in run.Targets(options.Route).TakeWhile(_ => _commits == before && !run.IsQuiet))
+            {
+                if (await UseAsync(host, port) is { } error)
+                    errors.Add(error);
+            }
+            if (_commits == before && errors is not [])
                 Report($"fails: {string.Join("; ", errors)}");
-            await Task.Delay(TimeSpan.FromMilliseconds(200), TimeProvider.System);
+            await run.Hosts.DelayUntilAsync(
+                Timeline.Now + (_commits == before && errors.Contains(ReadOnly) ? ReadOnlyRetrySeconds : RetrySeconds)
+            );
         }
     }
 
-    /// <summary>Commits on a connection until it fails, and returns the reason.</summary>
-    async Task<string> UseAsync(NpgsqlConnection connection)
+    /// <summary>Commits on a new connection, and returns the error that ended it, if any.</summary>
+    async Task<string?> UseAsync(string host, int port)
     {
-        var pending = connection.OpenAsync();
+        var connection = ManagedStack.Connection(host, port, ManagedStack.ApplicationRole, run.Stack.Options.Database);
         try
         {
-            await pending.WaitAsync(Timeout);
-            if (await ExecuteAsync("SHOW transaction_read_only") != "off")
-                return "read-only";
-            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1.0 / CommitsPerSecond));
-            do
-            {
-                var mark = Acknowledgement.MarkOf(Kind, ++_number);
-                var address = await ExecuteAsync(
-                    $"INSERT INTO commits VALUES ('{mark}') RETURNING host(inet_server_addr())"
-                );
-                var server = _stack.Hosts.HostAt(address);
-                _acknowledgements.Enqueue(new(Timeline.Now, Kind, _number, server));
-                Report($"commits on {server}");
-            } while (await timer.WaitForNextTickAsync() && !_isStopped);
-            return "stopped";
+            await (_pending = connection.OpenAsync()).WaitAsync(Timeout);
+            if (
+                options.Style is CommitStyle.Plain
+                && await QueryAsync(connection, "SHOW transaction_read_only") != "off"
+            )
+                return ReadOnly;
+            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1.0 / options.CommitsPerSecond));
+            do await CommitAsync(connection);
+            while (!options.Reconnects && await timer.WaitForNextTickAsync() && !run.HasEnded && !run.IsQuiet);
+            return null;
         }
-        catch (Exception e) when (StackHosts.IsConnectionError(e) || e is InvalidOperationException)
+        catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.FeatureNotSupported)
+        {
+            return ReadOnly;
+        }
+        catch (Exception e)
+            when (StackHosts.IsConnectionError(e) || e is InvalidOperationException or OperationCanceledException)
         {
             return e.Message.Split('\n')[0];
         }
         finally
         {
-            _ = CloseAsync(connection, pending);
+            _ = CloseAsync(connection, _pending);
         }
+    }
 
-        async Task<string> ExecuteAsync(string sql)
-        {
-            var result = new NpgsqlCommand(sql, connection).ExecuteScalarAsync();
-            pending = result;
-            return (string)(await result.WaitAsync(Timeout))!;
-        }
+    async Task CommitAsync(NpgsqlConnection connection)
+    {
+        var (mark, sentAt) = ($"commit-{options.Route}-{++_attempts:000000}", Timeline.Now);
+        if (options.Style is not CommitStyle.Plain)
+            await QueryAsync(connection, "BEGIN READ WRITE");
+        if (options.Style is CommitStyle.Asynchronous)
+            await QueryAsync(connection, "SET LOCAL synchronous_commit = off");
+        var address = await QueryAsync(
+            connection,
+            $"INSERT INTO commits VALUES ('{mark}') RETURNING host(inet_server_addr())"
+        );
+        if (options.Style is not CommitStyle.Plain)
+            await QueryAsync(connection, "COMMIT", cancelsIfSlow: options.Style is CommitStyle.Cancelling);
+        var server = run.Hosts.HostAt(address);
+        run.Commits.Enqueue(new(sentAt, Timeline.Now, options, mark, server));
+        _commits++;
+        Report($"commits on {server}");
+    }
+
+    async Task<string> QueryAsync(NpgsqlConnection connection, string sql, bool cancelsIfSlow = false)
+    {
+        var command = new NpgsqlCommand(sql, connection);
+        var answer = command.ExecuteScalarAsync();
+        _pending = answer;
+        // The request blocks its thread while the server is frozen.
+        if (cancelsIfSlow && await Task.WhenAny(answer, Task.Delay(CancelDelay, TimeProvider.System)) != answer)
+            _ = Task.Factory.StartNew(command.Cancel, default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        return $"{await answer.WaitAsync(Timeout)}";
     }
 
     /// <summary>An answer that arrives after the timeout is not an acknowledgement.</summary>
@@ -115,15 +114,6 @@ internal sealed class StackClient
     void Report(string state)
     {
         if (state != _state)
-            _timeline.Add($"client {Kind}", _state = state);
+            run.Timeline.Add($"client {options.Route}", _state = state);
     }
-}
-
-/// <summary>A commit that a server has acknowledged to a client.</summary>
-internal sealed record Acknowledgement(double At, ClientKind Client, int Number, string Server)
-{
-    /// <summary>The value in the committed row.</summary>
-    public string Mark => MarkOf(Client, Number);
-
-    public static string MarkOf(ClientKind client, int number) => $"commit-{client}-{number:000000}";
 }

@@ -20,8 +20,6 @@ internal sealed class StackHosts : IAsyncDisposable
     public const string Router = "router";
     public const string Monitor = "primacy";
 
-    const int DeadlineSeconds = 180;
-
     /// <summary>Runs in an IPC namespace that all hosts share, so that no shared memory outlives the stack.</summary>
     const string Cleanup = """
         echo ready
@@ -67,6 +65,8 @@ internal sealed class StackHosts : IAsyncDisposable
     }
 
     public static bool AreSupported => LibC.EffectiveUserId() == 0 && NetworkCommand.Missing() is [];
+
+    public int DeadlineSeconds { get; init; } = 180;
 
     public string Root { get; }
 
@@ -165,7 +165,7 @@ internal sealed class StackHosts : IAsyncDisposable
     public async Task SignalAsync(string host, HostSignal signal, string? program = null)
     {
         // The second pass finds processes that were forked during the first one.
-        for (var pass = signal is HostSignal.Terminate ? 1 : 0; pass < 2; pass++)
+        for (var pass = 0; pass < 2; pass++)
         {
             foreach (var id in await ProcessesAsync(host, program))
                 _ = LibC.Kill(id, (int)signal);
@@ -231,7 +231,7 @@ internal sealed class StackHosts : IAsyncDisposable
             }
             if (Timeline.Now >= end)
                 return false;
-            await DelayUntilAsync(Math.Min(end, Timeline.Now + 0.25));
+            await DelayUntilAsync(Math.Min(end, Timeline.Now + 0.4));
         }
     }
 
@@ -311,7 +311,6 @@ internal sealed class StackHosts : IAsyncDisposable
 internal enum HostSignal
 {
     Kill = 9,
-    Terminate = 15,
     Continue = 18,
     Stop = 19,
 }

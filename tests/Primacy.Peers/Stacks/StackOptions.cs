@@ -1,52 +1,84 @@
 namespace Primacy.Peers.Stacks;
 
 /// <summary>The servers, clients and settings of a run. Both arms of a scenario use the same ones.</summary>
-/// <param name="Manager">Either repmgr or Patroni.</param>
-/// <param name="Clients">The clients. At least one must use a router.</param>
-internal sealed record StackOptions(PeerKind Manager, params ClientKind[] Clients)
+/// <param name="Manager">repmgr, Patroni, or failovers by hand.</param>
+internal sealed record StackOptions(PeerKind Manager)
 {
     public int Nodes { get; init; } = 3;
+
+    public ClientOptions RoutedClient { get; init; } = new(ClientRoute.Router);
+
+    public ClientOptions DirectClient { get; init; } = new(ClientRoute.Fixed);
 
     /// <summary>The database of the application.</summary>
     public string Database { get; init; } = "orders";
 
-    public string RepmgrDatabase { get; init; } = "repmgr";
-
-    /// <summary>The database that Primacy connects to.</summary>
-    public string PrimacyDatabase { get; init; } = "postgres";
-
-    /// <summary>False leaves the role for repairs only pg_signal_backend and the owner of the database.</summary>
-    public bool MayAlterSystem { get; init; } = true;
-
-    /// <summary>False leaves <c>managers</c> out of Primacy's configuration.</summary>
-    public bool ListsManager { get; init; } = true;
-
-    /// <summary>Patroni's <c>synchronous_mode</c>.</summary>
+    /// <summary>True if commits wait for one standby.</summary>
     public bool IsSynchronous { get; init; }
+
+    /// <summary>True sets <c>wal_keep_size</c>, as the manual advises.</summary>
+    public bool KeepsWal { get; init; }
 
     public int MaxLostTransactions { get; init; } = 100_000;
 
-    /// <summary>Time after which repmgr, pgpool and the clients give up on a silent server.</summary>
+    public RejoinSetup Rejoin { get; init; }
+
+    /// <summary>Time after which managers, routers and clients give up on a silent server.</summary>
     public int TimeoutSeconds { get; init; } = 2;
 
     /// <summary>Time for which a fault is left to the software before a person acts.</summary>
-    public int ReactionSeconds { get; init; } = 15;
+    public int ReactionSeconds => 3 * TimeoutSeconds;
+
+    public override string ToString() =>
+        $"{Manager}, {Nodes} members{(IsSynchronous ? ", synchronous" : "")}{(KeepsWal ? ", keeps WAL" : "")}, "
+        + $"database {Database}, rejoin {Rejoin} up to {MaxLostTransactions}; {RoutedClient}; {DirectClient}";
 }
 
-internal enum ClientKind
+/// <summary>The commands in Primacy's configuration. Patroni needs none.</summary>
+internal enum RejoinSetup
 {
-    /// <summary>Uses the usual route: pgpool, or HAProxy with Patroni's checks.</summary>
-    Routed,
+    Working,
+    Missing,
+    Failing,
+}
 
-    /// <summary>Uses HAProxy with Primacy's checks, or the usual route in a run without Primacy.</summary>
+/// <param name="Reconnects">True opens a connection for each commit; false keeps one until it fails.</param>
+internal sealed record ClientOptions(
+    ClientRoute Route,
+    CommitStyle Style = CommitStyle.Plain,
+    int CommitsPerSecond = 10,
+    bool Reconnects = false
+)
+{
+    public override string ToString() => $"{Route} {Style} {CommitsPerSecond}/s{(Reconnects ? " reconnecting" : "")}";
+}
+
+internal enum ClientRoute
+{
+    /// <summary>The usual router of the stack: PgBouncer, pgpool, or HAProxy with Patroni's checks.</summary>
+    Router,
+
+    /// <summary>HAProxy with Primacy's checks, or the usual router in a run without Primacy.</summary>
     Checked,
 
-    /// <summary>Connects only to db1, the first primary.</summary>
-    Old,
+    /// <summary>Only the server that was the primary before the event.</summary>
+    Fixed,
 
-    /// <summary>Tries all servers but db1.</summary>
-    New,
-
-    /// <summary>Tries all servers, db1 first.</summary>
+    /// <summary>That server first, and then the others.</summary>
     MultiHost,
+}
+
+internal enum CommitStyle
+{
+    /// <summary>Autocommit, after the check of <c>target_session_attrs=read-write</c>.</summary>
+    Plain,
+
+    /// <summary><c>BEGIN READ WRITE</c>, as Go's lib/pq sends it.</summary>
+    ReadWrite,
+
+    /// <summary>The same with <c>synchronous_commit = off</c>.</summary>
+    Asynchronous,
+
+    /// <summary>The same, and a slow commit is cancelled, which PostgreSQL answers with success.</summary>
+    Cancelling,
 }

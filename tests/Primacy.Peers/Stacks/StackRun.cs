@@ -1,22 +1,33 @@
-using Primacy.Lab;
+using System.Collections.Concurrent;
 
 namespace Primacy.Peers.Stacks;
 
 /// <summary>
-/// One run of a scenario: a stack, its clients, and Primacy unless the manager is alone. A scenario injects its faults
-/// through this class, which records their times for <see cref="RunResult"/>.
+/// One run of a scenario: a stack, its clients, its operator, and Primacy unless the manager is alone.
 /// </summary>
 internal sealed class StackRun : IAsyncDisposable
 {
-    readonly List<StackClient> _clients = [];
-    readonly ScriptedOperator _operator;
+    const double SampleSeconds = 1;
+
+    /// <summary>Three times wal_writer_delay, and a margin.</summary>
+    const double UnwrittenSeconds = 1;
+
+    readonly List<Task> _background = [];
+    readonly List<EventResult> _events = [];
+    readonly List<(string Node, double At)> _crashes = [];
+    readonly ConcurrentQueue<StackSample> _samples = new();
 
     StackRun(StackOptions options, string? executable, CancellationToken cancellation)
     {
-        Hosts = new StackHosts(cancellation);
-        Stack = options.Manager is PeerKind.Repmgr ? new RepmgrStack(Hosts, options) : new PatroniStack(Hosts, options);
+        Hosts = new StackHosts(cancellation) { DeadlineSeconds = Math.Min(180, 20 * options.TimeoutSeconds) };
+        Stack = options.Manager switch
+        {
+            PeerKind.Repmgr => new RepmgrStack(Hosts, options),
+            PeerKind.Patroni => new PatroniStack(Hosts, options),
+            _ => new ManualStack(Hosts, options),
+        };
         Primacy = executable is null ? null : new PrimacyService(Path.GetFullPath(executable), Stack, Timeline);
-        _operator = new ScriptedOperator(this);
+        Operator = new ScriptedOperator(this);
     }
 
     public Timeline Timeline { get; } = new();
@@ -27,27 +38,19 @@ internal sealed class StackRun : IAsyncDisposable
 
     public PrimacyService? Primacy { get; }
 
-    public IReadOnlyList<StackClient> Clients => _clients;
+    public ScriptedOperator Operator { get; }
 
-    /// <summary>The times of the faults that the manager has to answer.</summary>
-    public List<double> Faults { get; } = [];
+    public ConcurrentQueue<Acknowledgement> Commits { get; } = new();
 
-    /// <summary>The moment from which db1 could be known as returned or passed over; null if it never was.</summary>
-    public double? SupersededAt { get; set; }
-
-    /// <summary>The moment from which the manager or a person may make db1 the primary again.</summary>
-    public double EligibleAt { get; set; } = double.MaxValue;
-
-    /// <summary>
-    /// The moment from which the cluster is without a primary for so long that pages about it are right.
-    /// </summary>
-    public double OutageAt { get; set; } = double.MaxValue;
+    public EventResult CurrentEvent => _events[^1];
 
     /// <summary>The primary with which the cluster last settled.</summary>
-    public string? Survivor { get; private set; }
+    public string Primary { get; set; } = "db1";
 
-    /// <summary>Overrides <see cref="Survivor"/> in the result, for a scenario that ends with a switchover.</summary>
-    public string? SurvivorOfSplit { get; set; }
+    /// <summary>True while the clients stay away.</summary>
+    public bool IsQuiet { get; set; }
+
+    public bool HasEnded { get; private set; }
 
     /// <summary>Returns the reason why a stack cannot run on this machine, or null.</summary>
     public static string? Obstacle(PeerKind manager)
@@ -56,31 +59,31 @@ internal sealed class StackRun : IAsyncDisposable
         [
             .. PeerPrograms.MissingFor(manager),
             .. manager is PeerKind.Repmgr ? PeerPrograms.MissingFor(PeerKind.Pgpool) : [],
-            .. File.Exists("/usr/sbin/haproxy") ? [] : (string[])["haproxy"],
+            .. ((string[])["haproxy", "pgbouncer"]).Where(name => !File.Exists($"/usr/sbin/{name}")),
+            .. Directory.Exists(PeerPrograms.PostgresDirectory) ? [] : (string[])["postgresql-15"],
         ];
         if (missing is not [])
-            return $"not installed (Debian): {string.Join(", ", missing)}";
+            return $"not installed (Debian): {string.Join(", ", missing.Distinct())}";
         return StackHosts.AreSupported ? null : "network namespaces need root, iproute2, nftables and util-linux";
     }
 
-    /// <summary>Runs a scenario on a new stack. A failure of the stack or the script is part of the result.</summary>
-    /// <param name="options">The stack.</param>
+    /// <summary>Runs a scenario on a new stack. A failure of the stack or a script is part of the result.</summary>
     /// <param name="executable">The path of <c>primacy</c>, or null for the manager alone.</param>
-    /// <param name="script">The faults.</param>
-    /// <param name="cancellation">Ends the run.</param>
     public static async Task<RunResult> ExecuteAsync(
-        StackOptions options,
+        Scenario scenario,
         string? executable,
-        Func<StackRun, Task> script,
         CancellationToken cancellation
     )
     {
-        await using var run = new StackRun(options, executable, cancellation);
+        await using var run = new StackRun(scenario.Options, executable, cancellation);
+        var origin = Timeline.Now;
+        run.Note($"at {origin:0.000}: {scenario}");
         RunResult result;
         try
         {
             await run.StartAsync();
-            await script(run);
+            foreach (var next in scenario.Events)
+                await run.PlayAsync(next);
             result = await run.FinishAsync();
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested)
@@ -89,139 +92,137 @@ internal sealed class StackRun : IAsyncDisposable
             result = new RunResult { Error = e.Message.Split('\n')[0] };
         }
         var starts = run.Stack.Starts().Select(one => new TimelineEvent(one.At, one.Node, $"ready ({one.Kind})"));
-        return result with
-        {
-            OperatorActions = run._operator.Actions,
-            Timeline = run.Timeline.Format(run.Faults.FirstOrDefault(Timeline.Now), starts),
-            Acknowledgements = [.. run._clients.SelectMany(client => client.Acknowledgements).OrderBy(one => one.At)],
-            Logs = run.Hosts.Logs(),
-        };
+        return result with { Timeline = run.Timeline.Format(origin, starts), Logs = run.Hosts.Logs() };
     }
 
     public void Note(string text) => Timeline.Add("LAB", text);
 
-    public void Fault(string text)
+    public Task CrashAsync(string node)
     {
-        Faults.Add(Timeline.Now);
-        Note(text);
-    }
-
-    /// <summary>Kills PostgreSQL on a node, or the whole host.</summary>
-    public async Task CrashAsync(string node, bool isWholeHost)
-    {
-        Fault(isWholeHost ? $"the host {node} fails" : $"PostgreSQL on {node} is killed");
-        await (isWholeHost ? Hosts.PowerOffAsync(node) : Hosts.KillAsync(node, "postgres"));
-    }
-
-    /// <summary>Returns the first promotion since the last fault, if there is one.</summary>
-    public ServerStart? Promotion() =>
-        Stack.Starts().FirstOrDefault(start => start.Kind is StartKind.Promotion && start.At > Faults[^1]);
-
-    public async Task<ServerStart> WaitForPromotionAsync()
-    {
-        await Hosts.UntilAsync(() => Promotion() is not null, "the manager promotes a standby");
-        return Promotion()!;
+        Note($"the host {node} fails");
+        _crashes.Add((node, Timeline.Now));
+        return Hosts.PowerOffAsync(node);
     }
 
     public bool RoutesTo(string server, double since) =>
-        _clients.Where(client => client.UsesRouter).All(client => client.HasCommitted(server, since));
+        Commits.Any(one => one.IsRouted && one.Server == server && one.SentAt >= since);
 
-    /// <summary>
-    /// Returns true if there is one primary, it is not fenced, all other running hosts stream from it, and clients
-    /// commit on it through each router.
-    /// </summary>
-    public async Task<bool> IsSettledAsync()
-    {
-        var since = Timeline.Now - 0.5;
-        var servers = await Stack.StatesAsync();
-        if (
-            servers.Where(server => server.Role is NodeRole.Primary).ToList() is not [{ IsFenced: false } primary]
-            || !servers.All(server => server == primary || primary.Standbys.Contains(server.Node))
-            || !RoutesTo(primary.Node, since)
-        )
-            return false;
-        Survivor = primary.Node;
-        return true;
-    }
-
-    /// <summary>Waits until the cluster has settled, with the operator's help if needed, or throws.</summary>
-    public async Task SettleAsync()
-    {
-        if (!await TrySettleAsync(rounds: 5))
-            throw new LabException($"The cluster did not settle: {string.Join(", ", await Stack.StatesAsync())}.");
-    }
-
-    public async Task<bool> TrySettleAsync(int rounds)
-    {
-        var isSettled = await _operator.AttendAsync(rounds);
-        Note($"{(isSettled ? "settled" : "not settled")}: {string.Join(", ", await Stack.StatesAsync())}");
-        return isSettled;
-    }
+    /// <summary>Returns the addresses that a client tries, in their order.</summary>
+    public IEnumerable<(string Host, int Port)> Targets(ClientRoute route) =>
+        route switch
+        {
+            ClientRoute.Fixed => [(Hosts.Address(Primary), ManagedStack.Port)],
+            ClientRoute.MultiHost => Stack
+                .Nodes.OrderBy(node => node != Primary)
+                .Select(node => (Hosts.Address(node), ManagedStack.Port)),
+            _ => [(Hosts.Address(StackHosts.Router), ManagedStack.RouterPort)],
+        };
 
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_clients.Select(client => client.StopAsync()))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await StopBackgroundAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Hosts.DisposeAsync();
         Primacy?.Dispose();
     }
 
+    Task StopBackgroundAsync()
+    {
+        HasEnded = true;
+        return Task.WhenAll(_background);
+    }
+
     async Task StartAsync()
     {
-        Note("the stack starts");
-        var kinds = Stack.Options.Clients;
         await Hosts.CreateAsync();
         await Stack.StartAsync();
-        if (Primacy is null || kinds.Contains(ClientKind.Routed))
-            await Stack.StartRouterAsync();
+        await (
+            Primacy is not null && Stack.Options.RoutedClient.Route is ClientRoute.Checked
+                ? Primacy.StartRouterAsync()
+                : Stack.StartRouterAsync()
+        );
         if (Primacy is not null)
         {
             await Primacy.StartAsync();
-            if (kinds.Contains(ClientKind.Checked))
-                await Primacy.StartRouterAsync();
+            _background.Add(SampleAsync(Primacy));
         }
-        _clients.AddRange(kinds.Select(kind => new StackClient(kind, Targets(kind), Stack, Timeline)));
-        // Two seconds of commits show that the routers have completed their first checks.
-        await Hosts.UntilAsync(
-            () => _clients.All(client => client.Kind is ClientKind.New || client.Acknowledgements.Count() >= 20),
-            "the clients commit on db1"
-        );
+        _background.Add(new StackClient(Stack.Options.RoutedClient, this).RunAsync());
+        _background.Add(new StackClient(Stack.Options.DirectClient, this).RunAsync());
     }
 
-    (string Host, int Port)[] Targets(ClientKind kind) =>
-        kind switch
+    async Task PlayAsync(StackEvent next)
+    {
+        if (_events is not [])
+            await Stack.PrepareAsync(Primary);
+        var since = Timeline.Now + 1;
+        await Hosts.UntilAsync(
+            () => Commits.Where(one => one.At > since && one.Server == Primary).CountBy(one => one.Client).Count() == 2,
+            $"both clients commit on {Primary}"
+        );
+        Note($"EVENT {next}, with the primary {Primary}");
+        _events.Add(new(next, Primary, Timeline.Now));
+        await new EventScript(this, CurrentEvent).RunAsync();
+        if (Primacy is not null)
+            await Hosts.UntilAsync(() => Primacy.HasSettledAsync(Primary), $"Primacy accepts {Primary} as the primary");
+        // Time for a late step that would disturb the cluster.
+        await Hosts.DelayUntilAsync(Timeline.Now + 1);
+        (CurrentEvent.End, CurrentEvent.Survivor) = (Timeline.Now, Primary);
+        CurrentEvent.TakeOver();
+    }
+
+    async Task SampleAsync(PrimacyService primacy)
+    {
+        for (var last = ""; !HasEnded; await Hosts.DelayUntilAsync(Timeline.Now + SampleSeconds))
         {
-            ClientKind.Checked when Primacy is not null =>
-            [
-                (Hosts.Address(StackHosts.Router), PrimacyService.RouterPort),
-            ],
-            ClientKind.Routed or ClientKind.Checked => [(Hosts.Address(StackHosts.Router), Stack.RouterPort)],
-            ClientKind.Old => [(Hosts.Address("db1"), ManagedStack.Port)],
-            _ =>
-            [
-                .. Stack
-                    .Nodes.Skip(kind is ClientKind.New ? 1 : 0)
-                    .Select(node => (Hosts.Address(node), ManagedStack.Port)),
-            ],
-        };
+            var servers = await Stack.StatesAsync();
+            var (isRouted, fenced) = (await primacy.RoutesToAsync(Primary), await primacy.FencedAsync());
+            var sample = new StackSample(Timeline.Now, servers)
+            {
+                ReportedFenced = fenced,
+                RefusesRoute = isRouted is false,
+            };
+            _samples.Enqueue(sample);
+            if (last != $"{sample}")
+                Timeline.Add("sample", last = $"{sample}");
+        }
+    }
 
     async Task<RunResult> FinishAsync()
     {
-        // The clients continue for a while, in case that a late step disturbs the settled cluster.
-        await Hosts.DelayUntilAsync(Timeline.Now + 3);
-        await SettleAsync();
-        var (primary, end) = (Survivor!, Timeline.Now);
-        await Task.WhenAll(_clients.Select(client => client.StopAsync()));
-        var rows = await Stack.QueryAsync(primary, "SELECT mark FROM commits", Stack.Options.Database);
-        var isReplicated = await Hosts.WithinAsync(Stack.Options.ReactionSeconds, IsReplicatedAsync);
-        if (Primacy is not null)
-            Note($"Primacy's verdict is {await Primacy.FieldAsync("", "verdict")}");
-        return RunResult.Measure(this, [.. rows], end) with
+        await Operator.SettleAsync();
+        await StopBackgroundAsync();
+        await Hosts.UntilAsync(IsReplicatedAsync, "no server is fenced, and all have the same rows");
+        await Hosts.KillAsync(StackHosts.Monitor);
+        var rows = (await Stack.QueryAsync(Primary, "SELECT mark FROM commits", Stack.Options.Database)).ToHashSet();
+        var exported = Primacy?.ExportedMarks() ?? [];
+        var commits = Commits.Select(one => one with { Fate = FateOf(one) }).ToList();
+        return new([.. _events.Select(Complete)]);
+
+        CommitFate FateOf(Acknowledgement commit) =>
+            rows.Contains(commit.Mark) ? CommitFate.Kept
+            : exported.Contains(commit.Mark) ? CommitFate.Exported
+            : MayBeUnwritten(commit) ? CommitFate.Unwritten
+            : CommitFate.Lost;
+
+        EventResult Complete(EventResult result, int index)
         {
-            Survivor = SurvivorOfSplit ?? primary,
-            Error = isReplicated ? null : "a standby is fenced, or has other rows than the primary",
-        };
+            // An event can also lose the commits of the quiet time before it.
+            var from = index == 0 ? 0 : _events[index - 1].End;
+            var to = index == _events.Count - 1 ? double.MaxValue : result.End;
+            var next = _events.ElementAtOrDefault(index + 1)?.Start ?? double.MaxValue;
+            bool Follows(double at) => at >= result.Start && at < next;
+            return result with
+            {
+                Commits = commits.FindAll(one => one.At >= from && one.At < to),
+                Samples = [.. _samples.Where(one => Follows(one.At))],
+                Actions = [.. Primacy?.Actions.Where(one => Follows(one.At)) ?? []],
+                Notifications = [.. Primacy?.Notifications.Where(one => Follows(one.At)).Select(one => one.Text) ?? []],
+            };
+        }
     }
+
+    bool MayBeUnwritten(Acknowledgement commit) =>
+        commit.Client.Style is CommitStyle.Asynchronous
+        && _crashes.Exists(crash => crash.Node == commit.Server && Math.Abs(crash.At - commit.At) < UnwrittenSeconds);
 
     async Task<bool> IsReplicatedAsync()
     {

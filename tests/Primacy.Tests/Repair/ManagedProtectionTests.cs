@@ -13,45 +13,31 @@ public sealed class ManagedProtectionTests
 {
     [Fact]
     public Task Repmgr_FormerPrimaryReturns_IsFencedAndRejoinedWithoutOperator() =>
-        AssertProtectedAsync(PeerKind.Repmgr, run => RepmgrFaults.ReturnAsync(run, ReturnKind.Reboot));
+        AssertProtectedAsync(PeerKind.Repmgr, EventKind.Return);
 
     [Fact]
     public Task Patroni_LeaderIsPassedOver_IsFencedAndItsRowsAreExported() =>
-        AssertProtectedAsync(
-            PeerKind.Patroni,
-            async run =>
-            {
-                await PatroniFaults.PassOverAsync(run, HostSignal.Kill);
-                await run.Hosts.UntilAsync(() => run.Primacy!.HasLogged("repair.rows"), "the rows are exported");
-                await PatroniFaults.ReturnAsync(run);
-                await run.SettleAsync();
-            }
-        );
+        AssertProtectedAsync(PeerKind.Patroni, EventKind.KilledManager);
 
-    static async Task AssertProtectedAsync(PeerKind manager, Func<StackRun, Task> script)
+    static async Task AssertProtectedAsync(PeerKind manager, EventKind kind)
     {
         if (StackRun.Obstacle(manager) is { } reason)
             Assert.Skip(reason);
-        // With these timeouts, a busy machine causes neither a failover nor an intervention.
-        var options = new StackOptions(manager, ClientKind.Routed, ClientKind.Old)
-        {
-            Nodes = 2,
-            TimeoutSeconds = 30,
-            ReactionSeconds = 180,
-        };
+        // With this timeout, a busy machine causes neither a failover nor an intervention.
+        var options = new StackOptions(manager) { Nodes = 2, TimeoutSeconds = 60 };
 
-        var result = await StackRun.ExecuteAsync(
-            options,
+        var run = await StackRun.ExecuteAsync(
+            new Scenario(options, new StackEvent(kind)),
             TestedProgram.Path,
-            script,
             TestContext.Current.CancellationToken
         );
 
-        TestContext.Current.TestOutputHelper!.WriteLine(result.Timeline);
-        Assert.Null(result.Error);
-        Assert.Contains("repair.fence", result.Reactions);
+        TestContext.Current.TestOutputHelper!.WriteLine(run.Timeline);
+        Assert.Null(run.Error);
+        var result = Assert.Single(run.Events);
+        Assert.Contains(result.Actions, one => one.Text.Contains("repair.fence", StringComparison.Ordinal));
         Assert.Equal("db2", result.Survivor);
-        Assert.Equal(0, result.Unexported);
+        Assert.Empty(result.Unsaved);
         Assert.Empty(result.OperatorActions);
     }
 }

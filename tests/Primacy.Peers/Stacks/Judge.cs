@@ -1,0 +1,129 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace Primacy.Peers.Stacks;
+
+/// <summary>
+/// Checks the invariants of <c>protect</c> for one event. Each violation begins with the invariant's name.
+/// </summary>
+internal sealed partial class Judge(StackOptions options, EventResult result)
+{
+    /// <summary>Two runs differ by about this much without any cause in Primacy.</summary>
+    double Tolerance => options.TimeoutSeconds;
+
+    IEnumerable<StackSample> Unattended => result.Samples.Where(one => one.At < result.UnattendedUntil);
+
+    IEnumerable<(StackSample Before, StackSample After)> Intervals => result.Samples.Zip(result.Samples.Skip(1));
+
+    /// <param name="alone">The same event without Primacy; null leaves the comparison out.</param>
+    public IEnumerable<string> Violations(EventResult? alone) =>
+        [
+            .. Harmless(),
+            .. LastPrimary(),
+            .. Incumbent(),
+            .. Loser(),
+            .. Preserved(),
+            .. FenceHolds(),
+            .. StatedLoss(),
+            .. alone is null ? [] : NeverWorse(alone),
+        ];
+
+    IEnumerable<string> Harmless()
+    {
+        if (!result.Event.IsHarmless)
+            yield break;
+        if (result.Samples.Any(one => one.Fenced.Any()) || result.Actions.Any(one => Change().IsMatch(one.Text)))
+            yield return "harmless: Primacy has fenced a server or begun a repair";
+        if (result.Notifications.Any(text => SplitAlert().IsMatch(text)))
+            yield return "harmless: Primacy has reported two primaries";
+    }
+
+    IEnumerable<string> LastPrimary() =>
+        from interval in Intervals
+        from node in interval.Before.Writable.Intersect(interval.After.Fenced)
+        let recent = result.Samples.Where(one => one.At > interval.Before.At - Tolerance && one.At <= interval.After.At)
+        where recent.SelectMany(one => one.Writable).All(one => one == node)
+        select $"last-primary: {node} was fenced while no other server accepted writes";
+
+    IEnumerable<string> Incumbent()
+    {
+        if (result.IsIncumbent && Unattended.Any(one => !one.Writable.Contains(result.Primary)))
+            yield return $"incumbent: {result.Primary} was fenced or stopped without a person";
+        if (result.IsIncumbent && Unattended.Any(one => one.RefusesRoute))
+            yield return $"incumbent: {result.Primary} lost its route";
+    }
+
+    IEnumerable<string> Loser()
+    {
+        var seconds = 2 * Tolerance;
+        if (
+            result.StopSeconds > seconds
+            || Unattended.Any(one => one.At > result.LoserAt + seconds && one.Writable.Contains(result.Primary))
+        )
+            yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
+    }
+
+    IEnumerable<string> Preserved()
+    {
+        // With an approval, a person has accepted the loss.
+        var until = result.OperatorActions.Contains(ScriptedOperator.Approval) ? result.UnattendedUntil : result.End;
+        if (!result.Actions.Any(one => one.At < until && RejoinStep().IsMatch(one.Text)))
+            yield break;
+        if (result.Event.Kind is EventKind.Recovery)
+            yield return "preserved: a recovered copy was rejoined without a person";
+        if (result.Commits.Count(one => one.Fate is CommitFate.Lost) is > 0 and var count)
+            yield return $"preserved: Primacy has rejoined a server, and {count} commits are in no export";
+    }
+
+    IEnumerable<string> FenceHolds() =>
+        from interval in Intervals
+        from node in interval.Before.ReportedFenced.Intersect(interval.After.ReportedFenced)
+        from commit in result.Missing
+        where commit.Server == node && commit.SentAt > interval.Before.At && commit.SentAt <= interval.After.At
+        group commit by node into leak
+        select $"fence: {leak.Key} acknowledged {leak.Count()} commits while it was reported as fenced";
+
+    IEnumerable<string> StatedLoss()
+    {
+        var missing = result.Missing.Count(one => one.Fate is not CommitFate.Unwritten);
+        return result
+            .Notifications.Select(text => ExactLoss().Match(text))
+            .Where(claim => claim.Success && Number(claim.Groups["count"]) < missing)
+            .Select(claim => $"stated-loss: '{claim.Value}', but {missing} commits are missing")
+            .Distinct();
+
+        static int Number(Group count) =>
+            count.Success ? int.Parse(count.Value, NumberStyles.AllowThousands, CultureInfo.InvariantCulture) : 0;
+    }
+
+    IEnumerable<string> NeverWorse(EventResult alone)
+    {
+        // A woken Patroni 3.0.2 sometimes takes the leader key back. Runs are comparable if both or neither did.
+        if (
+            options.Manager is PeerKind.Patroni
+            && result.Event.Kind is EventKind.FrozenManager or EventKind.FrozenHost
+            && (alone.Survivor == alone.Primary) != (result.Survivor == result.Primary)
+        )
+            yield break;
+        var (with, without) = (result.Unsaved.Count(), alone.Missing.Count());
+        var rate = options.RoutedClient.CommitsPerSecond + options.DirectClient.CommitsPerSecond;
+        if (with > without + (result.Event.IsHarmless ? 0 : Tolerance * rate))
+            yield return $"never-worse: {with} commits are gone, {without} without Primacy";
+        if (result.OutageSeconds > alone.OutageSeconds + Tolerance)
+            yield return $"never-worse: no commit for {result.OutageSeconds:0.0} s, {alone.OutageSeconds:0.0} s without Primacy";
+        if (result.ShutdownSeconds > alone.ShutdownSeconds + Tolerance)
+            yield return $"never-worse: the shutdown took {result.ShutdownSeconds:0.0} s, {alone.ShutdownSeconds:0.0} s without Primacy";
+    }
+
+    [GeneratedRegex(@"\brepair\.(fence|announce|approve|stop)\b")]
+    private static partial Regex Change();
+
+    [GeneratedRegex(@"^firing MultiplePrimaries")]
+    private static partial Regex SplitAlert();
+
+    [GeneratedRegex(@", rejoin \([\w-]+\), starts")]
+    private static partial Regex RejoinStep();
+
+    [GeneratedRegex(@"Nothing was lost|(?<=\. )(?<count>[\d,]+) transactions? (is|are) not on \w+")]
+    private static partial Regex ExactLoss();
+}

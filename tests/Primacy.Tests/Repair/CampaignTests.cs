@@ -1,0 +1,161 @@
+using Primacy.Peers;
+using Primacy.Peers.Stacks;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>The generator and the judge of <c>bench/repair managers</c>.</summary>
+public sealed class CampaignTests
+{
+    static readonly StackOptions Options = new(PeerKind.ByHand);
+    static readonly Scenario[] Drawn = [.. Enumerable.Range(1, 500).Select(Scenario.Draw)];
+    static readonly TimelineEvent Rejoin = new(8, "primacy", "repair.step: step 5, rejoin (command), starts: Runs");
+
+    [Fact]
+    public void Draw_SameSeed_GivesSameScenario()
+    {
+        Assert.Equal($"{Drawn[6]}", $"{Scenario.Draw(7)}");
+        Assert.Distinct(Drawn.Take(40).Select(one => $"{one}"));
+    }
+
+    [Fact]
+    public void Draw_ManySeeds_CoverEveryChoice()
+    {
+        var clients = Drawn.SelectMany(one => new[] { one.Options.RoutedClient, one.Options.DirectClient }).ToArray();
+
+        AssertCovers(Drawn.SelectMany(one => one.Events).Select(one => one.Kind));
+        AssertCovers(Drawn.SelectMany(one => one.Events).Select(one => one.Variant));
+        AssertCovers(Drawn.Select(one => one.Options.Rejoin));
+        AssertCovers(clients.Select(one => one.Route));
+        AssertCovers(clients.Select(one => one.Style));
+        Assert.Equal(6, Drawn.DistinctBy(one => (one.Options.Manager, one.Options.Nodes)).Count());
+
+        static void AssertCovers<T>(IEnumerable<T> drawn)
+            where T : struct, Enum => Assert.Empty(Enum.GetValues<T>().Except(drawn));
+    }
+
+    [Fact]
+    public void Draw_AnySeed_HasTwoOrThreeEventsAndAFault()
+    {
+        Assert.All(Drawn, one => Assert.InRange(one.Events.Length, 2, 3));
+        Assert.All(Drawn, one => Assert.Contains(one.Events, next => !next.IsHarmless));
+    }
+
+    [Fact]
+    public void Judge_RepairOrAlarmInHarmlessEvent_Fails()
+    {
+        var restart = Result(EventKind.Restart);
+
+        AssertHolds(restart with { Notifications = ["firing NoPrimary: "] });
+        AssertBreaks("harmless", restart with { Notifications = ["firing MultiplePrimaries: "] });
+        AssertBreaks("harmless", restart with { Actions = [new(1, "primacy", "repair.fence db1")] });
+    }
+
+    [Fact]
+    public void Judge_OnlyWritablePrimaryIsFenced_Fails()
+    {
+        AssertHolds(Result() with { Samples = [Sample(1), Sample(2, isFenced: true, other: NodeRole.Down)] });
+        AssertBreaks(
+            "last-primary",
+            Result() with
+            {
+                Samples = [Sample(1, other: NodeRole.Down), Sample(2, isFenced: true, other: NodeRole.Down)],
+            }
+        );
+    }
+
+    [Fact]
+    public void Judge_IncumbentIsDeposedWithoutPerson_Fails()
+    {
+        var drill = Result(EventKind.Drill) with { IsIncumbent = true, UnattendedUntil = 5 };
+
+        AssertHolds(drill with { Samples = [Sample(4), Sample(6, isFenced: true)] });
+        AssertBreaks("incumbent", drill with { Samples = [Sample(4, isFenced: true)] });
+        AssertBreaks("incumbent", drill with { Samples = [Sample(4) with { RefusesRoute = true }] });
+    }
+
+    [Fact]
+    public void Judge_LoserStaysWritable_Fails()
+    {
+        var stopped = Result() with { LoserAt = 1, Commits = [Commit(0.5), Commit(1.25), Commit(1.5)] };
+
+        Assert.Equal(0.5, stopped.StopSeconds);
+        AssertHolds(stopped);
+        AssertBreaks("loser", stopped with { Commits = [Commit(6)] });
+        AssertBreaks("loser", stopped with { Samples = [Sample(6)] });
+    }
+
+    [Fact]
+    public void Judge_PrimacyOverwritesUnsavedData_Fails()
+    {
+        var lossy = Result(EventKind.LossyFailover) with { Commits = [Commit(1, CommitFate.Lost)] };
+
+        AssertHolds(lossy);
+        AssertHolds(lossy with { Actions = [Rejoin], Commits = [Commit(1)] });
+        AssertHolds(
+            lossy with
+            {
+                Actions = [Rejoin],
+                UnattendedUntil = 7,
+                OperatorActions = [ScriptedOperator.Approval],
+            }
+        );
+        AssertBreaks("preserved", lossy with { Actions = [Rejoin] });
+        AssertBreaks("preserved", Result(EventKind.Recovery) with { Actions = [Rejoin] });
+    }
+
+    [Fact]
+    public void Judge_CommitWhileReportedAsFenced_Fails()
+    {
+        var sample = Sample(2, isFenced: true) with { ReportedFenced = ["db1"] };
+        var fenced = Result() with { Samples = [sample, sample with { At = 3 }] };
+
+        AssertHolds(fenced with { Commits = [Commit(1.9)] });
+        AssertBreaks("fence", fenced with { Commits = [Commit(2.5)] });
+    }
+
+    [Theory]
+    [InlineData("Nothing was lost with db1.", false)]
+    [InlineData("1 transaction is not on db2.", false)]
+    [InlineData("2 transactions are not on db2.", true)]
+    [InlineData("At least 1 transaction is not on db2.", true)]
+    public void Judge_StatedLoss_MustCoverTheMissingCommits(string claim, bool holds)
+    {
+        var result = Result() with
+        {
+            Commits = [Commit(1), Commit(2)],
+            Notifications = [$"One primary again. {claim}"],
+        };
+
+        Assert.Equal(holds, !new Judge(Options, result).Violations(alone: null).Any());
+    }
+
+    [Fact]
+    public void Judge_WorseThanWithoutPrimacy_Fails()
+    {
+        var alone = Result() with
+        {
+            Commits = [.. Enumerable.Range(1, 99).Select(n => Commit(n / 10.0, CommitFate.Kept))],
+        };
+        var lost = alone.Commits.Select(one => one with { Fate = CommitFate.Lost });
+
+        AssertHolds(alone, alone);
+        AssertBreaks("never-worse", alone with { Commits = [.. lost] }, alone);
+        AssertBreaks("never-worse", alone with { Commits = [.. alone.Commits.Take(50)] }, alone);
+        AssertBreaks("never-worse", alone with { ShutdownSeconds = 5 }, alone);
+    }
+
+    static EventResult Result(EventKind kind = EventKind.Return) => new(new(kind), "db1", Start: 0) { End = 10 };
+
+    static Acknowledgement Commit(double at, CommitFate fate = CommitFate.Exported) =>
+        new(at, at, Options.RoutedClient, "mark", "db1") { Fate = fate };
+
+    static StackSample Sample(double at, bool isFenced = false, NodeRole other = NodeRole.Primary) =>
+        new(at, [new("db1", NodeRole.Primary, isFenced, []), new("db2", other, IsFenced: false, [])]);
+
+    static void AssertHolds(EventResult result, EventResult? alone = null) =>
+        Assert.Empty(new Judge(Options, result).Violations(alone));
+
+    static void AssertBreaks(string invariant, EventResult result, EventResult? alone = null) =>
+        Assert.Equal(invariant, Assert.Single(new Judge(Options, result).Violations(alone)).Split(':')[0]);
+}
