@@ -100,7 +100,8 @@ CREATE PROCEDURE read_catalog() LANGUAGE sql AS $$
     INSERT INTO merge_indexes TABLE catalog_indexes;
     INSERT INTO merge_foreign_keys TABLE catalog_foreign_keys;
     ANALYZE merge_indexes, merge_foreign_keys;
-    INSERT INTO merge_serials TABLE catalog_serials;
+    INSERT INTO merge_serials SELECT * FROM catalog_serials
+     WHERE (staged, col) IN (SELECT staged, name FROM merge_columns WHERE NOT is_opaque);
     UPDATE merge_incomplete SET root = root_of(to_regclass(name));
     UPDATE merge_sequences SET seq = (SELECT seqrelid FROM pg_sequence WHERE seqrelid = to_regclass(name));
 $$;

@@ -1,5 +1,7 @@
 -- Holds groups back, with all that depend on them.
 
+CREATE TEMP TABLE merge_dependents (g int, dependents int[]);
+
 -- Takes a query of staged values that returns groups. A group keeps its first reason.
 CREATE FUNCTION hold(groups text, reason text) RETURNS void STRICT LANGUAGE plpgsql AS $$
 BEGIN
@@ -38,7 +40,30 @@ CREATE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
     SELECT 'refers to a row of a transaction that is held back'
 $$;
 
--- Holds back the groups that refer, or may refer, to rows of held groups, and takes all their changes out of the merge.
+-- Lists the groups that refer, or may refer, to rows of each group. That is done once, when the first is held back.
+CREATE PROCEDURE find_dependents() LANGUAGE plpgsql AS $$
+BEGIN
+    IF to_regclass('merge_dependents_pkey') IS NOT NULL THEN
+        RETURN;
+    END IF;
+    ANALYZE merge_held;
+    CALL find_mentions_of_new_keys();
+    INSERT INTO merge_dependents
+    SELECT parent_group, array_agg(g)
+      FROM (SELECT parent_group, g FROM merge_matches UNION SELECT parent_group, child_group FROM merge_links) AS e
+     WHERE parent_group <> g AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = e.g) GROUP BY 1;
+    ALTER TABLE merge_dependents ADD PRIMARY KEY (g);
+END $$;
+
+-- The subquery keeps each step to one use of the index, however long a chain is.
+CREATE PROCEDURE hold_dependents() LANGUAGE sql AS $$
+    WITH RECURSIVE held (g) AS (
+        SELECT g FROM merge_held WHERE reason IS NOT NULL
+        UNION SELECT unnest((SELECT dependents FROM merge_dependents AS d WHERE d.g = held.g)) FROM held)
+    INSERT INTO merge_held SELECT g, dependent_reason() FROM held ON CONFLICT DO NOTHING
+$$;
+
+-- Takes the changes of held groups and their dependents out of the merge.
 CREATE PROCEDURE spread_holds() LANGUAGE plpgsql AS $$
 DECLARE
     t merge_tables;
@@ -47,16 +72,8 @@ BEGIN
         RETURN;
     END IF;
     IF EXISTS (SELECT FROM merge_held WHERE reason IS NOT NULL) THEN
-        CALL find_mentions_of_new_keys();
-        CREATE INDEX IF NOT EXISTS merge_links_parent ON merge_links (parent_group);
-        WITH RECURSIVE held (g) AS (
-            SELECT g FROM merge_held WHERE reason IS NOT NULL
-            UNION
-            SELECT next.g FROM held, LATERAL (
-                SELECT child_group FROM merge_links WHERE parent_group = held.g
-                UNION ALL SELECT g FROM merge_matches WHERE parent_group = held.g OFFSET 0) AS next (g)
-             WHERE NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = next.g OFFSET 0))
-        INSERT INTO merge_held SELECT g, dependent_reason() FROM held ON CONFLICT DO NOTHING;
+        CALL find_dependents();
+        CALL hold_dependents();
     END IF;
     ANALYZE merge_held;
     DELETE FROM merge_places WHERE g IN (SELECT g FROM merge_held);

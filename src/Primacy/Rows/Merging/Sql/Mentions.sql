@@ -95,14 +95,11 @@ SELECT c FROM merge_columns AS c JOIN merge_tables AS t USING (staged)
                    OR ARRAY[c.name] = ARRAY(SELECT unnest(i.keys) EXCEPT SELECT unnest(partition_keys(ancestors)))))
        AND NOT has_foreign_key(c) AND NOT is_decided(c, 'reference');
 
--- Extends the search to all keys of the loser, once. A merge that holds nothing back does not need that.
+-- Extends the search to all keys of the loser. A merge that holds nothing back does not need that.
 CREATE PROCEDURE find_mentions_of_new_keys() LANGUAGE plpgsql AS $$
 DECLARE
     key record;
 BEGIN
-    IF EXISTS (SELECT FROM merge_new_keys WHERE state = 'new') THEN
-        RETURN;
-    END IF;
     FOR key IN SELECT (c).staged, (c).root, (c).name, as_text(c) AS value, sets(c) FROM merge_key_columns LOOP
         EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, coalesce(k.old::text, %1$s), ''new'', "#group", '
                        '"#transaction" FROM %2$I AS b LEFT JOIN merge_keys AS k ON (k.root, k.col, k.new::text) = '
@@ -110,6 +107,4 @@ BEGIN
                        key.value, key.staged, key.sets) USING key.root, key.name;
     END LOOP;
     CALL find_mentions();
-    CREATE INDEX IF NOT EXISTS merge_new_keys_group ON merge_new_keys (g);
-    CREATE INDEX IF NOT EXISTS merge_mentions_value ON merge_mentions (value);
 END $$;
