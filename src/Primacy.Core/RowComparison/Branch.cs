@@ -40,6 +40,9 @@ internal sealed record CatalogRelation(uint Oid, string Schema, string Name, boo
     /// <summary>True if Primacy's role may read the rows.</summary>
     public bool IsReadable { get; init; }
 
+    /// <summary>repmgr's tables describe the cluster as one side saw it, and are not the work of a client.</summary>
+    public bool IsOfRepmgr { get; init; }
+
     /// <summary>A function of another role that a query of the table may run; null if there is none.</summary>
     public string? ForeignFunction { get; init; }
 

@@ -27,11 +27,16 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     readonly CommitApplier _committed = new();
     TransactionBaseline _baseline;
     long _openRows;
+    long _commitsWithoutBaseline;
+    uint? _newestCommitted;
 
     public Lsn Fork { get; } = fork;
 
     /// <summary>Gets the committed transactions; null if only rows are counted.</summary>
     public TransactionLog? Log { get; init; }
+
+    /// <summary>The number of transactions that the server can run at the same time; null if it is unknown.</summary>
+    public int? ConcurrentMax { get; init; }
 
     /// <summary>End of the last record.</summary>
     public Lsn To { get; private set; } = start;
@@ -43,6 +48,9 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
     public long CommitsWithUnknownStart { get; private set; }
+
+    /// <summary>True if a whole database was created, moved or dropped.</summary>
+    public bool HasChangedDatabases { get; private set; }
 
     /// <summary>Records of changes that could not be parsed.</summary>
     public long UnreadableRecords { get; private set; }
@@ -111,6 +119,9 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             case ResourceManager.Sequence when record.Lsn >= Fork:
                 // Marks the database as changed. The value is read from the server.
                 _ = MakeRecent(WalRecordContent.Of(record).First.File);
+                break;
+            case ResourceManager.Database when record.Lsn >= Fork:
+                HasChangedDatabases = true;
                 break;
             case ResourceManager.Storage:
                 AddStorage(record);
@@ -235,8 +246,27 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             return;
         }
         var transaction = end.Subtransactions.IsEmpty ? Take(end.TransactionId) : Merge(end);
-        if (end.IsCommit && record.Lsn >= Fork && (_snapshots.Count == 0 || IsVisible(end, transaction)))
+        if (!end.IsCommit)
+            return;
+        if (_baseline.Next is null)
+            DeriveBaseline(end.TransactionId);
+        if (record.Lsn < Fork)
+            return;
+        Log?.AddIds(end);
+        if (_snapshots.Count == 0 || IsVisible(end, transaction))
             Commit(end, transaction, record.Lsn);
+    }
+
+    /// <summary>
+    /// A busy server fills many segments between two records with a baseline. Of more transactions than it can run at
+    /// the same time, the newest one began after the start of reading, and so did all that follow it.
+    /// </summary>
+    void DeriveBaseline(uint committed)
+    {
+        if (_newestCommitted is not { } newest || (int)(committed - newest) > 0)
+            _newestCommitted = committed;
+        if (++_commitsWithoutBaseline > ConcurrentMax)
+            _baseline = _baseline with { Next = _newestCommitted };
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -244,14 +274,15 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     {
         if (transaction is { } || end.DropsFiles)
             Commits++;
-        if (!_baseline.Covers(end))
+        var hasUnknownStart = !_baseline.Covers(end);
+        if (hasUnknownStart)
             CommitsWithUnknownStart++;
         if (end.DropsFiles)
             RemoveFiles(end, transaction, at);
         if (transaction is null)
             return;
         _committed.Add(transaction, at);
-        Log?.Add(transaction, end, Fork);
+        Log?.Add(transaction, end, Fork, hasUnknownStart);
     }
 
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)

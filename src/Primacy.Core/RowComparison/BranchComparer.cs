@@ -33,6 +33,26 @@ internal sealed class BranchComparer
         static (string, string, string) NameOf(ComparedTable table) => (table.Database, table.Schema, table.Name);
     }
 
+    /// <summary>Returns the changes of the tables that one branch has now, without regard to another branch.</summary>
+    public static (
+        IReadOnlyList<(CatalogRelation Table, TableChanges Changes)> Tables,
+        IReadOnlyList<string> Gaps
+    ) List(Branch branch)
+    {
+        var comparer = new BranchComparer(branch, branch);
+        var tables = Tables(branch)
+            .Select(table =>
+                (
+                    table,
+                    Changes: comparer.Describe(branch, table, comparer.FileAtFork(table, null), branch.IsNew(table))
+                )
+            )
+            .Where(one => one.Changes.HasChanges)
+            .ToList();
+        comparer.CheckFiles(branch);
+        return (tables, comparer._gaps);
+    }
+
     /// <summary>A table that the other side has renamed and replaced by a new one gets its name from there.</summary>
     static ComparedTable Rename(KeyValuePair<(string, string, string), int> uses, ComparedTable table) =>
         uses.Value > 1 && table.Other.Relation is { } other

@@ -17,6 +17,9 @@ internal sealed class TransactionLog(int countMax)
     readonly Dictionary<RelationFile, FileHistory> _files = [];
     readonly HashSet<Lsn> _moves = [];
 
+    /// <summary>A bit for each committed ID, in words of 64 consecutive IDs.</summary>
+    readonly Dictionary<uint, ulong> _ids = [];
+
     /// <summary>The transactions in the order of their commits. Their index is their number.</summary>
     public IReadOnlyList<CommittedTransaction> Transactions => _transactions;
 
@@ -28,7 +31,20 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>Notes that the record which ends here deletes a row to insert it into another partition.</summary>
     public void AddMove(Lsn recordEnd) => _moves.Add(recordEnd);
 
-    public void Add(OpenTransaction transaction, in TransactionEnd end, Lsn fork)
+    /// <summary>Notes a commit after the fork, also one that changed no rows.</summary>
+    public void AddIds(in TransactionEnd end)
+    {
+        for (var i = 0; i <= end.SubtransactionCount; i++)
+        {
+            var id = i == 0 ? end.TransactionId : end.Subtransaction(i - 1);
+            _ids[id / 64] = _ids.GetValueOrDefault(id / 64) | 1UL << (int)(id % 64);
+        }
+    }
+
+    /// <summary>Returns whether a transaction or subtransaction was committed after the fork.</summary>
+    public bool Contains(uint id) => (_ids.GetValueOrDefault(id / 64) & 1UL << (int)(id % 64)) != 0;
+
+    public void Add(OpenTransaction transaction, in TransactionEnd end, Lsn fork, bool hasUnknownStart)
     {
         if (IsFull |= _transactions.Count == countMax)
         {
@@ -38,7 +54,9 @@ internal sealed class TransactionLog(int countMax)
         var number = _transactions.Count;
         var changesFiles = end.DropsFiles || transaction.Created is { };
         var isOld = transaction.Rows is [var first, ..] && first.RecordEnd <= fork;
-        _transactions.Add(new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld));
+        _transactions.Add(
+            new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld, hasUnknownStart)
+        );
         _earlier.Add(number);
         foreach (ref readonly var change in transaction.Rows)
         {
@@ -84,12 +102,14 @@ internal sealed class TransactionLog(int countMax)
 /// <param name="At">Time of the commit by the server's clock, in microseconds since 2000.</param>
 /// <param name="Database">The OID of its database; 0 if it changed only shared catalogs.</param>
 /// <param name="ChangesFiles">True if it has created or removed a relation's file.</param>
+/// <param name="HasUnknownStart">True if it may have changed further rows before the oldest WAL.</param>
 internal readonly record struct CommittedTransaction(
     uint Id,
     long At,
     uint Database,
     bool ChangesFiles,
-    bool BeganBeforeFork
+    bool BeganBeforeFork,
+    bool HasUnknownStart = false
 );
 
 /// <summary>The changes of a row since the fork.</summary>

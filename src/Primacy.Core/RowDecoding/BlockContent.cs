@@ -44,8 +44,8 @@ internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHead
         return blocks;
     }
 
-    /// <summary>Returns the page of the image; null if it is compressed with zstd.</summary>
-    public byte[]? RestorePage(WalFormat format)
+    /// <summary>Returns the page of the image; null if it cannot be decompressed.</summary>
+    public byte[]? RestorePage(WalFormat format, Decompressor zstd)
     {
         var method = Header.Flags & format.CompressionFlags;
         var length = method == 0 ? Image.Length : WalReader.PageBytes - Header.CompressedHoleLength;
@@ -55,6 +55,7 @@ internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHead
             // The flag of pglz has moved in PostgreSQL 15.
             0x02 or 0x04 => Decompression.Pglz(Image, length),
             0x08 => Decompression.Lz4(Image, length),
+            0x10 => zstd(Image, length),
             _ => null,
         };
         if (stored is null)

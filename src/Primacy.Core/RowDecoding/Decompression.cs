@@ -2,6 +2,9 @@ using static System.Buffers.Binary.BinaryPrimitives;
 
 namespace Primacy.RowDecoding;
 
+/// <summary>Returns the content of compressed data, which has a known length; null if the data is invalid.</summary>
+internal delegate byte[]? Decompressor(ReadOnlySpan<byte> source, int length);
+
 /// <summary>The two methods with which PostgreSQL compresses both values and page images.</summary>
 internal static class Decompression
 {

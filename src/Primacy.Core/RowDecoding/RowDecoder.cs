@@ -12,7 +12,7 @@ namespace Primacy.RowDecoding;
 /// from the page images that follow each checkpoint. They begin at t_infomask2, as in records.
 /// </remarks>
 /// <param name="isNeeded">Selects the pages whose rows are needed, by file and block.</param>
-internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
+internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decompressor zstd)
 {
     /// <summary>The size of t_infomask2, t_infomask and t_hoff.</summary>
     public const int RowHeaderBytes = 5;
@@ -24,7 +24,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
     const long RememberedBytesMax = 64 << 20;
     const int BytesPerEntry = 80;
 
-    readonly Dictionary<(RelationFile, RowPosition), byte[]> _rows = [];
+    readonly Dictionary<(RelationFile, RowPosition), StoredRow> _rows = [];
     long _rememberedBytes;
 
     /// <summary>Returns the offset of the first value in a row.</summary>
@@ -40,7 +40,8 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
     }
 
     /// <summary>Returns the row at a position after the last record; null if it is not known.</summary>
-    public byte[]? Find(RelationFile file, RowPosition position) => _rows.GetValueOrDefault((file, position));
+    public StoredRow? Find(RelationFile file, RowPosition position) =>
+        _rows.TryGetValue((file, position), out var row) ? row : null;
 
     public void Forget(RelationFile file, uint block) => Remember(new BlockReference(file, 0, block, 0), null);
 
@@ -58,24 +59,25 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
             return changes;
         var blocks = IsNeeded(content.First) || IsNeeded(content.Second) ? BlockContent.Of(record) : [];
         foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
-            Remember(block.Reference, block.RestorePage(record.Format));
+            Remember(block.Reference, block.RestorePage(record.Format, zstd));
         var operation = record.Operation & HeapRecord.Operations;
         if (record.ResourceManager is ResourceManager.Heap2 && operation == HeapRecord.MultiInsert)
             AddInserted(record, content, blocks.FirstOrDefault(), changes);
         else if (record.ResourceManager is ResourceManager.Heap)
-            AddChanged(operation, content, blocks.FirstOrDefault(), changes);
+            AddChanged(record, content, blocks.FirstOrDefault(), changes);
         return changes;
     }
 
     bool IsNeeded(BlockReference block) => block.Fork == 0 && isNeeded(block.File, block.Block);
 
-    void AddChanged(int operation, in WalRecordContent content, BlockContent? block, List<StoredChange> changes)
+    void AddChanged(in WalRecord record, in WalRecordContent content, BlockContent? block, List<StoredChange> changes)
     {
+        var operation = record.Operation & HeapRecord.Operations;
         var (file, number) = (content.First.File, content.First.Block);
         var former = content.Second is { File.Number: not 0, Fork: 0 } ? content.Second.Block : number;
         if (!HeapRecord.TryRead(operation, content.Main, former, number, out var from, out var to))
             return;
-        var old = _rows.GetValueOrDefault((file, from));
+        var old = Find(file, from)?.Bytes;
         if (operation == HeapRecord.Delete)
         {
             changes.Add(new(file, RowOperation.Delete, old, null));
@@ -83,8 +85,13 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
         }
         var isInsert = operation == HeapRecord.Insert;
         if (block is { Data.Length: > 0 })
-            Remember(file, to, isInsert ? block.Data : Assemble(block.Data, content.Main[HeapRecord.FlagsAt], old));
-        var row = _rows.GetValueOrDefault((file, to));
+            Remember(
+                file,
+                to,
+                isInsert ? block.Data : Assemble(block.Data, content.Main[HeapRecord.FlagsAt], old),
+                record.TransactionId
+            );
+        var row = Find(file, to)?.Bytes;
         changes.Add(new(file, isInsert ? RowOperation.Insert : RowOperation.Update, old, row));
     }
 
@@ -98,10 +105,10 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
             if (block is { Data: [_, ..] data })
             {
                 var end = at + sizeof(ushort) + RowHeaderBytes + ReadUInt16LittleEndian(data.AsSpan(at));
-                Remember(file, position, data[(at + sizeof(ushort))..end]);
+                Remember(file, position, data[(at + sizeof(ushort))..end], record.TransactionId);
                 at = StoredValue.Align(end, sizeof(ushort));
             }
-            changes.Add(new(file, RowOperation.Insert, null, _rows.GetValueOrDefault((file, position))));
+            changes.Add(new(file, RowOperation.Insert, null, Find(file, position)?.Bytes));
         }
     }
 
@@ -130,17 +137,18 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded)
             var item = page is null ? 0 : (int)ReadUInt32LittleEndian(page.AsSpan(PageHeaderBytes + 4 * i));
             var (start, isInUse, length) = (item & 0x7FFF, (item >> 15 & 3) == 1, item >>> 17);
             var row = isInUse ? page![(start + SkippedBytes)..(start + length)] : null;
-            Remember(block.File, new RowPosition(block.Block, (ushort)(i + 1)), row);
+            var writer = isInUse ? ReadUInt32LittleEndian(page.AsSpan(start)) : 0;
+            Remember(block.File, new RowPosition(block.Block, (ushort)(i + 1)), row, writer);
         }
     }
 
-    void Remember(RelationFile file, RowPosition position, byte[]? row)
+    void Remember(RelationFile file, RowPosition position, byte[]? row, uint writer)
     {
         if (_rows.Remove((file, position), out var former))
-            _rememberedBytes -= former.Length + BytesPerEntry;
+            _rememberedBytes -= former.Bytes.Length + BytesPerEntry;
         if (row is null || !isNeeded(file, position.Block))
             return;
-        _rows.Add((file, position), row);
+        _rows.Add((file, position), new StoredRow(row, writer));
         _rememberedBytes += row.Length + BytesPerEntry;
     }
 }

@@ -31,7 +31,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         if (table.Kind is not StoredTableKind.Table)
         {
             if (change is { Operation: RowOperation.Insert, New: { } row })
-                Note(table, row.AsSpan(RowDecoder.FindData(row)));
+                Note(table, row);
             return null;
         }
         var name = $"{table.Name} in database {table.Database}";
@@ -52,17 +52,19 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     }
 
     /// <summary>Remembers a new chunk, column or label.</summary>
-    void Note(StoredTable table, ReadOnlySpan<byte> values)
+    void Note(StoredTable table, byte[] row)
     {
+        var values = row.AsSpan(RowDecoder.FindData(row));
         if (_chunks.Count == ChunksMax)
         {
             _chunks.Clear();
             _notes.Add("Values of more than 100 MB are left out of their rows.");
         }
         if (table.Kind is StoredTableKind.Toast)
-            _chunks[(table.Oid, ReadUInt32LittleEndian(values), ReadInt32LittleEndian(values[4..]))] = StoredValue
-                .Unpack(values[8..])
-                .ToArray();
+        {
+            var (value, number, content) = StoredRow.ReadChunk(row);
+            _chunks[(table.Oid, value, number)] = content;
+        }
         else if (table.Oid == PgAttribute)
             _withNewColumns.Add((table.Database, ReadUInt32LittleEndian(values)));
         else if (table.Oid == PgEnum)
@@ -74,25 +76,19 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     {
         if (row is null)
             return null;
-        var (count, hasNulls) = (ReadUInt16LittleEndian(row) & 0x07FF, (row[2] & 1) != 0);
-        var data = row.AsSpan(RowDecoder.FindData(row));
-        var (values, offset) = (new List<(StoredColumn Column, string? Value)>(), 0);
-        foreach (var (i, column) in table.Columns.Take(count).Index())
+        var values = new List<(StoredColumn Column, string? Value)>();
+        var stored = StoredRow.Split(row, table.Columns.Select(column => column.Type));
+        foreach (var (column, bytes) in table.Columns.Zip(stored).Where(pair => !pair.First.IsDropped))
         {
-            if (hasNulls && (row[RowDecoder.RowHeaderBytes + i / 8] >> i % 8 & 1) == 0)
-            {
+            var value = bytes.Span;
+            if (value.IsEmpty)
                 values.Add((column, null));
-                continue;
-            }
-            var value = StoredValue.Take(data, ref offset, column.Type);
-            if (column.IsDropped)
-                continue;
-            if (column.Type.Length >= 0 || !StoredValue.IsPointer(value))
+            else if (column.Type.Length >= 0 || !StoredValue.IsPointer(value))
                 values.Add((column, Print(table, column, column.Type.Length < 0 ? StoredValue.Unpack(value) : value)));
             else if (StoredValue.Fetch(value, TakeChunk) is { } content)
                 values.Add((column, Print(table, column, content)));
         }
-        return values.FindAll(value => !value.Column.IsDropped);
+        return values;
     }
 
     string Print(StoredTable table, StoredColumn column, ReadOnlySpan<byte> value)

@@ -11,7 +11,7 @@ internal readonly record struct RowVersion(RelationFile File, RowPosition Positi
 internal sealed class RowReplay
 {
     readonly Queue<RowVersion> _wanted;
-    readonly Action<RowVersion, byte[]> _found;
+    readonly Action<RowVersion, StoredRow> _found;
 
     /// <summary>The number of wanted versions on each page.</summary>
     readonly Dictionary<(RelationFile File, uint Block), int> _pages;
@@ -19,11 +19,11 @@ internal sealed class RowReplay
     readonly Lsn _first;
     Lsn? _start;
 
-    public RowReplay(IEnumerable<RowVersion> wanted, Action<RowVersion, byte[]> found)
+    public RowReplay(IEnumerable<RowVersion> wanted, Action<RowVersion, StoredRow> found, Decompressor zstd)
     {
         (_wanted, _found) = (new(wanted.OrderBy(version => version.At.Value)), found);
         _pages = _wanted.CountBy(version => (version.File, version.Position.Block)).ToDictionary();
-        _decoder = new RowDecoder((file, block) => _pages.ContainsKey((file, block)));
+        _decoder = new RowDecoder((file, block) => _pages.ContainsKey((file, block)), zstd);
         _first = _wanted.FirstOrDefault().At;
     }
 

@@ -54,12 +54,20 @@ internal static class StoredValue
         : (value[0] & 2) != 0 ? Decompress(value[HeaderBytes..])
         : value[HeaderBytes..];
 
+    /// <summary>Returns the OIDs of the TOAST table and of the value, and its size without compression.</summary>
+    public static (uint Table, uint Value, int Size) ReadPointer(ReadOnlySpan<byte> pointer) =>
+        (
+            ReadUInt32LittleEndian(pointer[14..]),
+            ReadUInt32LittleEndian(pointer[10..]),
+            ReadInt32LittleEndian(pointer[2..])
+        );
+
     /// <summary>Returns the content that a pointer names; null if a chunk is missing.</summary>
     /// <param name="findChunk">Returns a chunk by the OIDs of its table and its value, and its number.</param>
     public static byte[]? Fetch(ReadOnlySpan<byte> pointer, Func<uint, uint, int, byte[]?> findChunk)
     {
-        var (size, storedSize) = (ReadInt32LittleEndian(pointer[2..]), ReadUInt32LittleEndian(pointer[6..]) & SizeBits);
-        var (value, table) = (ReadUInt32LittleEndian(pointer[10..]), ReadUInt32LittleEndian(pointer[14..]));
+        var (table, value, size) = ReadPointer(pointer);
+        var storedSize = ReadUInt32LittleEndian(pointer[6..]) & SizeBits;
         var content = new List<byte>();
         for (var number = 0; content.Count < storedSize; number++)
         {

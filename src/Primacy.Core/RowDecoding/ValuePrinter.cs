@@ -41,6 +41,10 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
             "enum_out" => labels.GetValueOrDefault(ReadUInt32LittleEndian(value)),
             "jsonb_out" => PrintJson(value),
             "array_out" => PrintArray(value),
+            "inet_out" or "cidr_out" => PrintAddress(value),
+            "bit_out" or "varbit_out" => PrintBits(value),
+            "point_out" => Invariant($"({ReadDoubleLittleEndian(value)},{ReadDoubleLittleEndian(value[8..])})"),
+            "tsvectorout" => PrintLexemes(value),
             _ => PrintTime(type, value),
         };
 
@@ -78,6 +82,8 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
             "timestamp_out" => PrintTimestamp(ReadInt64LittleEndian(value), zone: ""),
             "timestamptz_out" => PrintTimestamp(ReadInt64LittleEndian(value)),
             "time_out" => PrintClock(ReadInt64LittleEndian(value)),
+            "timetz_out" when ReadInt32LittleEndian(value[8..]) is var west =>
+                $"{PrintClock(ReadInt64LittleEndian(value))}{(west > 0 ? '-' : '+')}{PrintClock(Math.Abs(west) * 1_000_000L)}",
             "interval_out" when ReadInt64LittleEndian(value) is not (long.MinValue or long.MaxValue) and var time =>
                 Invariant($"{ReadInt32LittleEndian(value[12..])} mons {ReadInt32LittleEndian(value[8..])} days ")
                     + $"{(time < 0 ? '-' : '+')}{PrintClock(Math.Abs(time))}",
@@ -92,6 +98,45 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
 
     string? PrintText(ReadOnlySpan<byte> value) =>
         isUtf8 || Ascii.IsValid(value) ? Encoding.UTF8.GetString(value) : null;
+
+    /// <summary>The family and the length of the prefix precede the address.</summary>
+    static string PrintAddress(ReadOnlySpan<byte> value)
+    {
+        var bytes = value[2..].ToArray();
+        var address =
+            bytes.Length == 4
+                ? string.Join('.', bytes)
+                : string.Join(':', bytes.Chunk(2).Select(Convert.ToHexStringLower));
+        return value[1] == 8 * bytes.Length ? address : Invariant($"{address}/{value[1]}");
+    }
+
+    static string PrintBits(ReadOnlySpan<byte> value) =>
+        string.Concat(value[4..].ToArray().Select(bits => Invariant($"{bits:B8}")))[..ReadInt32LittleEndian(value)];
+
+    /// <summary>See tsearch/ts_type.h of PostgreSQL. The positions of a lexeme follow its text.</summary>
+    string? PrintLexemes(ReadOnlySpan<byte> value)
+    {
+        var (count, text) = (ReadInt32LittleEndian(value), new StringBuilder());
+        var data = value[(4 + 4 * count)..];
+        for (var i = 0; i < count; i++)
+        {
+            var entry = ReadInt32LittleEndian(value[(4 + 4 * i)..]);
+            var (hasPositions, length, start) = ((entry & 1) != 0, entry >> 1 & 0x7FF, entry >>> 12);
+            if (PrintText(data.Slice(start, length)) is not { } lexeme)
+                return null;
+            lexeme = lexeme
+                .Replace("\\", "\\\\", StringComparison.Ordinal)
+                .Replace("'", "''", StringComparison.Ordinal);
+            text.Append(i == 0 ? "'" : " '").Append(lexeme).Append('\'');
+            var at = StoredValue.Align(start + length, sizeof(ushort));
+            for (var n = 1; hasPositions && n <= ReadUInt16LittleEndian(data[at..]); n++)
+            {
+                var position = ReadUInt16LittleEndian(data[(at + n * sizeof(ushort))..]);
+                text.Append(n == 1 ? ':' : ',').Append(position & 0x3FFF).Append("DCBA"[position >> 14]);
+            }
+        }
+        return text.ToString();
+    }
 
     /// <summary>Digits have the base 10,000. The weight is the exponent of the first one.</summary>
     static string PrintNumeric(ReadOnlySpan<byte> value)

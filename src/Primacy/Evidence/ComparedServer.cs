@@ -109,6 +109,15 @@ internal sealed class ComparedServer(
         return _switches ??= await WalServerInfo.ReadSwitchesAsync(_connection!, Info!.Timeline!.Value);
     }
 
+    /// <summary>Ends the current stream, and returns the only value of a query.</summary>
+    public async Task<string> QueryAsync(string sql, CancellationToken cancellation)
+    {
+        await StopStreamAsync();
+        if (_connection is null)
+            await ReconnectAsync(cancellation);
+        return (await _connection!.QueryRowAsync(sql))[0] ?? "";
+    }
+
     /// <summary>Ends the current stream, so that the next one can start at any position.</summary>
     public async Task StopStreamAsync()
     {

@@ -47,9 +47,66 @@ internal sealed class DivergenceReader(
             await using var first = new ComparedServer(one.Instance, one.Settings, timeout, time);
             await using var second = new ComparedServer(other.Instance, other.Settings, timeout, time);
             var target = servers.Count > 2 ? directory?.Enter($"{one.Instance}-{other.Instance}") : directory;
-            pairs.Add(await ReadAsync(first, second, target, cancellation));
+            pairs.Add(
+                await ReadFromForkAsync(
+                    first,
+                    second,
+                    fork => CompareAsync(first, second, fork, target, cancellation),
+                    cancellation
+                )
+            );
         }
         return DataDivergence.Combine(pairs);
+    }
+
+    /// <summary>
+    /// Exports what only one server has, which may be a standby. The kept primary shows the fork, and supplies values
+    /// of the fork where it can. Errors of the servers are part of the result, which has the loser as its only side.
+    /// </summary>
+    public async Task<DataDivergence> ExportAsync(
+        (InstanceId Instance, ConnectionSettings Settings) loser,
+        (InstanceId Instance, ConnectionSettings Settings) kept,
+        ExportDirectory directory,
+        CancellationToken cancellation
+    )
+    {
+        await using var own = new ComparedServer(loser.Instance, loser.Settings, timeout, time);
+        await using var other = new ComparedServer(kept.Instance, kept.Settings, timeout, time);
+        return await ReadFromForkAsync(
+            other,
+            own,
+            fork => ExportAsync(own, other, fork, directory, cancellation),
+            cancellation
+        );
+    }
+
+    /// <summary>Exports what a server has committed after a position, without any other server.</summary>
+    public async Task<DataDivergence> ExportAsync(
+        (InstanceId Instance, ConnectionSettings Settings) loser,
+        Lsn fork,
+        ExportDirectory directory,
+        CancellationToken cancellation
+    )
+    {
+        await using var own = new ComparedServer(loser.Instance, loser.Settings, timeout, time);
+        try
+        {
+            await own.IdentifyAsync(cancellation);
+            if (own.Error is { } error)
+                return Unknown($"{error}.");
+            own.Recording = FindRecording?.Invoke(own.Instance, own.Info!);
+            return await ExportAsync(
+                own,
+                null,
+                new FoundFork(fork, null, IsKnown: true, null),
+                directory,
+                cancellation
+            );
+        }
+        catch (Exception e) when (IsServerError(e, cancellation))
+        {
+            return Unknown($"{own.Instance} could not be read: {ConnectionErrors.Describe(e)}.");
+        }
     }
 
     /// <summary>Returns whether the WAL that two servers both have is identical; false if it cannot be read.</summary>
@@ -79,10 +136,61 @@ internal sealed class DivergenceReader(
     internal static bool IsServerError(Exception error, CancellationToken cancellation) =>
         !cancellation.IsCancellationRequested && error is not ExportException && ReplicationErrors.IsExpected(error);
 
-    async Task<DataDivergence> ReadAsync(
+    async Task<DataDivergence> ExportAsync(
+        ComparedServer loser,
+        ComparedServer? kept,
+        FoundFork fork,
+        ExportDirectory directory,
+        CancellationToken cancellation
+    )
+    {
+        await (kept?.StopStreamAsync() ?? Task.CompletedTask);
+        var branch = new BranchReader(loser, sizeMax, logsTransactions: true);
+        await branch.ReadAsync(fork.Position, fork.Available, cancellation);
+        var exporter = new LoserExporter(
+            branch,
+            new DatabaseReader(timeout, time, Reserved),
+            kept is null
+                ? null
+                : (
+                    new BranchReader(kept, sizeMax, logsTransactions: true),
+                    new DatabaseReader(timeout, time, Reserved)
+                ),
+            directory
+        )
+        {
+            Added = Added,
+            IsForkKnown = fork.IsKnown,
+        };
+        return WithGap(await exporter.ExportAsync(time, cancellation), fork.IsKnown ? null : fork.Error);
+    }
+
+    async Task<DataDivergence> CompareAsync(
         ComparedServer one,
         ComparedServer other,
+        FoundFork fork,
         ExportDirectory? directory,
+        CancellationToken cancellation
+    )
+    {
+        var ones = new BranchReader(one, sizeMax, directory is { });
+        var others = new BranchReader(other, sizeMax, directory is { });
+        await Task.WhenAll(
+            Task.Run(() => ones.ReadAsync(fork.Position, fork.Available, cancellation), cancellation),
+            Task.Run(() => others.ReadAsync(fork.Position, fork.Available, cancellation), cancellation)
+        );
+        var builder = new DivergenceBuilder(ones, others, new DatabaseReader(timeout, time, Reserved), time, directory)
+        {
+            Added = Added,
+            Fork = fork,
+        };
+        return WithGap(await builder.BuildAsync(cancellation), fork.Error);
+    }
+
+    async Task<DataDivergence> ReadFromForkAsync(
+        ComparedServer one,
+        ComparedServer other,
+        Func<FoundFork, Task<DataDivergence>> read,
         CancellationToken cancellation
     )
     {
@@ -93,22 +201,8 @@ internal sealed class DivergenceReader(
                 return Unknown(one, other, obstacle);
             one.Recording = FindRecording?.Invoke(one.Instance, one.Info!);
             other.Recording = FindRecording?.Invoke(other.Instance, other.Info!);
-            var fork = await FindForkAsync(reader, cancellation);
-            if (fork.Position is not { } position)
-                return Unknown(one, other, fork.Error ?? "the fork is unknown");
-            var ones = new BranchReader(one, sizeMax, directory is { });
-            var others = new BranchReader(other, sizeMax, directory is { });
-            await Task.WhenAll(
-                Task.Run(() => ones.ReadAsync(position, fork.Available, cancellation), cancellation),
-                Task.Run(() => others.ReadAsync(position, fork.Available, cancellation), cancellation)
-            );
-            var result = await new DivergenceBuilder(ones, others, timeout, time, directory)
-            {
-                Reserved = Reserved,
-                Added = Added,
-                IsForkCertain = fork.Error is null,
-            }.BuildAsync(cancellation);
-            return fork.Error is null ? result : result with { Gaps = [Sentence(fork.Error), .. result.Gaps] };
+            var (fork, error) = await FindForkAsync(reader, cancellation);
+            return fork is null ? Unknown(one, other, error ?? "the fork is unknown") : await read(fork);
         }
         catch (Exception e) when (IsServerError(e, cancellation))
         {
@@ -118,8 +212,9 @@ internal sealed class DivergenceReader(
 
     /// <summary>
     /// Finds the last common position by comparing WAL, since equal timeline numbers and histories prove nothing.
+    /// If that WAL is removed, the fork of the histories counts, unless the remaining WAL differs before it.
     /// </summary>
-    static async Task<(Lsn? Position, Lsn? Available, string? Error)> FindForkAsync(
+    static async Task<(FoundFork? Fork, string? Error)> FindForkAsync(
         WalPairReader reader,
         CancellationToken cancellation
     )
@@ -131,20 +226,26 @@ internal sealed class DivergenceReader(
         );
         var comparer = await reader.StartAsync(presumed?.At, cancellation);
         var error = reader.Error ?? reader.FindFailure(comparer);
-        return comparer switch
+        var position = comparer switch
         {
             // One side has removed all WAL that the other one has, which still shows its own changes.
-            null when presumed is { At: var at } && HasPassed(one, at) && HasPassed(other, at) => (at, null, error),
-            null => (null, default, error),
+            null when presumed is { At: var at } && HasReached(one, at) && HasReached(other, at) => at,
             // Records after the fork of the histories are only equal by chance.
-            { To: { } end } when presumed is { At: var at } && end > at => (at, comparer.One.Start, error),
-            { Relation: WalRelation.Same or WalRelation.Forked } => (comparer.To, comparer.One.Start, error),
-            { Relation: WalRelation.Apart } => (presumed?.At ?? comparer.From, comparer.One.Start, error),
-            _ => (null, default, error),
+            { To: { } end } when presumed is { At: var at } && end > at => at,
+            { Relation: WalRelation.Same or WalRelation.Forked } => comparer.To,
+            { Relation: WalRelation.Apart } => presumed?.At ?? comparer.From,
+            _ => null,
         };
+        if (position is not { } fork)
+            return (null, error);
+        var differsEarlier = comparer is { Relation: WalRelation.Apart } && comparer.From < fork;
+        return (
+            new(fork, comparer?.One.Start, error is null || (fork == presumed?.At && !differsEarlier), error),
+            error
+        );
 
-        static bool HasPassed(ComparedServer server, Lsn fork) =>
-            server.Error is null && server.Info!.FlushedLsn > fork;
+        static bool HasReached(ComparedServer server, Lsn fork) =>
+            server.Error is null && server.Info!.FlushedLsn >= fork;
     }
 
     static async Task<TimelineHistory> ReadHistoryAsync(ComparedServer server, CancellationToken cancellation) =>
@@ -158,12 +259,27 @@ internal sealed class DivergenceReader(
         };
 
     DataDivergence Unknown(ComparedServer one, ComparedServer other, string error) =>
+        Unknown($"{one.Instance} and {other.Instance} were not compared: {error}.");
+
+    DataDivergence Unknown(string gap) =>
         new()
         {
             At = time.GetUtcNow(),
             Sides = [],
-            Gaps = [$"{one.Instance} and {other.Instance} were not compared: {error}."],
+            Gaps = [gap],
         };
 
-    static string Sentence(string text) => $"{char.ToUpperInvariant(text[0])}{text[1..]}.";
+    static DataDivergence WithGap(DataDivergence result, string? error) =>
+        error is null
+            ? result
+            : result with
+            {
+                Gaps = [$"{char.ToUpperInvariant(error[0])}{error[1..]}.", .. result.Gaps],
+            };
 }
+
+/// <summary>The last common position of two servers.</summary>
+/// <param name="Available">The start of a segment that both had a moment ago; null if there is none.</param>
+/// <param name="IsKnown">True if their WAL or their timeline histories show the position.</param>
+/// <param name="Error">The reason why their WAL does not show it; null if it does.</param>
+internal sealed record FoundFork(Lsn Position, Lsn? Available, bool IsKnown, string? Error);

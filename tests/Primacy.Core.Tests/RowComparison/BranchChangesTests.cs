@@ -246,6 +246,24 @@ public sealed class BranchChangesTests
     [InlineData("1:2:y")]
     public void Malformed_snapshot_is_rejected(string text) => Assert.Null(TransactionSnapshot.Parse(text));
 
+    [Theory]
+    [InlineData(null, 6)]
+    [InlineData(2, 4)]
+    [InlineData(4, 5)]
+    public void More_commits_than_sessions_show_the_start_of_newer_transactions(int? sessions, int unknown)
+    {
+        var wal = new WalBuilder(Start);
+        foreach (var id in (uint[])[uint.MaxValue, 12, 10, 13, 11, 14])
+            wal.Commit(id);
+        var reader = new WalReader(wal.Start);
+        var changes = new BranchChanges(wal.Start, wal.Start, 100) { ConcurrentMax = sessions };
+        WalReaderExtensions.Feed(reader, wal.Bytes);
+
+        changes.AddAll(reader);
+
+        Assert.Equal(unknown, changes.CommitsWithUnknownStart);
+    }
+
     void Insert(uint transaction, ushort row) => Add(0x00, transaction, BitConverter.GetBytes(row));
 
     void Delete(uint transaction, ushort row) => Add(0x10, transaction, [0, 0, 0, 0, .. BitConverter.GetBytes(row)]);

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Primacy.Lab;
+using Primacy.Peers;
 using Primacy.RowComparison;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -245,6 +246,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         public async ValueTask InitializeAsync()
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
+            // A transaction is prepared many segments before the fork.
+            await Lab.Servers.Lab.KeepWalAsync();
             await DivergenceReaderTests.ConfigureAsync(Lab.Servers, [], Kept, Lost);
             var cases = MergeCases
                 .All.Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))

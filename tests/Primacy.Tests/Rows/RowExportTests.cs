@@ -213,37 +213,32 @@ public sealed class RowExportTests
 
     /// <summary>The second server has given the position of a deleted row to a new one, in WAL that is gone.</summary>
     [Fact]
-    public async Task Export_WalIsMissing_HasOnlyNewValues()
+    public async Task Export_WalIsMissing_HasOnlyProvenValues()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         await servers.RunAsync(1, "INSERT INTO t VALUES (1), (2)");
         await servers.SplitAsync(2);
         await servers.RunAsync(2, "DELETE FROM t", "VACUUM t", "INSERT INTO t VALUES (500), (501)");
-        await RemoveWalAsync(2);
+        await LoserExportTests.RemoveWalAsync(servers, 2);
         await servers.RunAsync(1, "DELETE FROM t WHERE x = 1", "UPDATE t SET x = 20");
 
-        Assert.StartsWith("""{"change":"update","new":{"x":20},""", await ExportAsync(), StringComparison.Ordinal);
+        Assert.Collection(
+            await ExportAsync(files: 3),
+            line => Assert.StartsWith("""{"change":"delete","old":{"x":1},""", line, StringComparison.Ordinal),
+            line =>
+                Assert.StartsWith(
+                    """{"change":"update","old":{"x":2},"new":{"x":20},""",
+                    line,
+                    StringComparison.Ordinal
+                )
+        );
 
         // Without its own WAL, the row may as well be a new one.
-        await RemoveWalAsync(1);
+        await LoserExportTests.RemoveWalAsync(servers, 1);
         await servers.RunAsync(1, "UPDATE t SET x = 21");
-        Assert.Equal("""{"change":"write","new":{"x":21}}""", await ExportAsync());
+        Assert.Equal("""{"change":"write","new":{"x":21}}""", Assert.Single(await ExportAsync(files: 1)));
 
-        async Task RemoveWalAsync(int side)
-        {
-            await servers.RunAsync(side, "ALTER SYSTEM SET wal_keep_size = 0");
-            await servers.Lab.StopAsync(side, Cancellation);
-            await servers.Lab.StartAsync(side, Cancellation);
-            await servers.RunAsync(
-                side,
-                "SELECT pg_switch_wal()",
-                "CHECKPOINT",
-                "SELECT pg_switch_wal()",
-                "CHECKPOINT"
-            );
-        }
-
-        async Task<string> ExportAsync()
+        async Task<string[]> ExportAsync(int files)
         {
             using var temporary = new TemporaryDirectory();
             var result = await DivergenceReaderTests.ReadAsync(
@@ -254,8 +249,8 @@ public sealed class RowExportTests
             );
             Assert.Contains(result.Gaps, gap => gap.Contains("has only new values", StringComparison.Ordinal));
             Assert.Null(Assert.Single(result.Tables).Conflicts);
-            var file = Assert.Single(Directory.GetFiles(temporary["rows/postgres"]));
-            return Assert.Single(await File.ReadAllLinesAsync(file, Cancellation));
+            Assert.Equal(files, Directory.GetFiles(temporary["rows/postgres"]).Length);
+            return await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.node-1.jsonl"], Cancellation);
         }
     }
 

@@ -25,7 +25,7 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
     /// <summary>
     /// Returns the export that has at least these client transactions, and starts it if there is none.
     /// </summary>
-    /// <param name="keep">The primary to compare it with.</param>
+    /// <param name="keep">The primary that shows the fork.</param>
     /// <param name="commits">Its client transactions as counted so far; null if they are not counted.</param>
     /// <param name="isRepeated">True to try again if the last result is incomplete.</param>
     public Task<SavedRows> SaveAsync(RepairTarget loser, RepairTarget keep, long? commits, bool isRepeated = false)
@@ -91,7 +91,7 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
         {
             var result = await SplitRowExport.WriteAsync(
                 path,
-                (files, stop) => reader.ReadAsync([(keep.Instance, keeps), (loser.Instance, losers)], files, stop),
+                (files, stop) => reader.ExportAsync((loser.Instance, losers), (keep.Instance, keeps), files, stop),
                 () => EnsureSpace(Path.GetDirectoryName(root)!),
                 time,
                 cancellation

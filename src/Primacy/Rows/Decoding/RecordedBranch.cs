@@ -30,7 +30,8 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
             gaps.Add($"{instance} has created, truncated or rewritten tables or indexes.");
         var known = survey.Changed.Except(survey.Created).ToHashSet();
         var tables = await StoredTableReader.ReadAsync(server, known, Timeout, cancellation);
-        var (decoder, printer) = (new RowDecoder((file, _) => known.Contains(file)), new RowPrinter(tables));
+        var decoder = new RowDecoder((file, _) => known.Contains(file), Zstd.Decompress);
+        var printer = new RowPrinter(tables);
         var files = new Dictionary<StoredTable, ExportFile>();
         try
         {

@@ -7,9 +7,8 @@ namespace Primacy.Rows.Decoding;
 /// <summary>Reads the names and layouts of the relations that WAL names by their files.</summary>
 internal static class StoredTableReader
 {
-    const string DatabasesSql = """
-        SELECT oid::int8, datname::text, encoding = pg_char_to_encoding('UTF8') FROM pg_database WHERE datallowconn
-        """;
+    const string DatabasesSql = "SELECT oid::int8, datname::text FROM pg_database WHERE datallowconn";
+    const string IsUtf8Sql = "SELECT getdatabaseencoding() = 'UTF8'";
 
     /// <summary>12 is the OID of the language of built-in functions.</summary>
     const string OutputSql = "(SELECT prosrc FROM pg_proc WHERE oid = t.typoutput AND prolang = 12)";
@@ -49,13 +48,13 @@ internal static class StoredTableReader
         await using var first = await PostgresConnection.OpenAsync(server, timeout, cancellation);
         var databases = await new RowReader(first)
             .ReadAllAsync(DatabasesSql)
-            .Select(row => (Oid: (uint)row.GetInt64(0), Name: row.GetString(1), IsUtf8: row.GetBoolean(2)))
+            .Select(row => (Oid: (uint)row.GetInt64(0), Name: row.GetString(1)))
             .ToListAsync(cancellation);
-        foreach (var (oid, name, isUtf8) in databases.IntersectBy(files.Select(file => file.Database), one => one.Oid))
+        foreach (var (oid, name) in databases.IntersectBy(files.Select(file => file.Database), one => one.Oid))
         {
             var settings = server with { Database = name };
             await using var connection = await PostgresConnection.OpenAsync(settings, timeout, cancellation);
-            var values = await ReadTypesAsync(connection, isUtf8, cancellation);
+            var values = await ReadTypesAsync(new RowReader(connection).ReadAllAsync, cancellation);
             var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
             var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
             await foreach (var row in new RowReader(connection).ReadAllAsync(sql).WithCancellation(cancellation))
@@ -69,19 +68,16 @@ internal static class StoredTableReader
         return tables;
     }
 
-    static async Task<ValuePrinter> ReadTypesAsync(
-        PostgresConnection connection,
-        bool isUtf8,
+    /// <summary>Reads what is needed to print the values of a database.</summary>
+    public static async Task<ValuePrinter> ReadTypesAsync(
+        Func<string, IAsyncEnumerable<ResultRow>> query,
         CancellationToken cancellation
     ) =>
         new(
-            await new RowReader(connection)
-                .ReadAllAsync(TypesSql)
-                .ToDictionaryAsync(row => (uint)row.GetInt64(0), ReadType, null, cancellation),
-            await new RowReader(connection)
-                .ReadAllAsync(LabelsSql)
+            await query(TypesSql).ToDictionaryAsync(row => (uint)row.GetInt64(0), ReadType, null, cancellation),
+            await query(LabelsSql)
                 .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1), null, cancellation),
-            isUtf8
+            await query(IsUtf8Sql).Select(row => row.GetBoolean(0)).SingleAsync(cancellation)
         );
 
     static StoredTable ReadTable(ResultRow row, string database, ValuePrinter values)

@@ -21,36 +21,37 @@ internal sealed class ChangeFiles : IDisposable
         SET timezone = 'UTC';
         """;
 
+    const string Unguarded = "-- Left out: a row whose old values are not all known.";
+
     readonly ExportFile _json;
     readonly ExportedTable _from;
     readonly RowSource _source;
-    readonly RowSource _target;
     readonly RowStatements _statements;
 
     /// <summary>Null for large objects, whose numbers the other side may have given to other ones.</summary>
     readonly ExportFile? _sql;
 
     /// <param name="directory">The directory of the database.</param>
-    /// <param name="from">The side that changed the rows.</param>
-    /// <param name="conflicts">The number of rows that both sides have changed.</param>
-    /// <param name="clashes">The number of clashing keys.</param>
+    /// <param name="other">The name of the other side; null if it was not read.</param>
+    /// <param name="target">The table there; null if it does not exist.</param>
     public ChangeFiles(
         ExportDirectory directory,
-        string table,
+        TableConflicts table,
         ExportedTable from,
-        ExportedTable to,
-        int conflicts,
-        int clashes
+        string? other,
+        RowSource? target
     )
     {
-        var name = $"{table}.{from.Side.Name}";
-        (_from, _source, _target) = (from, from.Rows!, to.Rows ?? from.Rows!);
-        _statements = new RowStatements(_source, _target);
+        var name = $"{table.Name}.{from.Side.Name}";
+        (_from, _source) = (from, from.Rows!);
+        _statements = new RowStatements(_source, target ?? _source);
         _json = new ExportFile(directory, name, "jsonl");
         if (from.Changes.Relation is { Schema: "pg_catalog" })
             return;
         _sql = new ExportFile(directory, name, "sql");
-        foreach (var line in Explain(table, from, to, conflicts, clashes))
+        foreach (
+            var line in Explain(table, from, other ?? "the kept primary", isMissing: other is { } && target is null)
+        )
             _sql.WriteLine(SqlText.Comment(line));
         _sql.WriteLine(Settings);
     }
@@ -61,17 +62,17 @@ internal sealed class ChangeFiles : IDisposable
         _sql?.WriteLine(_statements.Insert(row));
     }
 
-    public void Update(RowHistory? history, string?[] old, string?[] row)
+    public void Update(RowHistory? history, ForkRow? old, string?[] row)
     {
         WriteJson(history, "update", old, row);
-        if (_statements.Update(old, row) is { } statement)
+        if ((old?.IsComplete(_source) is true ? _statements.Update(old.Values, row) : Unguarded) is { } statement)
             _sql?.WriteLine(statement);
     }
 
-    public void Delete(RowHistory? history, string?[] old)
+    public void Delete(RowHistory? history, ForkRow? old)
     {
         WriteJson(history, "delete", old, null);
-        _sql?.WriteLine(_statements.Delete(old));
+        _sql?.WriteLine(old?.IsComplete(_source) is true ? _statements.Delete(old.Values) : Unguarded);
     }
 
     public void Dispose()
@@ -81,27 +82,28 @@ internal sealed class ChangeFiles : IDisposable
     }
 
     /// <summary>Returns what a person must know before running the statements.</summary>
-    IEnumerable<string> Explain(string table, ExportedTable from, ExportedTable to, int conflicts, int clashes)
+    IEnumerable<string> Explain(TableConflicts table, ExportedTable from, string other, bool isMissing)
     {
-        yield return $"Changes of {from.Side.Name} to {table}, for {to.Side.Name}. Review them first.";
-        yield return $"A statement changes nothing if the row on {to.Side.Name} has other values by now.";
+        var (conflicts, clashes) = (table.Rows.Count, table.Clashes.Count);
+        yield return $"Changes of {from.Side.Name} to {table.Name}, for {other}. Review them first.";
+        yield return $"A statement changes nothing if the row on {other} has other values by now.";
         yield return "This file ignores transactions, foreign keys, cascades and sequences.";
         yield return $"To carry the changes over, use {ExportDirectory.Escape($"merge.{from.Side.Name}")}.sql instead.";
         if (conflicts > 0)
             yield return $"Left out: {HumanReadable.Count(conflicts, "row")} that both sides changed; see the conflicts.";
-        if (to.Rows is null)
-            yield return $"{to.Side.Name} does not have this table. Create it first.";
+        if (isMissing)
+            yield return $"{other} does not have this table. Create it first.";
         if (from.Changes.Kind is TableChangeKind.Truncated)
             yield return $"{from.Side.Name} has truncated this table. These statements only insert its new rows.";
         foreach (var column in _statements.MissingColumns)
-            yield return $"{to.Side.Name} does not have the column {column}. Add it, or use its former name in this file.";
+            yield return $"{other} does not have the column {column}. Add it, or use its former name in this file.";
         if (clashes == 0)
             yield break;
         yield return $"{HumanReadable.Count(clashes, "key")} {(clashes == 1 ? "belongs" : "belong")} to another row on "
-            + $"{to.Side.Name}; see the conflicts.";
+            + $"{other}; see the conflicts.";
         yield return "Rows of other tables that refer to such a key would then refer to the wrong row.";
     }
 
-    void WriteJson(RowHistory? history, string change, string?[]? old, string?[]? row) =>
-        _json.WriteLine(RowJson.Change(change, (_target, old), (_source, row), _from.FindTransaction(history)));
+    void WriteJson(RowHistory? history, string change, ForkRow? old, string?[]? row) =>
+        _json.WriteLine(RowJson.Change(change, _source, old, row, _from.FindTransaction(history)));
 }

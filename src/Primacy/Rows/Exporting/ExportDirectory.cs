@@ -11,6 +11,8 @@ internal sealed class ExportDirectory
 {
     const int NameBytesMax = 180;
 
+    readonly HashSet<string> _names = new(StringComparer.OrdinalIgnoreCase);
+
     ExportDirectory(string path) => Path = path;
 
     public string Path { get; }
@@ -60,6 +62,10 @@ internal sealed class ExportDirectory
 
     /// <summary>Returns a subdirectory, which is created with its first file.</summary>
     public ExportDirectory Enter(string name) => new(System.IO.Path.Combine(Path, Escape(name)));
+
+    /// <summary>Returns an unused name. Names of tables may differ only in case, or in the place of a dot.</summary>
+    public string ReserveName(string name) =>
+        Enumerable.Range(1, int.MaxValue).Select(n => n == 1 ? name : $"{name}-{n}").First(_names.Add);
 
     /// <summary>Creates a file.</summary>
     public StreamWriter CreateFile(string name, string extension)

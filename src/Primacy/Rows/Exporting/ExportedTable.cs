@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.RowComparison;
 using Primacy.Rows.Reading;
 using Primacy.Wal;
@@ -7,11 +6,17 @@ namespace Primacy.Rows.Exporting;
 
 /// <summary>A side whose rows are exported.</summary>
 /// <param name="Session">A session in the exported database.</param>
-internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session)
+/// <param name="Database">Its relations.</param>
+internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session, CatalogDatabase Database)
 {
     public string Name => Wal.Instance.Name;
 
     public TransactionLog Log => Wal.Changes.Log!;
+
+    public Branch ToBranch() => new(Wal.Instance, Wal.Changes, Database);
+
+    public async Task<ExportedTable> OpenAsync(TableChanges changes) =>
+        new(this, changes, changes.Relation is { } table ? await RowSource.OpenAsync(Session, table) : null);
 }
 
 /// <summary>A table on one side of an export.</summary>
@@ -43,9 +48,6 @@ internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, Ro
 /// <param name="Values">Null if the table does not have the row any more.</param>
 internal sealed record ConflictingRow(ExportedTable Table, string?[]? Values, RowHistory? History)
 {
-    static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
-    static readonly TimeSpan StampAgeMax = TimeSpan.FromMinutes(1);
-
     /// <summary>inserted, updated, deleted, or moved to another partition.</summary>
     public string Change =>
         (Values, History) switch
@@ -55,13 +57,4 @@ internal sealed record ConflictingRow(ExportedTable Table, string?[]? Values, Ro
             (_, { Origin.Value: > 0 }) => "updated",
             _ => "inserted",
         };
-
-    /// <summary>Returns a value if it is the time of the row's last change, as in a column updated_at.</summary>
-    public DateTimeOffset? ReadStamp(RowColumn column, string? value) =>
-        column.IsTimestamp
-        && Table.FindTransaction(History) is { } last
-        && DateTimeOffset.TryParse(value, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
-        && (Epoch.AddTicks(last.At * TimeSpan.TicksPerMicrosecond) - time).Duration() < StampAgeMax
-            ? time
-            : null;
 }

@@ -1,3 +1,5 @@
+using Primacy.Rows.Reading;
+
 namespace Primacy.Rows.Exporting;
 
 /// <summary>
@@ -8,4 +10,8 @@ namespace Primacy.Rows.Exporting;
 internal sealed record ForkRow(string?[] Values, bool[]? Unknown = null)
 {
     public bool IsKnown(int column) => Unknown?[column] is not true;
+
+    /// <summary>Returns whether all values are known that are not computed from others.</summary>
+    public bool IsComplete(RowSource table) =>
+        Unknown is null || table.Columns.Index().All(column => column.Item.IsGenerated || IsKnown(column.Index));
 }

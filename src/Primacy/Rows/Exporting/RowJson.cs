@@ -22,17 +22,18 @@ internal static class RowJson
     /// <summary>Returns the properties of a line of the changes of one side.</summary>
     public static Action<Utf8JsonWriter> Change(
         string change,
-        (RowSource Table, string?[]? Values) old,
-        (RowSource Table, string?[]? Values) row,
+        RowSource table,
+        ForkRow? old,
+        string?[]? row,
         CommittedTransaction? transaction
     ) =>
         json =>
         {
             json.WriteString("change"u8, change);
-            if (old.Values is { })
-                WriteRow(json, "old", old.Table.Columns, old.Values);
-            if (row.Values is { })
-                WriteRow(json, "new", row.Table.Columns, row.Values);
+            if (old is { })
+                WriteRow(json, "old", table.Columns, old.Values, old.Unknown);
+            if (row is { })
+                WriteRow(json, "new", table.Columns, row);
             WriteTransaction(json, transaction);
         };
 
@@ -75,7 +76,13 @@ internal static class RowJson
         json.WriteString("committed"u8, last.Text);
     }
 
-    static void WriteRow(Utf8JsonWriter json, string name, IReadOnlyList<RowColumn> columns, string?[]? row)
+    static void WriteRow(
+        Utf8JsonWriter json,
+        string name,
+        IReadOnlyList<RowColumn> columns,
+        string?[]? row,
+        bool[]? omitted = null
+    )
     {
         json.WritePropertyName(name);
         if (row is null)
@@ -86,6 +93,8 @@ internal static class RowJson
         json.WriteStartObject();
         for (var i = 0; i < columns.Count; i++)
         {
+            if (omitted?[i] is true)
+                continue;
             json.WritePropertyName(columns[i].JsonName);
             WriteValue(json, row[i], columns[i].IsNumberOrBoolean);
         }
@@ -97,7 +106,7 @@ internal static class RowJson
         if (value is null)
             json.WriteNullValue();
         else if (!isNumberOrBoolean)
-            json.WriteStringValue(value);
+            WriteText(json, value);
         else if (value is "t" or "f")
             json.WriteBooleanValue(value == "t");
         else if (long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n) && n != 0)
@@ -107,5 +116,19 @@ internal static class RowJson
             json.WriteRawValue(value);
         else
             json.WriteStringValue(value);
+    }
+
+    /// <summary>Escaping a long text at once would take up to thirty times its size.</summary>
+    static void WriteText(Utf8JsonWriter json, ReadOnlySpan<char> text)
+    {
+        const int SegmentLength = 64 << 10;
+        if (text.Length <= SegmentLength)
+        {
+            json.WriteStringValue(text);
+            return;
+        }
+        for (; text.Length > SegmentLength; text = text[SegmentLength..])
+            json.WriteStringValueSegment(text[..SegmentLength], isFinalSegment: false);
+        json.WriteStringValueSegment(text, isFinalSegment: true);
     }
 }

@@ -6,29 +6,24 @@ namespace Primacy.Rows.Exporting;
 
 /// <summary>Builds statements that repeat changes on another server, if the rows have their old values.</summary>
 /// <param name="source">The table on the side that changed the rows.</param>
-/// <param name="target">The table on the other side, which has the old values, and may have another name.</param>
+/// <param name="target">The table on the other side, which may have another name.</param>
 internal sealed class RowStatements(RowSource source, RowSource target)
 {
     /// <summary>Operators and functions are qualified, since another role may have put its own on the path.</summary>
     const string Equal = "OPERATOR(pg_catalog.=)";
 
     readonly StringBuilder _line = new();
-    readonly bool _hasPrimaryKey = target.HasPrimaryKey;
+    readonly bool _hasPrimaryKey = source.HasPrimaryKey && target.HasPrimaryKey;
     readonly (int Index, RowColumn Column)[] _assigned = [.. Stored(source)];
-    readonly (int Index, RowColumn Column)[] _guarded = [.. Stored(target)];
 
     readonly string _assignedNames = string.Join(
         ", ",
         Stored(source).Select(one => SqlText.QuoteIdentifier(one.Column.Name))
     );
 
-    readonly Dictionary<string, int> _oldIndexes = target
-        .Columns.Index()
-        .ToDictionary(column => column.Item.Name, column => column.Index);
-
     /// <summary>The columns that the statements assign and the other side lacks.</summary>
     public IEnumerable<string> MissingColumns =>
-        _assigned.Select(one => one.Column.Name).Where(name => !_oldIndexes.ContainsKey(name));
+        _assigned.Select(one => one.Column.Name).Where(name => target.IndexOf(name) < 0);
 
     /// <summary>Returns a statement that is valid until the next call.</summary>
     public StringBuilder Insert(string?[] row)
@@ -47,7 +42,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     public string? Update(string?[] old, string?[] row)
     {
         var changes = _assigned
-            .Where(one => !_oldIndexes.TryGetValue(one.Column.Name, out var at) || old[at] != row[one.Index])
+            .Where(one => old[one.Index] != row[one.Index])
             .Select(one => $"{SqlText.QuoteIdentifier(one.Column.Name)} = {SqlText.QuoteLiteral(row[one.Index])}")
             .ToArray();
         return changes is [] ? null : $"UPDATE ONLY {target.Name} SET {string.Join(", ", changes)} WHERE {Guard(old)};";
@@ -63,7 +58,7 @@ internal sealed class RowStatements(RowSource source, RowSource target)
     {
         var values = string.Join(
             " AND ",
-            _guarded.Select(one => Compare(one.Column, old[one.Index])).DefaultIfEmpty("true")
+            _assigned.Select(one => Compare(one.Column, old[one.Index])).DefaultIfEmpty("true")
         );
         return _hasPrimaryKey ? values : $"ctid {Equal} (SELECT ctid FROM ONLY {target.Name} WHERE {values} LIMIT 1)";
     }

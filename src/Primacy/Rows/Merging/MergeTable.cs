@@ -26,7 +26,7 @@ internal sealed class MergeTable : IDisposable
         _matched = source.HasPrimaryKey ? [.. _columns.Where(i => source.Columns[i].IsKey)] : _columns;
         var (staged, names) = (script.NameTable(), source.Columns.Select(column => column.Name).ToArray());
         // The other side may have given the OID of a new table to another one.
-        var oid = from is { Changes.Kind: TableChangeKind.Kept, Side.Wal.IsComplete: true } ? table.Oid : 0;
+        var oid = from.Changes.Kind is TableChangeKind.Kept ? table.Oid : 0;
         script.WriteLine(
             $"CALL stage('{staged}', {SqlText.QuoteLiteral(source.Name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
                 + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Evidence;
 using Primacy.Postgres;
@@ -15,9 +16,16 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <summary>How far to go back before the fork for transactions that were in progress there.</summary>
     const ulong BytesBeforeForkMax = 1 << 30;
 
+    const string ConcurrentSql = """
+        SELECT sum(setting::int4) + 2 FROM pg_settings
+         WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders',
+                        'autovacuum_max_workers')
+        """;
+
     readonly List<string> _gaps = [];
     WalReader _reader = null!;
     Lsn _start;
+    int? _concurrentMax;
 
     public InstanceId Instance => server.Instance;
 
@@ -29,6 +37,9 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
 
     /// <summary>True if every change since the fork is known.</summary>
     public bool IsComplete => !FindGaps().Any();
+
+    /// <summary>True if all WAL since the fork was read. Transactions may have begun before it.</summary>
+    public bool HasAllCommits => !FindGapsAfterFork().Any();
 
     /// <summary>Reads the WAL that the server has flushed so far.</summary>
     /// <param name="fork">The last common position of the sides.</param>
@@ -55,6 +66,11 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             start = new Lsn(Math.Max(readable.Value - Math.Min(step, readable.Value), oldest));
             step *= 2;
             isLast = start.Value == oldest || fork.BytesSince(start) >= BytesBeforeForkMax;
+            if (isLast)
+                _concurrentMax ??= int.Parse(
+                    await server.QueryAsync(ConcurrentSql, cancellation),
+                    CultureInfo.InvariantCulture
+                );
         }
         if (start > fork)
             _gaps.Add($"{Instance} has already removed its WAL between {fork} and {start}.");
@@ -66,6 +82,23 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         Changes.RestrictTo(session.Oid, session.Snapshot);
         server.ExtendTo(await session.WaitForFlushAsync(cancellation));
         await ReadOnAsync(isLast: true, cancellation);
+    }
+
+    /// <summary>Reads the WAL up to a snapshot, unless that was done. Returns whether every change is known.</summary>
+    public async Task<bool> TryReadAllAsync(Lsn fork, DatabaseSession session, CancellationToken cancellation)
+    {
+        try
+        {
+            if (Changes is null)
+                await ReadAsync(fork, null, cancellation);
+            if (IsComplete)
+                await ReadToAsync(session, cancellation);
+        }
+        catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
+        {
+            _gaps.Add($"The WAL of {Instance} could not be read: {ConnectionErrors.Describe(e)}.");
+        }
+        return IsComplete;
     }
 
     /// <summary>
@@ -104,15 +137,21 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <summary>Returns what could not be read, one sentence each.</summary>
     public IEnumerable<string> FindGaps()
     {
+        foreach (var gap in FindGapsAfterFork())
+            yield return gap;
+        if (Changes.CommitsWithUnknownStart > 0)
+            yield return $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
+                + "may have begun before its oldest WAL.";
+    }
+
+    IEnumerable<string> FindGapsAfterFork()
+    {
         foreach (var gap in _gaps)
             yield return gap;
         if ((server.Error ?? _reader.Error) is { } error)
             yield return $"The WAL of {Instance} was read up to {Changes.To} only: {error}.";
         if (Changes.IsOverLimit)
             yield return $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted.";
-        if (Changes.CommitsWithUnknownStart > 0)
-            yield return $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
-                + "may have begun before its oldest WAL.";
         if (Changes.UnreadableRecords > 0)
             yield return $"{Instance} wrote {HumanReadable.Count(Changes.UnreadableRecords, "WAL record")} "
                 + "with an unknown layout.";
@@ -121,7 +160,11 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)
     {
         await server.StopStreamAsync();
-        Changes = new BranchChanges(start, fork, sizeMax) { Log = logsTransactions ? new(sizeMax) : null };
+        Changes = new BranchChanges(start, fork, sizeMax)
+        {
+            Log = logsTransactions ? new(sizeMax) : null,
+            ConcurrentMax = _concurrentMax,
+        };
         (_start, _reader) = (start, new WalReader(start));
         try
         {

@@ -59,7 +59,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                coalesce(nullif(c.reltablespace, 0), d.dattablespace)::int8,
                coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid), 0)::int8,
                c.relkind = 'r' AND c.relpersistence = 'p' AND c.relam <> 2,
-               has_table_privilege(c.oid, 'SELECT'), c.relisshared
+               has_table_privilege(c.oid, 'SELECT'), c.relisshared,
+               n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')
           FROM pg_class AS c
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           JOIN pg_database AS d ON d.datname = current_database()
@@ -107,8 +108,12 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
          WHERE c.relkind = 'S' AND c.relpersistence = 'p'
         """;
 
-    /// <summary>The largest row that is read; a larger one makes the report incomplete.</summary>
-    const int RowBytesMax = 500 << 20;
+    /// <summary>Rows have only the lower half of an ID. The status of a very old transaction is null.</summary>
+    const string CommittedSql = """
+        SELECT id FROM ids, CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS int8) AS next,
+                       CAST(next - ((next - id) & 4294967295) AS int8) AS whole
+         WHERE CASE WHEN whole > 0 THEN coalesce(pg_xact_status(whole::text::xid8), 'committed') = 'committed' END
+        """;
 
     /// <summary>The end of the WAL that contains everything in the snapshot.</summary>
     Lsn _snapshotLsn;
@@ -132,7 +137,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         settings = settings with { Database = name };
         var loan = reserved is null ? null : await reserved.BorrowAsync(settings, cancellation);
         var connection = loan?.Connection ?? await PostgresConnection.OpenAsync(settings, timeout, cancellation);
-        connection.MessageBytesMax = RowBytesMax;
+        connection.MessageBytesMax = 2 * RowSource.RowBytesMax;
         var owner = (IAsyncDisposable?)loan ?? connection;
         var session = new DatabaseSession(connection, owner, time) { Oid = oid, Name = name };
         try
@@ -166,6 +171,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 new CatalogRelation((uint)row.GetInt64(0), schema, name, row.GetBoolean(3), file)
                 {
                     IsReadable = row.GetBoolean(7),
+                    IsOfRepmgr = row.GetBoolean(9),
                     ForeignFunction = functions.GetValueOrDefault(row.GetInt64(0)),
                 }
             );
@@ -176,13 +182,25 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     }
 
     /// <summary>Returns why the changed rows of a table cannot or must not be queried; null if they may.</summary>
-    public static string? FindObstacle(ComparedTable table)
+    public static string? FindObstacle(ComparedTable table) => FindObstacle(table.One) ?? FindObstacle(table.Other);
+
+    /// <inheritdoc cref="FindObstacle(ComparedTable)"/>
+    public static string? FindObstacle(TableChanges table)
     {
-        if (!table.One.HasPositions || !table.Other.HasPositions)
+        if (!table.HasPositions)
             return "the table was rewritten";
-        return (table.One.Relation?.ForeignFunction ?? table.Other.Relation?.ForeignFunction) is { } function
+        return table.Relation?.ForeignFunction is { } function
             ? $"a query could run {function} of another role. Connect as its owner, or let a superuser own it"
             : null;
+    }
+
+    /// <summary>Returns those transactions that this server had committed at the time of the snapshot.</summary>
+    public ValueTask<HashSet<uint>> FindCommittedAsync(IEnumerable<uint> transactions)
+    {
+        var ids = string.Join(',', transactions.Distinct().Where(Snapshot.Contains));
+        return ReadAsync($"WITH ids (id) AS (SELECT unnest('{{{ids}}}'::int8[])) {CommittedSql}")
+            .Select(row => (uint)row.GetInt64(0))
+            .ToHashSetAsync();
     }
 
     /// <summary>Reads the names of unlogged tables that contain rows.</summary>
@@ -207,12 +225,12 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     public IAsyncEnumerable<ResultRow> ReadAsync(string sql) => new RowReader(connection).ReadAllAsync(sql);
 
     /// <summary>
-    /// Reads a table on both sides, which stay usable if a query fails. Returns the error of a server, without its
-    /// message, which may contain values; null if there is none.
+    /// Reads a table on one or two sides, which stay usable if a query fails. Returns the error of a server, without
+    /// its message, which may contain values; null if there is none.
     /// </summary>
-    public static async Task<string?> TryReadTableAsync(DatabaseSession one, DatabaseSession other, Func<Task> read)
+    public static async Task<string?> TryReadTableAsync(DatabaseSession one, DatabaseSession? other, Func<Task> read)
     {
-        await Task.WhenAll(one.BeginTableAsync(), other.BeginTableAsync());
+        await Task.WhenAll(one.BeginTableAsync(), other?.BeginTableAsync() ?? Task.CompletedTask);
         try
         {
             await read();
@@ -230,7 +248,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         }
         finally
         {
-            await Task.WhenAll(one.EndTableAsync(), other.EndTableAsync());
+            await Task.WhenAll(one.EndTableAsync(), other?.EndTableAsync() ?? Task.CompletedTask);
         }
     }
 

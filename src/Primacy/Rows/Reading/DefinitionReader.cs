@@ -9,19 +9,25 @@ namespace Primacy.Rows.Reading;
 /// </summary>
 /// <param name="own">The side whose changes are read.</param>
 /// <param name="ownSession">A session on it.</param>
-/// <param name="otherSession">A session on it, in the same database.</param>
-/// <param name="hasOldRows">False if WAL is missing, so that the other side may have other rows by now.</param>
+/// <param name="other">The other side in the same database; null unless all changes of both sides are known.</param>
 internal sealed class DefinitionReader(
     Branch own,
     DatabaseSession ownSession,
-    Branch other,
-    DatabaseSession otherSession,
-    bool hasOldRows
+    (Branch Branch, DatabaseSession Session)? other
 )
 {
     readonly List<(DefinitionChange Change, uint Owner)> _changes = [];
     readonly HashSet<uint> _createdOrDroppedRelations = [];
     readonly List<string> _gaps = [];
+
+    /// <summary>Only the other side has the name of a dropped object.</summary>
+    bool _hasUnnamedChanges;
+
+    /// <summary>False if the changes of catalogs that were read concern only temporary objects.</summary>
+    public bool HasChanges => Named.Any() || _gaps.Count > 0 || _hasUnnamedChanges;
+
+    IEnumerable<DefinitionChange> Named =>
+        _changes.Where(found => !_createdOrDroppedRelations.Contains(found.Owner)).Select(found => found.Change);
 
     /// <summary>Everything that was not read, one sentence each.</summary>
     public IReadOnlyList<string> Gaps => _gaps;
@@ -30,19 +36,13 @@ internal sealed class DefinitionReader(
     /// <param name="includesShared">True to read the catalogs that all databases share, such as roles.</param>
     public async Task<IReadOnlyList<DefinitionChange>> ReadAsync(bool includesShared)
     {
-        var (owns, others) = (FindCatalogs(own), FindCatalogs(other));
+        var (owns, others) = (FindCatalogs(own), FindCatalogs(other?.Branch ?? own));
         foreach (var catalog in DefinitionCatalog.All.Where(catalog => owns.ContainsKey(catalog.Name)))
         {
             if (includesShared || !owns[catalog.Name].IsShared)
                 await TryReadAsync(catalog, owns[catalog.Name], others[catalog.Name]);
         }
-        return
-        [
-            .. _changes
-                .Where(found => !_createdOrDroppedRelations.Contains(found.Owner))
-                .Select(found => found.Change)
-                .GroupBy(change => (change.Type, change.Name), (_, ofObject) => Merge([.. ofObject])),
-        ];
+        return [.. Named.GroupBy(change => (change.Type, change.Name), (_, ofObject) => Merge([.. ofObject]))];
     }
 
     static Dictionary<string, CatalogRelation> FindCatalogs(Branch branch) =>
@@ -62,7 +62,10 @@ internal sealed class DefinitionReader(
     async Task TryReadAsync(DefinitionCatalog catalog, CatalogRelation table, CatalogRelation counterpart)
     {
         var rows = own.Find(table.File)?.Rows;
-        if (own.IsCreated(table.File) || (rows is { IsEmpty: false } && other.IsCreated(counterpart.File)))
+        if (
+            own.IsCreated(table.File)
+            || (rows is { IsEmpty: false } && other?.Branch.IsCreated(counterpart.File) is true)
+        )
             AddGap($"{catalog.Name} was rewritten");
         else if (rows is null or { IsEmpty: true })
             return;
@@ -73,10 +76,10 @@ internal sealed class DefinitionReader(
             );
         else
         {
-            var otherRows = other.Find(counterpart.File)?.Rows;
+            var otherRows = other?.Branch.Find(counterpart.File)?.Rows;
             var error = await DatabaseSession.TryReadTableAsync(
                 ownSession,
-                otherSession,
+                other?.Session,
                 () => ReadAsync(catalog, table, rows, otherRows)
             );
             if (error is { })
@@ -93,7 +96,7 @@ internal sealed class DefinitionReader(
         foreach (var some in changed.Chunk(KeyComparer.RowsPerQuery))
         {
             var news = await ReadRowsAsync(ownSession, catalog, some.Select(row => row.At));
-            var olds = await ReadRowsAsync(otherSession, catalog, some.Select(row => OnOtherSide(row.Origin)));
+            var olds = await ReadRowsAsync(other?.Session, catalog, some.Select(row => OnOtherSide(row.Origin)));
             if (news.Count < some.Count(row => row.At is { }))
                 AddGap("queries do not show all of them");
             foreach (var (at, origin) in some)
@@ -101,9 +104,7 @@ internal sealed class DefinitionReader(
         }
 
         RowPosition? OnOtherSide(RowPosition? origin) =>
-            !hasOldRows ? null
-            : origin is { } position && otherRows?.HasChanged(position) is true ? otherRows.Find(position)
-            : origin;
+            origin is { } position && otherRows?.HasChanged(position) is true ? otherRows.Find(position) : origin;
 
         static CatalogRow? Get(Dictionary<RowPosition, CatalogRow> found, RowPosition? at) =>
             at is { } position ? found.GetValueOrDefault(position) : null;
@@ -118,6 +119,7 @@ internal sealed class DefinitionReader(
         var (row, kind) = now is { Name: { } }
             ? (now, isInserted ? DefinitionChangeKind.Created : DefinitionChangeKind.Altered)
             : (old, DefinitionChangeKind.Dropped);
+        _hasUnnamedChanges |= other is null && !isInserted && row is null && database is { };
         if (row is not { Type: { } type, Name: { } name })
             return;
         if (kind is DefinitionChangeKind.Altered && row.Content is { } content && content == old?.Content)
@@ -129,14 +131,14 @@ internal sealed class DefinitionReader(
     }
 
     static async Task<Dictionary<RowPosition, CatalogRow>> ReadRowsAsync(
-        DatabaseSession session,
+        DatabaseSession? session,
         DefinitionCatalog catalog,
         IEnumerable<RowPosition?> positions
     )
     {
         var wanted = positions.OfType<RowPosition>().ToArray();
         var rows = new Dictionary<RowPosition, CatalogRow>();
-        if (wanted.Length == 0)
+        if (session is null || wanted.Length == 0)
             return rows;
         await foreach (var row in session.ReadAsync($"{catalog.Sql} WHERE c.ctid = ANY ({SqlText.TidArray(wanted)})"))
             rows[RowPosition.Parse(row.Bytes(0))] = new CatalogRow(

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using Primacy.Postgres;
 using Primacy.RowComparison;
@@ -36,20 +37,41 @@ internal sealed class RowSource
 
     const string TableSql = """
         SELECT relhasrules OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indimmediate),
-               getdatabaseencoding() = 'UTF8'
+               coalesce(pg_relation_size(nullif(reltoastrelid, 0)), 0) > 0
           FROM pg_class AS c WHERE oid =
         """;
+
+    /// <summary>Values that take less space than this are not measured, since that needs their output.</summary>
+    const int SmallBytes = 2_000;
 
     readonly DatabaseSession _session;
     readonly string _sql;
 
-    RowSource(DatabaseSession session, CatalogRelation table, IReadOnlyList<RowColumn> columns)
+    /// <summary>A table that was rewritten after the snapshot has other rows at the same positions.</summary>
+    readonly string _hasSameFile;
+    readonly ConcurrentDictionary<RowPosition, bool> _tooLarge = [];
+
+    RowSource(
+        DatabaseSession session,
+        CatalogRelation table,
+        IReadOnlyList<RowColumn> columns,
+        IReadOnlyList<ColumnStorage> storage,
+        bool hasLargeValues
+    )
     {
-        (_session, Name, Columns) = (session, SqlText.QuoteName(table), columns);
-        _sql =
-            $"SELECT ctid{string.Concat(columns.Select(column => $", {SqlText.QuoteIdentifier(column.Name)}"))} "
-            + $"FROM ONLY {Name}";
+        (_session, Name, Columns, Storage) = (session, SqlText.QuoteName(table), columns, storage);
+        _hasSameFile = $"pg_relation_filenode({table.Oid}::oid) = {table.File.Number}::oid";
+        _sql = hasLargeValues
+            ? SelectLimited()
+            : $"SELECT ctid, false{string.Concat(columns.Select(column => $", {Quote(column)}"))} FROM ONLY {Name} AS t";
     }
+
+    /// <summary>
+    /// The size of the largest row that is read completely. Its old and new values, and those of the next row, are in
+    /// memory as text, JSON and SQL at the same time. The JSON writer takes no more than 166 MB.
+    /// </summary>
+    public static int RowBytesMax { get; } =
+        (int)Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 1 << 20, 150 << 20);
 
     /// <summary>The quoted name of the table.</summary>
     public string Name { get; }
@@ -57,10 +79,7 @@ internal sealed class RowSource
     public IReadOnlyList<RowColumn> Columns { get; }
 
     /// <summary>The columns as rows store them, including dropped ones.</summary>
-    public IReadOnlyList<ColumnStorage> Storage { get; private init; } = [];
-
-    /// <summary>Prints stored values, except for enums and arrays.</summary>
-    public ValuePrinter Printer { get; private init; } = null!;
+    public IReadOnlyList<ColumnStorage> Storage { get; }
 
     public bool HasPrimaryKey => Columns.Any(column => column.IsKey);
 
@@ -82,20 +101,28 @@ internal sealed class RowSource
                 (int)row.GetInt64(7) - 1
             ))
             .ToListAsync();
-        var (rejectsOnConflict, isUtf8) = await session
+        var (rejectsOnConflict, hasLargeValues) = await session
             .ReadAsync($"{TableSql} {table.Oid}")
             .Select(row => (row.GetBoolean(0), row.GetBoolean(1)))
             .SingleAsync();
-        return new RowSource(session, table, columns)
+        var storage = await session
+            .ReadAsync($"{StorageSql} {table.Oid} ORDER BY attnum")
+            .Select(row => new ColumnStorage(new(row.Text(0) ?? "", row.GetInt32(1), row.GetInt32(2)), row.Text(3)))
+            .ToListAsync();
+        return new RowSource(session, table, columns, storage, hasLargeValues)
         {
-            Storage = await session
-                .ReadAsync($"{StorageSql} {table.Oid} ORDER BY attnum")
-                .Select(row => new ColumnStorage(new(row.Text(0) ?? "", row.GetInt32(1), row.GetInt32(2)), row.Text(3)))
-                .ToListAsync(),
             RejectsOnConflict = rejectsOnConflict,
-            Printer = new ValuePrinter([], [], isUtf8),
         };
     }
+
+    /// <summary>Returns whether a row that was read exceeds the limit, and has null for its large values.</summary>
+    public bool IsTooLarge(RowPosition? at) => at is { } position && _tooLarge.ContainsKey(position);
+
+    /// <summary>Reads which transactions have written the rows at some positions.</summary>
+    public ValueTask<Dictionary<RowPosition, uint>> ReadWritersAsync(RowPosition[] positions) =>
+        _session
+            .ReadAsync($"SELECT ctid, xmin FROM ONLY {Name} {Where(positions)}")
+            .ToDictionaryAsync(row => RowPosition.Parse(row.Bytes(0)), row => (uint)row.GetInt64(1));
 
     /// <summary>Returns the index of a column; -1 if there is none.</summary>
     public int IndexOf(string column) =>
@@ -111,7 +138,7 @@ internal sealed class RowSource
         var (rows, length) = (new Dictionary<RowPosition, string?[]>(positions.Length), 0L);
         if (positions.Length == 0)
             return (rows, true);
-        await foreach (var row in _session.ReadAsync($"{_sql} WHERE ctid = ANY ({SqlText.TidArray(positions)})"))
+        await foreach (var row in _session.ReadAsync($"{_sql} {Where(positions)}"))
         {
             if (length > lengthMax)
                 return (rows, false);
@@ -128,14 +155,44 @@ internal sealed class RowSource
             yield return (RowPosition.Parse(row.Bytes(0)), Values(row));
     }
 
+    static string Quote(RowColumn column) => $"t.{SqlText.QuoteIdentifier(column.Name)}";
+
+    string Where(RowPosition[] positions) => $"WHERE ctid = ANY ({SqlText.TidArray(positions)}) AND {_hasSameFile}";
+
+    /// <summary>Lets the server leave out the large values of a row that exceeds the limit.</summary>
+    string SelectLimited()
+    {
+        var sizes = Columns
+            .Where(HasVariableSize)
+            .Select(Quote)
+            .Select(value =>
+                $" + CASE WHEN pg_column_size({value}) >= {SmallBytes} THEN octet_length(concat({value})) ELSE 0 END"
+            );
+        var values = Columns.Select(column =>
+            HasVariableSize(column)
+                ? $", CASE WHEN NOT s.large OR pg_column_size({Quote(column)}) < {SmallBytes} THEN {Quote(column)} END"
+                : $", {Quote(column)}"
+        );
+        return $"SELECT ctid, s.large{string.Concat(values)} FROM ONLY {Name} AS t, "
+            + $"LATERAL (SELECT 0::int8{string.Concat(sizes)} > {RowBytesMax} OFFSET 0) AS s (large)";
+
+        bool HasVariableSize(RowColumn column) => Storage[column.Stored].Type.Length < 0;
+    }
+
     string?[] Values(ResultRow row)
     {
+        if (row.GetBoolean(1))
+            _tooLarge[RowPosition.Parse(row.Bytes(0))] = true;
         var values = new string?[Columns.Count];
         for (var i = 0; i < values.Length; i++)
-            values[i] = row.Text(i + 1);
+            values[i] = row.Text(i + 2);
         return values;
     }
 }
+
+/// <summary>The storage of a column, which may be dropped.</summary>
+/// <param name="Missing">Its value in rows that are older than the column.</param>
+internal sealed record ColumnStorage(StoredType Type, string? Missing);
 
 /// <summary>A column of a table.</summary>
 /// <param name="Type">OID of its type; for a domain, of the underlying type.</param>
@@ -160,8 +217,6 @@ internal sealed record RowColumn(
 
     /// <summary>int8, int2, int4, float4, float8 and numeric.</summary>
     public bool IsNumber => Type is 20 or 21 or 23 or 700 or 701 or 1700;
-
-    public bool IsTimestamp => Type is 1114 or 1184;
 
     /// <summary>Also bool and oid.</summary>
     public bool IsNumberOrBoolean => IsNumber || Type is 16 or 26;

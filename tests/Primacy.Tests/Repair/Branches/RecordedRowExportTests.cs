@@ -47,7 +47,7 @@ public sealed class RecordedRowExportTests : IDisposable
         ALTER TABLE things DROP gone;
         CREATE TABLE narrow (id int, before text, count int, after text) WITH (fillfactor = 50);
         INSERT INTO narrow SELECT n, md5(n::text), 0, md5(n::text) FROM generate_series(1, 200) AS n;
-        CREATE TABLE places (at point);
+        CREATE TABLE places (at box);
         CREATE TABLE widened (id int);
         GRANT SELECT ON things, narrow, places, widened TO {{LabCluster.MonitorRole}};
         REVOKE ALL ON t FROM {{LabCluster.MonitorRole}};
@@ -100,7 +100,7 @@ public sealed class RecordedRowExportTests : IDisposable
         }
         await servers.RunAsync(
             2,
-            "INSERT INTO places VALUES ('(0,0)'); INSERT INTO t VALUES (1)",
+            "INSERT INTO places VALUES ('(0,0),(1,1)'); INSERT INTO t VALUES (1)",
             "ALTER TABLE widened ADD name text; INSERT INTO widened VALUES (1, 'a')",
             "CREATE TABLE fresh AS SELECT 1"
         );

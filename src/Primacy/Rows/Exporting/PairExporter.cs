@@ -1,0 +1,79 @@
+using Primacy.RowComparison;
+using Primacy.Rows.Reading;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>The rows of one side that are in the file of a table's conflicts.</summary>
+/// <param name="Name">The name of the table in the names of files.</param>
+/// <param name="Rows">The positions at the fork of rows that both sides have changed.</param>
+/// <param name="Clashes">The present positions of this side's rows with a clashing key.</param>
+internal sealed record TableConflicts(string Name, HashSet<RowPosition> Rows, HashSet<RowPosition> Clashes);
+
+/// <summary>
+/// Exports both sides of a database. Rows that both have changed, and rows with clashing keys, get a file of their own.
+/// </summary>
+internal sealed class PairExporter(DatabaseExport export, ExportedSide one, ExportedSide other)
+{
+    readonly RowExporter _ones = new(export, one, other);
+    readonly RowExporter _others = new(export, other, one);
+    readonly List<(ComparedTable Table, string Name, IReadOnlyList<KeyClash> Clashes)> _conflicting = [];
+
+    public void Add(ComparedTable table, IReadOnlyList<KeyClash> clashes)
+    {
+        var name = export.Directory.ReserveName($"{table.Schema}.{table.Name}");
+        var hasFile =
+            export.IsCompared && (RowExporter.FindObstacle(table.One) ?? RowExporter.FindObstacle(table.Other)) is null;
+        HashSet<RowPosition> rows = hasFile ? [.. table.Conflicts] : [];
+        clashes = hasFile ? clashes : [];
+        if (table.One.Relation is { } first)
+            _ones.Conflicts[first.Oid] = new(name, rows, [.. clashes.Select(clash => clash.One)]);
+        if (table.Other.Relation is { } second)
+            _others.Conflicts[second.Oid] = new(name, rows, [.. clashes.Select(clash => clash.Other)]);
+        if (rows.Count + clashes.Count > 0)
+            _conflicting.Add((table, name, clashes));
+    }
+
+    public async Task ExportAsync(bool oneHasDefinitions, bool otherHasDefinitions, CancellationToken cancellation)
+    {
+        await _ones.ExportAsync(oneHasDefinitions, cancellation);
+        await _others.ExportAsync(otherHasDefinitions, cancellation);
+        foreach (var (table, name, clashes) in _conflicting)
+        {
+            var error = await DatabaseSession.TryReadTableAsync(
+                one.Session,
+                other.Session,
+                () => ExportConflictsAsync(table, name, clashes)
+            );
+            if (error is { })
+                export.Gaps.Add($"Rows of {table.Schema}.{table.Name} were not exported completely: {error}.");
+        }
+    }
+
+    async Task ExportConflictsAsync(ComparedTable table, string name, IReadOnlyList<KeyClash> clashes)
+    {
+        using var file = new ExportFile(export.Directory, $"{name}.conflicts", "jsonl");
+        var (first, second) = (await one.OpenAsync(table.One), await other.OpenAsync(table.Other));
+        var pairs = table
+            .Conflicts.Select(row => new Conflict(row, first.FindPosition(row), second.FindPosition(row)))
+            .Concat(clashes.Distinct().Select(clash => new Conflict(null, clash.One, clash.Other)));
+        var reader = new RowPairReader<Conflict>(first.Rows, second.Rows, pair => (pair.One, pair.Other));
+        await foreach (var ((origin, at, otherAt), values, otherValues) in reader.ReadAsync(pairs))
+        {
+            // The export of its side has named such a row as a gap.
+            if (first.Rows?.IsTooLarge(at) is true || second.Rows?.IsTooLarge(otherAt) is true)
+                continue;
+            var fork = origin is { } row ? export.Fork.Find(row, (first, values), (second, otherValues)) ?? [] : null;
+            file.WriteLine(RowJson.Conflict(fork, Describe(first, values, at), Describe(second, otherValues, otherAt)));
+
+            ConflictingRow Describe(ExportedTable side, string?[]? own, RowPosition? position) =>
+                new(
+                    side,
+                    own,
+                    origin is { } former ? side.FindHistory(former) : side.History?.Find(position ?? default)
+                );
+        }
+    }
+
+    /// <summary>The positions of a row at the fork and on each side. Rows with clashing keys have no origin.</summary>
+    readonly record struct Conflict(RowPosition? Origin, RowPosition? One, RowPosition? Other);
+}

@@ -1,0 +1,150 @@
+using Primacy.Analysis;
+using Primacy.RowComparison;
+using Primacy.Rows.Merging;
+using Primacy.Rows.Reading;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>Exports the changes of one side to a table. An incomplete row holds back its own transactions.</summary>
+/// <param name="name">The schema and name of the table.</param>
+/// <param name="script">Null if the rows are not merged.</param>
+internal sealed class TableExporter(
+    ExportDirectory directory,
+    string name,
+    ForkTable table,
+    TableConflicts conflicts,
+    MergeScript? script
+)
+{
+    const int NamedRowsMax = 10;
+
+    readonly ExportedTable _own = table.Own;
+    readonly List<RowPosition> _tooLarge = [];
+    int _missing;
+    int _unknown;
+
+    /// <summary>A sentence about the rows that queries did not return; null if there are none.</summary>
+    public string? Missing =>
+        _missing > 0 ? $"{HumanReadable.Count(_missing, "row")} of {name} could not be read any more." : null;
+
+    /// <summary>Describes the rows that are incomplete.</summary>
+    public IEnumerable<string> FindGaps()
+    {
+        if (_tooLarge.Count > 0)
+            yield return $"The export lacks {HumanReadable.Count(_tooLarge.Count, "row")} of {name} with more than "
+                + $"{RowSource.RowBytesMax >> 20} MiB. Copy from {_own.Side.Name} by ctid: "
+                + $"{string.Join(", ", _tooLarge.Take(NamedRowsMax))}{(_tooLarge.Count > NamedRowsMax ? " and more" : "")}.";
+        if (_unknown > 0)
+            yield return $"The old values of {HumanReadable.Count(_unknown, "row")} of {name} are unknown: "
+                + $"the remaining WAL of {_own.Side.Name} does not have them, or they do not fit into memory.";
+    }
+
+    /// <summary>Deletions come first and insertions last: a row may have got a key that another one had.</summary>
+    /// <param name="other">The name of the other side; null if it was not read.</param>
+    public async Task ExportAsync(string? other)
+    {
+        using var merge = script is null ? null : new MergeTable(script, _own);
+        using var files = new ChangeFiles(directory, conflicts, _own, other, table.Counterpart);
+        var changes = _own.Changes.Rows;
+        var olds = new RowPairReader<RowPosition>(null, table.Counterpart, origin => (null, table.Locate(origin)));
+        await foreach (var (origin, _, others) in olds.ReadAsync(changes?.DeletedRows ?? []))
+        {
+            var history = _own.FindHistory(origin);
+            var old = FindOld(history, origin, null, others);
+            if (old is { })
+                merge?.Delete(history, old);
+            if (!conflicts.Rows.Contains(origin))
+                files.Delete(history, old);
+        }
+        var present = changes
+            ?.Present.Where(row => row.Origin is { })
+            .Concat(changes.Present.Where(row => row.Origin is null));
+        await foreach (var (changed, row, others) in ReadPresentAsync(present))
+            Write(table.Rows.IsTooLarge(changed.At) ? null : files, merge, changed, row, others);
+    }
+
+    /// <summary>Exports only the rows that the side has written. Its WAL may not show whether they are new.</summary>
+    public async Task ExportNewValuesAsync()
+    {
+        using var file = new ExportFile(directory, $"{conflicts.Name}.{_own.Side.Name}", "jsonl");
+        var isComplete = _own.Side.Wal.IsComplete;
+        await foreach (var (changed, row, _) in ReadPresentAsync(_own.Changes.Rows?.Present))
+        {
+            var change =
+                !isComplete ? "write"
+                : changed.Origin is null ? "insert"
+                : "update";
+            var history = isComplete ? _own.History?.Find(changed.At) : null;
+            if (table.Rows.IsTooLarge(changed.At))
+                _tooLarge.Add(changed.At);
+            else
+                file.WriteLine(RowJson.Change(change, table.Rows, null, row, _own.FindTransaction(history)));
+        }
+    }
+
+    /// <summary>The script also gets rows that are held back, to find those that refer to them.</summary>
+    /// <param name="files">Null for a row that is too large.</param>
+    void Write(ChangeFiles? files, MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
+    {
+        var history = _own.History?.Find(changed.At);
+        if (files is null)
+        {
+            _tooLarge.Add(changed.At);
+            Hold(history, $"wrote a row of {name} that is too large for the export");
+        }
+        if (changed.Origin is not { } origin)
+        {
+            files?.Insert(history, row);
+            merge?.Insert(history, row);
+            return;
+        }
+        var old = FindOld(history, origin, row, others);
+        merge?.Update(history, old ?? new(new string?[row.Length], [.. row.Select(_ => true)]), row);
+        if (!conflicts.Rows.Contains(origin) && !conflicts.Clashes.Contains(changed.At))
+            files?.Update(history, old, row);
+    }
+
+    /// <summary>An unknown row is a gap, unless the file of conflicts shows it.</summary>
+    ForkRow? FindOld(RowHistory? history, RowPosition origin, string?[]? row, string?[]? others)
+    {
+        if (table.Find(origin, row, others) is { } old)
+            return old;
+        _unknown += conflicts.Rows.Contains(origin) ? 0 : 1;
+        Hold(history, $"changed a row of {name} whose values at the fork are unknown");
+        return null;
+    }
+
+    void Hold(RowHistory? history, string reason)
+    {
+        if (history is { } known)
+            script?.Hold(known, reason);
+        else
+            script?.Hold(_own.File, reason);
+    }
+
+    /// <summary>Reads rows, with those of the other side that show their values at the fork.</summary>
+    /// <param name="present">The rows; null for all rows of a new table.</param>
+    async IAsyncEnumerable<(ChangedRow Changed, string?[] Row, string?[]? Others)> ReadPresentAsync(
+        IEnumerable<ChangedRow>? present
+    )
+    {
+        if (present is null)
+        {
+            await foreach (var (at, row) in table.Rows.ReadAllAsync())
+                yield return (new ChangedRow(at, null), row, null);
+            yield break;
+        }
+        var reader = new RowPairReader<ChangedRow>(
+            table.Rows,
+            table.Counterpart,
+            row => (row.At, table.Locate(row.Origin))
+        );
+        await foreach (var (changed, row, others) in reader.ReadAsync(present))
+        {
+            if (row is null)
+                _missing++;
+            else
+                yield return (changed, row, others);
+        }
+    }
+}
