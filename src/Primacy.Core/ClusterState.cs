@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy;
@@ -15,6 +16,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// down.
     /// </summary>
     public DateTimeOffset? LastPolledAt { get; init; }
+
+    /// <summary>The fences of its primaries. They are not persisted, because a leak shows again within seconds.</summary>
+    public EquatableArray<ObservedFence> Fences { get; init; }
 
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Incidents;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy;
@@ -67,9 +68,9 @@ internal static class ClusterStateMachine
             formerPrimaries.Count == 0 ? divergedMembers : [.. divergedMembers, .. formerPrimaries];
         if (allDiverged != lastKnown.DivergedMembers)
             lastKnown = lastKnown with { DivergedMembers = allDiverged };
-        var next = state with { LastKnown = lastKnown, FastPollingUntil = FastPolling.Until(state, view, now, policy) };
+        var next = state with { LastKnown = lastKnown, FastPollingUntil = FastPolling.Until(state, view, now, policy), Fences = ObservedFence.Update(state.Fences, view) };
         var assessment = StandingRecommendation.Apply(Analyzer.Analyze(view, policy.Analysis), state.Incidents, view);
-        return new(next, view, assessment, [], [], EvidenceRequests.Of(view));
+        return new(next, view, ObservedFence.Apply(assessment, next.Fences, now), [], [], EvidenceRequests.Of(view));
     }
 
     static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)
@@ -80,7 +81,7 @@ internal static class ClusterStateMachine
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,
-            RestartLoop.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime),
+            UnsettledSplit.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime),
             step.State.LastPolledAt,
             now,
             policy.Incidents

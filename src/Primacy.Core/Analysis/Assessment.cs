@@ -21,13 +21,13 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
         return Detection.None;
     }
 
-    public Assessment With(PrimaryRecommendation recommendation)
+    public Assessment With(PrimaryRecommendation recommendation) =>
+        Split is { } split ? WithSplit(MultiplePrimaries.With(split, recommendation)) : this;
+
+    public Assessment WithSplit(Verdict split)
     {
-        if (Split is not { } split)
-            return this;
-        var verdict = MultiplePrimaries.With(split, recommendation);
-        var assessment = With(VerdictCode.MultiplePrimaries, verdict);
-        return ReferenceEquals(Headline, split) ? assessment with { Headline = verdict } : assessment;
+        var assessment = With(VerdictCode.MultiplePrimaries, split);
+        return ReferenceEquals(Headline, Split) ? assessment with { Headline = split } : assessment;
     }
 
     /// <summary>Replaces the result of one detector, but not the headline.</summary>

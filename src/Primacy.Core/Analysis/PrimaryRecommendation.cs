@@ -17,7 +17,7 @@ internal abstract record PrimaryRecommendation
     public bool IsPending => Basis is RecommendationBasis.Pending;
 
     /// <summary>True if clients lose nothing with any of the other primaries.</summary>
-    public bool LosesNothing => Basis is RecommendationBasis.NothingLost;
+    public bool LosesNothing => Basis is RecommendationBasis.NothingLost or RecommendationBasis.IdleIncumbent;
 
     /// <summary>One primary is the right one according to a rule.</summary>
     public sealed record Keep(InstanceId Instance, string Reason, RecommendationBasis Basis = default)
@@ -56,11 +56,17 @@ internal enum RecommendationBasis
     /// <summary>A majority of the declared members, while the WAL cannot be compared.</summary>
     MajorityAlone,
 
-    /// <summary>The majority supports a primary without clients, while another one has clients.</summary>
+    /// <summary>The majority supports a primary, while another one has the clients or most of their work.</summary>
     ClientsElsewhere,
 
     /// <summary>A majority of the declared members; clients have committed on several sides.</summary>
     Majority,
+
+    /// <summary>
+    /// Nothing is lost with the others, but one is an incumbent that has not been left. This is advice for a person:
+    /// the incumbent keeps its route, and is not fenced automatically.
+    /// </summary>
+    IdleIncumbent,
 
     /// <summary>The others were down while it was promoted, and it has served clients since.</summary>
     Returned,
@@ -101,7 +107,7 @@ internal sealed class PrimarySelection(
         ByQuorum() ?? AwaitQuorum() ?? UnmanagedPrimary.Overrule(ByMembers(), view, candidates);
 
     PrimaryRecommendation ByMembers() =>
-        ByReturn() ?? AwaitComparison() ?? AwaitRouter(ByNothingLost()) ?? ByMajority() ?? ExplainUndecidable();
+        ByReturn() ?? AwaitComparison() ?? AwaitRouter(ByNothingLost()) ?? ExplainOutdated() ?? ByMajority() ?? ExplainUndecidable();
 
     /// <summary>
     /// Checks that no counted client transaction is lost with the other primary. The newest WAL may not be counted yet.
@@ -177,7 +183,8 @@ internal sealed class PrimarySelection(
 
     /// <summary>
     /// Selects the primary whose rivals hold no client transactions of their own, wherever the majority is. If clients
-    /// have committed nowhere, it selects the one that clients use, then the majority's, then the newest.
+    /// have committed nowhere, it selects the one that clients use, then the majority's, then an
+    /// incumbent with clients, then the newest.
     /// </summary>
     PrimaryRecommendation? ByNothingLost()
     {
@@ -191,11 +198,17 @@ internal sealed class PrimarySelection(
             _ when OnlyOneWithClients() is { } used
                     && possible.Contains(used)
                     && (used.State!.Clients > 1 || supported is null) => (used, ", and only it has clients"),
-            _ => (supported ?? possible.FirstOrDefault(IsSuccessorOfAll), ""),
+            _ => (supported ?? possible.FirstOrDefault(IsInService) ?? possible.FirstOrDefault(IsSuccessorOfAll), ""),
         };
         if (keep is null)
             return null;
         Rival[] rivals = [.. Rivals(keep)];
+        var incumbent = FindIncumbent(keep, rivals);
+        if (incumbent is not null && IsInService(incumbent))
+            return new PrimaryRecommendation.Undecidable(
+                $"only {keep.Id} has client work, which may be a drill: {incumbent.Id} never failed, and has clients",
+                Basis: RecommendationBasis.Open
+            );
         // Without a count of its own transactions, connected clients are the only sign of use.
         if (!rivals.All(r => r.IsCounted) && FindUsedRival(keep) is { } other)
             return ClientsElsewhere($"nothing would be lost with {other.Id} so far", other);
@@ -211,9 +224,30 @@ internal sealed class PrimarySelection(
         return new PrimaryRecommendation.Keep(
             keep.Id,
             $"{reason}{detail}, so nothing would be lost",
-            RecommendationBasis.NothingLost
+            incumbent is null ? RecommendationBasis.NothingLost : RecommendationBasis.IdleIncumbent
         );
     }
+
+    /// <summary>Returns a rival that is an incumbent, and that neither the routers nor the majority have left.</summary>
+    Member? FindIncumbent(Member keep, Rival[] rivals) =>
+        rivals
+            .Select(rival => rival.Pair is { } pair ? Incumbent.Of(view, pair) : null)
+            .FirstOrDefault(one => one is not null && one.Id != keep.Id && !Incumbent.IsLeft(view, one, votes));
+
+    bool IsInService(Member candidate) =>
+        candidate.State?.Clients > 0
+        && Incumbent.FindUninterrupted(view, divergences)?.Id == candidate.Id
+        && !Incumbent.IsLeft(view, candidate, votes);
+
+    /// <summary>Standbys that were cut off together form a majority, which must not discard most of the work.</summary>
+    PrimaryRecommendation.Undecidable? ExplainOutdated() =>
+        divergences.FirstOrDefault(ReturnedPrimary.IsOutdated) is { } pair
+        && !candidates.Any(one => one.Id != pair.Newer && HasMajority(one))
+            ? new(
+                $"{pair.Newer} lacks much of the work of {pair.Older}, and has little of its own",
+                Basis: RecommendationBasis.ClientsElsewhere
+            )
+            : null;
 
     /// <summary>
     /// Requires a majority of the declared members, not just of the reachable ones: the primary itself and its

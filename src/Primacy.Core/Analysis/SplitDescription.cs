@@ -8,8 +8,8 @@ internal static class SplitDescription
     /// <summary>Names the sides that accept writes and the fenced ones, as the beginning of the summary.</summary>
     public static string Writers(EquatableArray<SplitSide> sides)
     {
-        InstanceId[] open = [.. sides.Where(side => !side.IsFenced).Select(side => side.Instance)];
-        InstanceId[] fenced = [.. sides.Where(side => side.IsFenced).Select(side => side.Instance)];
+        InstanceId[] open = [.. sides.Where(side => side.AcceptsWrites).Select(side => side.Instance)];
+        InstanceId[] fenced = [.. sides.Where(side => !side.AcceptsWrites).Select(side => side.Instance)];
         var writers = open switch
         {
             [] => "no primary accepts writes",

@@ -56,8 +56,13 @@ internal sealed record SplitSide
     /// <summary>Time at which the promotion was observed; null if it was not.</summary>
     public DateTimeOffset? PromotedAt { get; init; }
 
-    /// <summary>True if a fence keeps clients from writing there.</summary>
+    /// <summary>True if it has a fence.</summary>
     public bool IsFenced { get; init; }
+
+    /// <summary>True if clients commit there in spite of its fence.</summary>
+    public bool IsLeaking { get; init; }
+
+    public bool AcceptsWrites => !IsFenced || IsLeaking;
 
     /// <summary>True if discarding this side is proven to lose no client transactions.</summary>
     public bool NothingLost { get; init; }

@@ -57,10 +57,12 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 
     static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
     {
-        var keep = split?.Recommendation as PrimaryRecommendation.Keep;
+        var advice = split?.Recommendation as PrimaryRecommendation.Keep;
+        var keep = advice is { Basis: RecommendationBasis.IdleIncumbent } ? null : advice;
         if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
             return new(left, IsKnown: true);
-        if ((keep?.Instance ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
+        var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, split.Divergences);
+        if ((keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))
             return new(null, IsKnown: true);
@@ -94,12 +96,17 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             return false;
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
-        // A quorum or a majority may be about to name the promoted one, and every commit until then would be lost.
-        var mayBeOutvoted = view.Members.Count > 2 && split.Recommendation is not { Basis: RecommendationBasis.Open };
-        return !mayBeOutvoted && ManagerVotes.PendingQuorum(view, view.Primaries) is null;
+        // A quorum may be about to name the promoted one, and every commit until then would be lost.
+        return ManagerVotes.PendingQuorum(view, view.Primaries) is null
+            && !split.Divergences.Any(pair => pair.Older == established.Id && MayHaveReturned(view, split, pair));
     }
 
-    /// <summary>Checks whether a quorum has since elected a member that Primacy cannot reach.</summary>
+    /// <summary>After an outage of Primacy, the last undisputed primary may have been superseded long ago.</summary>
+    static bool MayHaveReturned(ClusterView view, Verdict split, Divergence pair) =>
+        Takeover.Of(view, pair) is { HasOlderStayed: false }
+        && (split.Recommendation is { IsPending: true } || ReturnedPrimary.HasReturned(view, pair));
+
+    /// <summary>Checks whether a quorum has since elected a member that is unreachable, or not promoted yet.</summary>
     static bool IsReplaced(ClusterView view, Member member) =>
         view
             .Evidence.ManagerReports.Where(report =>
@@ -108,5 +115,5 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
                 && report.At > member.LastKnown?.RoleSince
             )
             .SelectMany(report => report.Members.Where(reported => reported.Role is ServerRole.Primary))
-            .Any(leader => view.FindMember(leader) is { } other && other.Id != member.Id && view.IsUnreachable(other));
+            .Any(leader => view.FindMember(leader) is { } other && other.Id != member.Id && (view.IsUnreachable(other) || view.Standbys.Contains(other)));
 }

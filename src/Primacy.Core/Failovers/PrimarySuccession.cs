@@ -83,9 +83,13 @@ internal sealed record PrimarySuccession
         && former.Instance != member.Id
         && (former.StartedAt, former.Timeline) != (member.State!.StartedAt, member.State.Timeline);
 
-    /// <summary>An old primary that returns while its successor does not answer lacks the successor's writes.</summary>
+    /// <summary>
+    /// A fenced primary takes over from no other. An old primary that returns while its successor does not answer lacks
+    /// the successor's writes.
+    /// </summary>
     bool IsSuccessor(ClusterView view, Member only) =>
         view.Members.All(member => member.Newest is { })
+        && !(only.State is { IsFenced: true } && IsOtherServer(only))
         && (WasSplit || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null }));
 
     static bool IsSplit(ClusterState state) =>

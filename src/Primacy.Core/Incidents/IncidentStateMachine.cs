@@ -112,7 +112,10 @@ internal static class IncidentStateMachine
             && after.Recommendation is PrimaryRecommendation.Keep
         )
         || (after.Split is { IsProven: true } && before.Split is { IsProven: false })
+        || (IsLeaking(after) && !IsLeaking(before))
         || IsLossDifferent(before, after);
+
+    static bool IsLeaking(Verdict verdict) => verdict.Split?.Sides.Any(side => side.IsLeaking) is true;
 
     static bool IsLossDifferent(Verdict before, Verdict after) =>
         after.Recommendation is not { LosesNothing: true }

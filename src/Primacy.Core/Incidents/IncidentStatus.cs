@@ -27,9 +27,11 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             var next = verdict.Code.Descriptor.FiresAfter is null ? null : verdict.Code.Descriptor.NextStep(verdict);
             return new(verdict.Summary, NextAction.None, next);
         }
+        var plan = $"primacy plan {cluster}";
+        if (verdict.Split?.Sides.FirstOrDefault(side => side.IsLeaking) is { Instance: var leaking })
+            return DuringLeak(leaking, repair, plan);
         var fenced = verdict.Subjects.Where(one => IsFenced(verdict, one, repair)).ToEquatableArray();
         var open = verdict.Subjects.Except(fenced).ToEquatableArray();
-        var plan = $"primacy plan {cluster}";
         var situation =
             open.Count > 1
                 ? $"{(verdict.Subjects.Count == 2 ? "Two" : $"{verdict.Subjects.Count}")} primaries."
@@ -41,10 +43,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             {
                 Detail = repair.Summary,
             },
-            RepairPhase.Announced => new(usual.Headline, NextAction.Veto, "Veto", $"{plan} --veto --reason TEXT")
-            {
-                Detail = repair.Summary,
-            },
+            RepairPhase.Announced => Announced(usual.Headline, repair, plan),
             RepairPhase.Fencing when open.Count > 1 => new($"Fencing {repair.Subject}.", NextAction.None, repair.Next),
             RepairPhase.Fencing or RepairPhase.Fenced when open.Count == 1 => new(
                 usual.Headline,
@@ -55,6 +54,17 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         };
         return status with { Headline = $"{situation} {status.Headline}", IsContained = open.Count == 1 };
     }
+
+    static IncidentStatus DuringLeak(InstanceId leaking, RepairProgress? repair, string plan)
+    {
+        var headline = $"The fence of {leaking} leaks. Clients still commit there.";
+        return repair is { Phase: RepairPhase.Announced }
+            ? Announced(headline, repair, plan)
+            : new(headline, NextAction.Plan, $"Stop {leaking} or its clients", plan) { Detail = repair?.Summary };
+    }
+
+    static IncidentStatus Announced(string headline, RepairProgress repair, string plan) =>
+        new(headline, NextAction.Veto, "Veto", $"{plan} --veto --reason TEXT") { Detail = repair.Summary };
 
     static bool IsFenced(Verdict split, InstanceId instance, RepairProgress? repair) =>
         (repair?.Phase is RepairPhase.Fenced && repair.Subject == instance.Name)
@@ -96,7 +106,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
         var names = HumanReadable.List(lost.Select(side => side.Instance));
         var count = lost.Sum(side => side.ClientCommits ?? 0);
-        var isFinal = lost.All(side => side is { IsFenced: true, ClientCommits: not null });
+        var isFinal = lost.All(side => side is { AcceptsWrites: false, ClientCommits: not null });
         var isLossless = incident.Kept is not null && lost.All(side => side.NothingLost || side.ClientCommits == 0);
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."

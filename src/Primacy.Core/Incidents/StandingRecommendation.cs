@@ -41,7 +41,7 @@ internal static class StandingRecommendation
         var now = split.Recommendation!;
         if (
             standing is not PrimaryRecommendation.Keep { Instance: var kept }
-            || standing.Basis is not (RecommendationBasis.NothingLost or RecommendationBasis.Fenced)
+            || !(standing.LosesNothing || standing.Basis is RecommendationBasis.Fenced)
             || !HasCountedLoss(split, kept)
             || !split.Split!.Sides.All(side => side.IsFenced == (side.Instance != kept))
             || now.Basis >= RecommendationBasis.OnlyManaged
@@ -98,7 +98,7 @@ internal static class StandingRecommendation
     static bool IsRefuted(RecommendationBasis basis, Verdict split, InstanceId kept, ClusterView view) =>
         basis switch
         {
-            RecommendationBasis.NothingLost => split.Divergences.Any(pair =>
+            RecommendationBasis.NothingLost or RecommendationBasis.IdleIncumbent => split.Divergences.Any(pair =>
                 (pair.Newer == kept && !PrimarySelection.IsNothingLostSoFar(pair, pair.Older))
                 || (pair.Older == kept && !PrimarySelection.IsNothingLostSoFar(pair, pair.Newer))
             ),

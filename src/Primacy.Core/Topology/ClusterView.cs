@@ -85,7 +85,7 @@ internal sealed class ClusterView(
         private init;
     }
 
-    /// <summary>Cached results for pairs of members. They do not depend on diverged members.</summary>
+    /// <summary>Cached results for pairs of members. They use the diverged members of earlier polls.</summary>
     internal MemberPairCache Pairs
     {
         get => field ??= new();

@@ -24,4 +24,8 @@ internal readonly record struct TimelineId(uint Value) : IComparable<TimelineId>
 /// <summary>The point at which a timeline left its parent: one line of a history file.</summary>
 /// <param name="At">End of the common history.</param>
 /// <param name="Reason">The reason recorded by the server.</param>
-internal sealed record TimelineSwitch(TimelineId Parent, Lsn At, string Reason);
+internal sealed record TimelineSwitch(TimelineId Parent, Lsn At, string Reason)
+{
+    /// <summary>True if the recovery ended at a target. PostgreSQL does not translate these reasons.</summary>
+    public bool IsAtTarget => Reason.Split(' ')[0] is "before" or "after" or "at" or "reached";
+}

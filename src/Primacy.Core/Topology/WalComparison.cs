@@ -25,6 +25,12 @@ internal sealed record WalComparison
     /// </summary>
     public Lsn? Fork { get; init; }
 
+    /// <summary>
+    /// True if one server descends from the other, and the WAL of the promotion is gone. A fork is then that of the
+    /// timeline history, and only the older branch is counted.
+    /// </summary>
+    public bool IsForkRecycled { get; init; }
+
     public Lsn? From { get; init; }
 
     public Lsn? To { get; init; }
@@ -78,6 +84,13 @@ internal sealed record TransactionCounts(
 
     /// <summary>The longest time between two client commits.</summary>
     public TimeSpan LongestPause { get; init; }
+
+    /// <summary>Time of the client commit that ended the longest pause, by the server's clock.</summary>
+    public DateTimeOffset? ResumedAt { get; init; }
+
+    /// <summary>Checks that no client has committed between two times of the server's clock.</summary>
+    public bool HasPaused(DateTimeOffset from, DateTimeOffset until) =>
+        !(LastCommitAt > from && FirstCommitAt < until) || (ResumedAt >= until && ResumedAt - LongestPause <= from);
 }
 
 /// <summary>The relation between the WAL of two instances.</summary>

@@ -25,7 +25,7 @@ internal sealed class TransactionCounter
     long _clientCommits;
     DateTimeOffset? _firstAt;
     DateTimeOffset? _lastAt;
-    TimeSpan _longestPause;
+    (TimeSpan Length, DateTimeOffset? End) _longestPause;
 
     /// <param name="start">Start of reading; earlier changes are unknown.</param>
     /// <param name="bookkeeping">Files that software changes by itself on every primary; null for none.</param>
@@ -50,7 +50,7 @@ internal sealed class TransactionCounter
     public bool HasBaseline => _baseline.Next is { };
 
     public TransactionCounts Counts =>
-        new(From, To, _commits, _clientCommits, _firstAt, _lastAt) { LongestPause = _longestPause };
+        new(From, To, _commits, _clientCommits, _firstAt, _lastAt) { LongestPause = _longestPause.Length, ResumedAt = _longestPause.End };
 
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
     public TransactionCounter Branch(Lsn fork) => new(this, [.. _clientTransactions], fork, fork);
@@ -117,8 +117,8 @@ internal sealed class TransactionCounter
         _clientCommits++;
         if (!end.IsValid || Time(end.At) is not { } at)
             return;
-        if (at - _lastAt is { } pause && pause > _longestPause)
-            _longestPause = pause;
+        if (at - _lastAt is { } pause && pause > _longestPause.Length)
+            _longestPause = (pause, at);
         (_firstAt, _lastAt) = (_firstAt ?? at, at);
     }
 

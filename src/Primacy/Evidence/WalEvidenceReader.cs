@@ -55,20 +55,32 @@ internal sealed class WalEvidenceReader(
         var progress = _progress.TryRemove(key, out var kept) && kept.Result == earlier ? kept : null;
         if (obstacle is { })
             return KeepLastResult(key, progress, Describe(one, other, null, FindTimeout(deadline) ?? obstacle));
-        var comparer = progress?.AppliesTo(one.Info!, other.Info!) is true ? progress.Comparer : null;
-        if (comparer is null)
-        {
-            var bookkeeping = new BookkeepingReader(Bookkeeping, time);
-            reader.Bookkeeping = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
-            comparer = await reader.StartAsync(fork, cancellation);
-        }
+        if (progress?.AppliesTo(one.Info!, other.Info!) is not true)
+            progress = await StartAsync(reader, fork, cancellation);
+        var (comparer, recycled) = (progress.Comparer, progress.Recycled);
+        if (recycled is { })
+            await recycled.ContinueAsync(reader, cancellation);
         if (comparer is { })
             await reader.ContinueAsync(comparer, cancellation);
-        var result = Describe(one, other, comparer, FindTimeout(deadline) ?? reader.Error);
+        var result = Describe(one, other, comparer, FindTimeout(deadline) ?? reader.Error ?? reader.FindFailure(null));
+        result = recycled?.Complete(result) ?? result;
         // A record that was rejected may be the torn end of WAL before a crash, overwritten since: it is read again.
-        if (comparer is { One.Error: null, Other.Error: null })
-            _progress[key] = new ComparisonProgress(comparer, one.Info!, other.Info!) { Result = result };
+        if (comparer is { One.Error: null, Other.Error: null } || recycled is { IsIntact: true })
+            _progress[key] = progress with { One = one.Info!, Other = other.Info!, Result = result };
         return result;
+    }
+
+    async Task<ComparisonProgress> StartAsync(WalPairReader reader, Lsn? fork, CancellationToken cancellation)
+    {
+        var (one, other) = (reader.One, reader.Other);
+        var bookkeeping = new BookkeepingReader(Bookkeeping, time);
+        reader.Bookkeeping = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
+        var comparer = await reader.StartAsync(fork, cancellation);
+        var recycled =
+            comparer is { HasCommonPast: true } || reader.FindFailure(comparer) is { }
+                ? null
+                : await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation);
+        return new(recycled is null ? comparer : null, recycled, one.Info!, other.Info!);
     }
 
     /// <summary>Keeps the last result while a server cannot be read; reading continues later.</summary>
@@ -120,7 +132,7 @@ internal sealed class WalEvidenceReader(
 /// <summary>Progress of reading the WAL of a pair, kept between comparisons.</summary>
 /// <param name="One">Postmaster and timeline of the first server.</param>
 /// <param name="Other">Postmaster and timeline of the second server.</param>
-internal sealed record ComparisonProgress(WalComparer Comparer, WalServerInfo One, WalServerInfo Other)
+internal sealed record ComparisonProgress(WalComparer? Comparer, RecycledFork? Recycled, WalServerInfo One, WalServerInfo Other)
 {
     public WalComparison? Result { get; set; }
 

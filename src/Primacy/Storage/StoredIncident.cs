@@ -69,7 +69,8 @@ internal sealed record StoredSplitSide(
     int? Clients,
     string? PromotedAt,
     bool NothingLost,
-    [property: JsonPropertyName("fenced"), JsonIgnore(Condition = WhenWritingNull)] bool? IsFenced = null
+    [property: JsonPropertyName("fenced"), JsonIgnore(Condition = WhenWritingNull)] bool? IsFenced = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLeaking = false
 );
 
 internal sealed record StoredSplit(
@@ -100,7 +101,8 @@ internal sealed record StoredTransactionCounts(
     long ClientCommits,
     string? FirstCommitAt,
     string? LastCommitAt,
-    [property: JsonIgnore(Condition = WhenWritingNull)] TimeSpan? LongestPause = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] TimeSpan? LongestPause = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? ResumedAt = null
 );
 
 internal sealed record StoredVerdict(

@@ -66,6 +66,9 @@ internal sealed record StoredWalComparison
     [JsonPropertyName("kinship")]
     public required WalRelation Relation { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsForkRecycled { get; init; }
+
     public string? Fork { get; init; }
 
     public string? From { get; init; }

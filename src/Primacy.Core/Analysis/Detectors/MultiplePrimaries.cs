@@ -78,7 +78,7 @@ internal static class MultiplePrimaries
         var votes = VoteCounting.Of(view, candidates);
         var sides = candidates.Select(m => SplitImpact.Of(m, divergences)).ToEquatableArray();
         var recommendation = new PrimarySelection(view, candidates, divergences, votes).Choose();
-        var situation = $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}.";
+        var situation = DescribeSituation(sides, divergences);
         return new Verdict
         {
             Code = VerdictCode.MultiplePrimaries,
@@ -119,6 +119,18 @@ internal static class MultiplePrimaries
             Recommendation = recommendation,
             Summary = Summarize(split.Situation!, recommendation),
         };
+
+    internal static Verdict WithLeaks(Verdict split, InstanceId[] leaking)
+    {
+        if (split is not { Split: { } details, Recommendation: { } recommendation })
+            return split;
+        var sides = details.Sides.Select(side => side with { IsLeaking = leaking.Contains(side.Instance) }).ToEquatableArray();
+        var situation = DescribeSituation(sides, split.Divergences);
+        return With(split with { Split = details with { Sides = sides }, Situation = situation }, recommendation);
+    }
+
+    static string DescribeSituation(EquatableArray<SplitSide> sides, EquatableArray<Divergence> divergences) =>
+        $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}.";
 
     static string Summarize(string situation, PrimaryRecommendation recommendation) =>
         $"{situation} {SplitDescription.Recommendation(recommendation)}";

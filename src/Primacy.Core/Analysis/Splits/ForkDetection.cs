@@ -6,7 +6,8 @@ namespace Primacy.Analysis.Splits;
 /// Determines the fork point of two primaries from the best available evidence. Comparing their WAL proves it. Timeline
 /// histories and the end of the promoted server's recovery also name a position, but after twin promotions two
 /// different histories can have the same number and even identical history files. They are therefore only an upper
-/// bound, unless the promoted server was observed to follow this very primary.
+/// bound, unless the promoted server was observed to follow this very primary, or its WAL is recycled and the older
+/// primary has a record that ends there.
 /// </summary>
 internal static class ForkDetection
 {
@@ -41,6 +42,8 @@ internal static class ForkDetection
     {
         if (view.WalComparisonOf(older, newer) is not { } wal)
             return null;
+        if (wal is { IsForkRecycled: true, Relation: WalRelation.Forked, Fork: { } named })
+            return new(named, IsExact: !HasTwin(view, older), ForkProof.History, IsNested: true, wal);
         if (wal is { Relation: WalRelation.Forked, Fork: { } at })
             return new(at, IsExact: true, ForkProof.Wal, IsNestedAt(view, at, older, newer), wal);
         if (wal is { Relation: WalRelation.Apart, Fork: { } bound })
@@ -50,6 +53,10 @@ internal static class ForkDetection
             return new(older.State.Lsn, IsExact: true, ForkProof.Wal, IsOlder(older, newer), wal);
         return null;
     }
+
+    /// <summary>Checks for another branch with the same timeline number, from which a history may descend.</summary>
+    static bool HasTwin(ClusterView view, Member member) =>
+        view.DivergedMembers.Any(one => one.Timeline == member.KnownTimeline && one.OtherTimeline == one.Timeline);
 
     static DetectedFork? ByHistory(ClusterView view, Member older, Member newer)
     {

@@ -3,32 +3,35 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Splits;
 
 /// <summary>
-/// Recognises a former primary that was down while its successor was promoted. Being unreachable is not enough: it may
-/// have served clients all the time. No clocks of different machines are compared.
+/// Recognises a former primary that was down while its successor was promoted. Being unreachable or restarted is not
+/// enough: it may have served clients in the meantime.
 /// </summary>
 internal static class ReturnedPrimary
 {
-    /// <summary>The probes of one poll are sent together; the next poll starts later than this.</summary>
-    public static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
-
-    /// <summary>Covers the commits that a standby lacked at a failover, and those before the first probe.</summary>
-    static readonly TimeSpan UnseenWorkMax = TimeSpan.FromSeconds(3);
-
     /// <summary>More WAL than an idle server writes, which may take long to count.</summary>
     const ulong BusyBytesMin = 64 << 20;
+
+    /// <summary>The least work that counts as much: in transactions or, if they cannot be counted, in WAL.</summary>
+    const long MuchCommitsMin = 100;
+    const ulong MuchBytesMin = 16 << 20;
+
+    /// <summary>A successor has little of its own if it lacks this many times as much.</summary>
+    const int OutdatedRatio = 10;
 
     /// <summary>Checks whether the older primary of a pair has returned.</summary>
     public static bool HasReturned(ClusterView view, Divergence pair)
     {
         if (
-            pair is not { IsNested: true, IsExact: true }
-            || view[pair.Newer]?.LastKnown is not { RoleChanged: true, RoleSince: var promoted }
-            || view[pair.Older]?.LastKnown is not { } older
-            || older.RoleSince > promoted
+            !pair.IsNested
+            || Takeover.Of(view, pair)?.Absence is not { } absence
+            || view[pair.Older] is not { State.ClockOffset: var offset } older
         )
             return false;
-        var wasRestarted = older.PreviousPostmasterSeenAt < promoted && promoted + PollGap < older.StartObservedAt;
-        return wasRestarted || WasSuspended(view, older, promoted, pair);
+        // If most members have stayed with a silent primary, only Primacy has lost sight of it.
+        if (!absence.WasRestarted && (view.FollowersOf(older).Count() + 1) * 2 > view.Members.Count)
+            return false;
+        return pair.OlderWrote?.HasPaused(absence.From + offset, absence.Until + offset)
+            ?? pair.OlderBytes < pair.NewerBytes;
     }
 
     /// <summary>Returns the primary to keep if all others have returned and it has served clients since.</summary>
@@ -36,7 +39,7 @@ internal static class ReturnedPrimary
     {
         var successor = pairs[0].Newer;
         Divergence[] own = [.. pairs.Where(pair => pair.Newer == successor)];
-        if (!own.All(pair => HasReturned(view, pair) && HasServedClients(view, pair)))
+        if (!own.All(pair => HasReturned(view, pair) && HasServedClients(view, pair) && !IsOutdated(pair)))
             return null;
         var former = HumanReadable.List(own.Select(pair => pair.Older));
         return new(
@@ -46,27 +49,25 @@ internal static class ReturnedPrimary
         );
     }
 
-    /// <summary>
-    /// Checks that a server did not answer during the promotion, and that its clients have committed for no longer
-    /// than it answers again.
-    /// </summary>
-    static bool WasSuspended(ClusterView view, LastKnownState older, DateTimeOffset promoted, Divergence pair)
+    /// <summary>Checks whether a successor lacks much of its predecessor's work, and has little of its own.</summary>
+    public static bool IsOutdated(Divergence pair)
     {
-        if (older is not { PreviouslyReachableUntil: { } until, ReachableSince: { } since })
-            return false;
-        if (until >= promoted || promoted + PollGap >= since || since - until <= UnseenWorkMax)
-            return false;
-        return pair.OlderWrote switch
-        {
-            null => pair.OlderBytes == 0,
-            { ClientCommits: 0 } => true,
-            var wrote => wrote.LastCommitAt - wrote.FirstCommitAt - wrote.LongestPause
-                <= view.At - since + UnseenWorkMax,
-        };
+        var isMuch = pair.OlderWrote is { } lacked
+            ? lacked.ClientCommits >= MuchCommitsMin
+            : pair.OlderBytes >= MuchBytesMin;
+        var isLittle = pair is { OlderWrote: { } older, NewerWrote: { } newer }
+            ? newer.ClientCommits * OutdatedRatio < older.ClientCommits
+            : pair.NewerBytes * OutdatedRatio < pair.OlderBytes;
+        return pair.IsNested && isMuch && isLittle;
     }
 
-    static bool HasServedClients(ClusterView view, Divergence pair) =>
-        pair.NewerWrote is { } wrote
-            ? wrote.ClientCommits > 0
-            : pair.NewerBytes >= BusyBytesMin && view[pair.Newer]!.State!.Clients > 0;
+    /// <summary>Checks the newer primary. One that has recycled its WAL since the promotion was not idle.</summary>
+    public static bool HasServedClients(ClusterView view, Divergence pair)
+    {
+        if (pair.NewerWrote is { } wrote)
+            return wrote.ClientCommits > 0;
+        var (older, newer) = (view[pair.Older]!, view[pair.Newer]!);
+        return view.WalComparisonOf(older, newer) is { IsForkRecycled: true }
+            || (pair.NewerBytes >= BusyBytesMin && newer.State?.Clients > 0);
+    }
 }

@@ -122,7 +122,7 @@ internal static class SuccessiveTimelinesClassifier
         && newer.LastKnown is { RoleChanged: true, RoleSince: var promoted }
         && until < promoted
         && promoted - until <= RestartGapMax
-        && promoted < since + ReturnedPrimary.PollGap;
+        && promoted < since + Takeover.PollGap;
 
     /// <summary>The followed primary is forgotten as soon as another postmaster answers.</summary>
     static bool WasFollowed(Member older, Member newer) =>

@@ -1,0 +1,60 @@
+using Primacy.Topology;
+
+namespace Primacy.Analysis.Splits;
+
+/// <summary>
+/// Recognises the primary in service: the one that was up when another member became a primary. Writes on that other
+/// member do not depose it, because they may be a drill.
+/// </summary>
+internal static class Incumbent
+{
+    /// <summary>Returns the incumbent of a pair, also if it was restarted or unseen; null if there is none.</summary>
+    public static Member? Of(ClusterView view, Divergence pair)
+    {
+        if ((view[pair.Older], view[pair.Newer]) is not ({ } older, { } newer))
+            return null;
+        if (WasStandbyOf(older, newer))
+            return IsOpen(newer) ? newer : null;
+        var isPredecessor = pair.IsNested || WasStandbyOf(newer, older);
+        return isPredecessor && IsOpen(older) && !ReturnedPrimary.HasReturned(view, pair) ? older : null;
+    }
+
+    /// <summary>Returns the incumbent that has been up during all promotions and ever since; otherwise null.</summary>
+    public static Member? FindUninterrupted(ClusterView view, EquatableArray<Divergence> pairs) =>
+        view.Primaries.FirstOrDefault(primary =>
+            pairs.Where(pair => pair.Older == primary.Id || pair.Newer == primary.Id).ToArray() is [_, ..] own
+            && own.All(pair =>
+                Of(view, pair)?.Id == primary.Id && Takeover.Of(view, pair) is not { HasOlderStayed: false }
+            )
+        );
+
+    /// <summary>Checks whether the routers or the majority of the members have gone to other primaries.</summary>
+    public static bool IsLeft(ClusterView view, Member incumbent, EquatableArray<Vote> votes)
+    {
+        var gone = votes.Count(vote => vote is { Weight: VoteWeight.Member, For: { } side } && side != incumbent.Id);
+        ManagerReport[] routers = [.. FindRouters(view)];
+        return gone * 2 > view.Members.Count
+            || (
+                routers.Any(router => view.Primaries.Any(other => view.IsNamedPrimary(router, other.Id)))
+                && !routers.Any(router => view.IsNamedPrimary(router, incumbent.Id))
+            );
+    }
+
+    /// <summary>
+    /// Returns the fresh reports that clients follow: of pgpool, Services and operators. The copies of repmgr's table
+    /// route nothing, and a manager that can have a quorum only counts with one.
+    /// </summary>
+    public static IEnumerable<ManagerReport> FindRouters(ClusterView view) =>
+        view.Evidence.ManagerReports.Where(report =>
+            report is { IsPartial: false, CanHaveQuorum: false }
+            && report.IsFresh(view.At)
+            && view[new(report.Source)] is null
+        );
+
+    static bool IsOpen(Member member) => member.State is { Role: ServerRole.Primary, IsFenced: false };
+
+    static bool WasStandbyOf(Member member, Member primary) =>
+        (member.LastKnown, primary.LastKnown) is ({ RoleChanged: true } known, { Timeline: { } timeline } source)
+        && known.RoleSince > source.RoleSince
+        && known.StandbyTimeline == timeline;
+}

@@ -1,0 +1,96 @@
+using Primacy.Topology;
+
+namespace Primacy.Analysis.Splits;
+
+/// <summary>
+/// The promotion of the newer primary of a pair, and the state of the older one at that time. It rests on the journal,
+/// start times and the history file, so it needs neither WAL nor that Primacy was running. All times are converted to
+/// Primacy's clock.
+/// </summary>
+internal sealed class Takeover
+{
+    /// <summary>The probes of one poll are sent together; the next poll starts later than this.</summary>
+    public static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
+
+    /// <summary>The resolution of the times of files, and the least pause in commits that proves anything.</summary>
+    static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    readonly LastKnownState _older;
+    readonly LastKnownState _newer;
+    readonly DateTimeOffset _olderStart;
+
+    /// <summary>The earliest possible time of the promotion; null if it is unknown.</summary>
+    readonly DateTimeOffset? _earliest;
+
+    /// <summary>The latest possible time of the promotion.</summary>
+    readonly DateTimeOffset _latest;
+
+    Takeover(ClusterView view, Divergence pair)
+    {
+        var (older, newer) = (view[pair.Older]!, view[pair.Newer]!);
+        (_older, _newer) = (older.LastKnown!, newer.LastKnown!);
+        _olderStart = older.State!.StartedAt - older.State.ClockOffset;
+        (_earliest, _latest) = (_newer.OtherRoleSeenAt, _newer.RoleSince);
+        var written = view.HistoryOf(newer)?.HistoryWrittenAt - newer.State!.ClockOffset;
+        // A time that contradicts the observations is from a copied file, or from before a change of the clock.
+        foreach (var bound in new[] { written + Second, pair.NewerWrote?.FirstCommitAt - newer.State.ClockOffset })
+        {
+            if (bound < _latest && !(bound < _earliest))
+                _latest = bound.Value;
+        }
+        if (written < _latest && !(written < _earliest))
+            _earliest = written;
+    }
+
+    /// <summary>Returns null unless the newer primary is on a later timeline, and came after the older one.</summary>
+    public static Takeover? Of(ClusterView view, Divergence pair) =>
+        (view[pair.Older], view[pair.Newer])
+            is ({ State: not null, LastKnown: { } older }, { State: not null, LastKnown: { } newer })
+        && older.Timeline < newer.Timeline
+        && !(older.RoleChanged && older.RoleSince > newer.RoleSince)
+            ? new(view, pair)
+            : null;
+
+    /// <summary>True if the present postmaster of the older primary ran before the promotion, without an absence.</summary>
+    public bool HasOlderStayed =>
+        (_older.StartObservedAt < _newer.OtherRoleSeenAt + PollGap || _olderStart < _earliest) && Absence is null;
+
+    /// <summary>The time from the promotion on in which the older primary was not seen; null if it was.</summary>
+    public Absence? Absence => FindRestart() ?? FindSilence();
+
+    Absence? FindRestart()
+    {
+        if (
+            _older.StartObservedAt is not { } answered
+            || answered + PollGap <= _latest
+            || _older.PreviousPostmasterSeenAt >= _latest
+        )
+            return null;
+        if (_olderStart > _latest)
+            return new(_latest, _olderStart, WasRestarted: true);
+        // A postmaster serves no client until it has recovered from a crash.
+        return _older.PreviousPostmasterSeenAt is not null && WasMissedUntil(answered)
+            ? new(_latest, ReturnBefore(answered, _latest), WasRestarted: true)
+            : null;
+    }
+
+    Absence? FindSilence() =>
+        _older is { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }
+        && until < _latest
+        && answered - until > ForkDetection.UnobservedMax
+        && WasMissedUntil(answered)
+            ? new(_latest, ReturnBefore(answered, _latest + Second), WasRestarted: false)
+            : null;
+
+    /// <summary>After a start of Primacy, the members answer in any order, which is not an absence.</summary>
+    bool WasMissedUntil(DateTimeOffset answered) =>
+        answered - _newer.RoleSince
+        > (ForkDetection.IsRoleChangeObserved(_newer) ? PollGap : ForkDetection.UnobservedMax);
+
+    /// <summary>Clients can reach a server some time before a probe does.</summary>
+    static DateTimeOffset ReturnBefore(DateTimeOffset answered, DateTimeOffset earliest) =>
+        answered - ForkDetection.UnobservedMax > earliest ? answered - ForkDetection.UnobservedMax : earliest;
+}
+
+/// <summary>A time in which a primary was down or only unreachable, by Primacy's clock.</summary>
+internal sealed record Absence(DateTimeOffset From, DateTimeOffset Until, bool WasRestarted);

@@ -1,0 +1,39 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Incidents;
+
+/// <summary>
+/// Keeps a split open while one of its primaries is down, but expected back. A container may return as a primary again
+/// and again, which is one incident. And a fenced primary does not take over because the kept one is down.
+/// </summary>
+internal static class UnsettledSplit
+{
+    public static Assessment Apply(
+        Assessment assessment,
+        EquatableArray<Incident> open,
+        ClusterView view,
+        TimeSpan restartTime
+    )
+    {
+        if (
+            open.Count == 0
+            || assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Absent
+            || open.FirstOrDefault(one => one.IsFiringSplit)?.Verdict is not { } split
+        )
+            return assessment;
+        var awaitsKept =
+            split.Split?.Sides.Any(side => side.IsFenced) is true
+            && view.Primaries.All(one => one.State is { IsFenced: true });
+        var expected = view.Members.FirstOrDefault(one =>
+            one is { State: null, LastKnown: { } known }
+            && split.Primaries.Contains(one.Id)
+            && view.WasPrimary(one)
+            && (awaitsKept || (view.At - known.SeenAt).Duration() < restartTime)
+        );
+        if (expected is null)
+            return assessment;
+        var unknown = new Detection.Undetermined($"{expected.Id} may start as a primary again");
+        return assessment.With(VerdictCode.MultiplePrimaries, unknown);
+    }
+}

@@ -1,0 +1,40 @@
+using Primacy.Topology;
+
+namespace Primacy.Wal;
+
+/// <summary>
+/// Counts the transactions of one server after the fork that a timeline history names, without the other server's WAL.
+/// </summary>
+/// <param name="start">Start of the segment that contains the fork.</param>
+internal sealed class BranchCounter(Lsn start, Lsn fork, IReadOnlySet<RelationFile>? bookkeeping)
+{
+    readonly TransactionCounter _common = new(start, bookkeeping);
+
+    TransactionCounter? _branch;
+
+    public WalReader Reader { get; } = new(start);
+
+    /// <summary>The count; null until the fork is reached.</summary>
+    public TransactionCounts? Counts => _branch?.Counts;
+
+    /// <summary>Counts the records that the reader has. Returns false if this WAL cannot belong to that fork.</summary>
+    public bool Advance()
+    {
+        while (Reader.Read() == WalReadResult.Record)
+        {
+            var record = Reader.Current;
+            // A promotion begins after a record, so this is another timeline with the same number.
+            if (record.Lsn < fork && fork < record.End)
+                return false;
+            if (record.End <= fork)
+                _common.Add(record);
+            if (record.End >= fork)
+                _branch ??= _common.Branch(fork);
+            if (record.End > fork)
+                _branch?.Add(record);
+        }
+        if (Reader.Error is null)
+            _branch?.ExtendTo(Reader.Position);
+        return Reader.Error is null;
+    }
+}
