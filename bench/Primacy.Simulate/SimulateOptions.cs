@@ -26,7 +26,7 @@ internal sealed record SimulateOptions(
             10_000,
             Environment.ProcessorCount,
             ".",
-            ["wild", "storm", "split", "quiet"],
+            ["wild", "storm", "split", "quiet", "protect"],
             false
         );
         for (var i = 0; i < arguments.Length; i += 2)
@@ -42,7 +42,7 @@ internal sealed record SimulateOptions(
     {
         Console.WriteLine(
             """
-            bench/simulate [--seed 1] [--count 10000] [--jobs CORES] [--kind wild|storm|split|quiet]
+            bench/simulate [--seed 1] [--count 10000] [--jobs CORES] [--kind wild|storm|split|quiet|protect]
                            [--keep DIRECTORY] [--go-on no]
                 Runs simulations of one minute each and compares Primacy's reports with the actual state. Exits with 1 after
                 a failure, and writes the simulation as a scenario file to the directory, by default the current one.
@@ -60,7 +60,7 @@ internal sealed record SimulateOptions(
             "--jobs" when Number(value) is { } jobs => this with { Jobs = Math.Max(jobs, 1) },
             "--keep" => this with { Keep = value },
             "--go-on" when value is "yes" or "no" => this with { ContinuesAfterFailure = value == "yes" },
-            "--kind" when value is "wild" or "storm" or "split" or "quiet" => this with { Kinds = [value] },
+            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" => this with { Kinds = [value] },
             _ => null,
         };
 

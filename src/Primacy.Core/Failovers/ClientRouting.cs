@@ -96,15 +96,16 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             return false;
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
-        // A quorum may be about to name the promoted one, and every commit until then would be lost.
-        return ManagerVotes.PendingQuorum(view, view.Primaries) is null
+        // A quorum that has not confirmed it may be about to name the promoted one, and commits would be lost.
+        var isConfirmed = view.Evidence.ManagerReports.Any(report => report.HasQuorum && view.IsNamedPrimary(report, established.Id));
+        return (isConfirmed || ManagerVotes.PendingQuorum(view, view.Primaries) is null)
             && !split.Divergences.Any(pair => pair.Older == established.Id && MayHaveReturned(view, split, pair));
     }
 
     /// <summary>After an outage of Primacy, the last undisputed primary may have been superseded long ago.</summary>
     static bool MayHaveReturned(ClusterView view, Verdict split, Divergence pair) =>
         Takeover.Of(view, pair) is { HasOlderStayed: false }
-        && (split.Recommendation is { IsPending: true } || ReturnedPrimary.HasReturned(view, pair));
+        && (split.Recommendation is { IsPending: true } || (view[pair.Newer] is { } newer && view.HistoryOf(newer) is null) || ReturnedPrimary.HasReturned(view, pair));
 
     /// <summary>Checks whether a quorum has since elected a member that is unreachable, or not promoted yet.</summary>
     static bool IsReplaced(ClusterView view, Member member) =>

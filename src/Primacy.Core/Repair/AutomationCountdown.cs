@@ -44,17 +44,14 @@ internal sealed record AutomationCountdown
 
     public AutomationCountdown AfterAnnouncement() => this with { Announced = Decision, NotifiedFor = null };
 
-    /// <summary>Returns the plan if it is to be started now.</summary>
-    public RepairPlan? FindDue(TimeSpan vetoTime) =>
-        IsDue(vetoTime)
+    /// <summary>Returns the fence or the plan if it is to begin now.</summary>
+    public RepairEffect? FindDue(TimeSpan vetoTime) =>
+        Decision is { Effect: { } effect } decision
+        && (decision.IsUrgent || IsDue(vetoTime))
         // The first client transaction may be in the newest WAL, which is counted a moment later.
-        && Decision!.Plan is { Case.LoserSide: { NothingLost: true } or { ClientCommits: > 0 } } plan
-            ? plan
+        && effect.Plan is null or { Case.LoserSide: { NothingLost: true } or { ClientCommits: > 0 } }
+            ? effect
             : null;
-
-    /// <summary>Returns the fence if it is to be set now.</summary>
-    public FenceOrder? FindDueFence(TimeSpan vetoTime) =>
-        Decision?.Fence is { } fence && (fence.IsUrgent || IsDue(vetoTime)) ? fence : null;
 
     /// <summary>Without a veto time, no delivery is awaited.</summary>
     bool IsDue(TimeSpan vetoTime) =>

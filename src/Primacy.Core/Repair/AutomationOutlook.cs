@@ -3,69 +3,75 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>Describes in advance what automation would do in each kind of split.</summary>
-/// <param name="context">The configuration and the last automatic repair.</param>
+/// <summary>Asks the gate in advance what automation would do in each kind of split.</summary>
 /// <param name="members">The requirements of each member, of which fence and rejoin count here.</param>
-internal sealed class AutomationOutlook(AutomationContext context, ClusterView view, MemberRepairReadiness[] members)
+internal sealed class AutomationOutlook(RepairContext context, ClusterView view, MemberRepairReadiness[] members)
 {
-    public EquatableArray<SplitOutlook> Describe()
-    {
-        var obstacle = FindObstacle();
-        var hasQuorum = view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum);
-        var (protects, options) = (context.Mode is RepairMode.Protect, context.Options);
-        var veto = $"after {HumanReadable.Elapsed(options.VetoTime)}";
-        var rejoin = DescribeRejoin();
-        var overLimit = options.FencesOverLimit
-            ? ""
-            : $" if it has at most {HumanReadable.ClientCommits(options.MaxLostTransactions)}";
-        var waits = protects || context.Managers.Listed is not HaManagers.None;
-        var quorum = protects ? $"Fenced at once.{rejoin}" : $"Fenced {veto}{overLimit}.{rejoin}";
-        var returned = protects || hasQuorum ? quorum : $"Fenced {veto}, only if it has no client transaction.{rejoin}";
-        var routerWait = waits
-            ? $" A new primary is only fenced if clients keep using the old one for {HumanReadable.Elapsed(options.RouterTime)}."
-            : "";
-        var rest = context.Managers.InPods
-            ? rejoin
-            : " If a standby follows it, an operator has to complete the repair.";
-        const string ByQuorum = "The quorum decides, as for passed-over.";
-        return
+    bool HasQuorum => view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum);
+
+    public EquatableArray<SplitOutlook> Describe() =>
         [
-            Outlook("passed-over", hasQuorum, hasQuorum ? quorum : "No HA manager with a quorum is configured."),
-            Outlook("returned", true, returned),
-            Outlook("unused-primary", true, hasQuorum ? ByQuorum : $"Fenced {veto}.{routerWait}{rest}"),
-            Outlook("writes-on-both", hasQuorum, hasQuorum ? ByQuorum : "An operator decides."),
+            Describe("passed-over", SplitKind.PassedOver),
+            Describe("returned", SplitKind.Returned),
+            Describe("unused-primary", SplitKind.UnusedPrimary),
+            Describe("writes-on-both", SplitKind.WritesOnBoth),
         ];
 
-        SplitOutlook Outlook(string kind, bool acts, string detail) =>
-            obstacle is null ? new(kind, acts, detail) : new(kind, false, obstacle);
+    SplitOutlook Describe(string name, SplitKind kind)
+    {
+        if (!context.Rules.IsAutomatic)
+            return new(name, false, "An operator approves a plan. For automation, set 'repair: protect'.");
+        var action = context.Rules.FenceFor(HasQuorum ? SplitKind.PassedOver : kind);
+        if (FindObjection(action ?? RepairAction.Fence) is { } objection)
+            return new(name, false, objection.Reason);
+        if (Lacking("fence") is [_, ..] open)
+            return new(name, false, $"There is no fence for {HumanReadable.List(open)}.");
+        return (action, kind, HasQuorum) switch
+        {
+            (null, _, _) => new(name, false, "An operator decides."),
+            (_, SplitKind.PassedOver, false) => new(name, false, "No HA manager with a quorum is configured."),
+            (_, SplitKind.UnusedPrimary or SplitKind.WritesOnBoth, true) => new(
+                name,
+                true,
+                "The quorum decides, as for passed-over."
+            ),
+            (RepairAction.UrgentFence, _, _) => new(name, true, $"Fenced at once. {DescribeRejoin()}"),
+            _ => new(name, true, $"Fenced after {HumanReadable.Elapsed(context.Options.VetoTime)}{DescribeRest(kind)}"),
+        };
     }
 
-    string? FindObstacle()
+    Objection? FindObjection(RepairAction action) =>
+        RepairGate.Check(action, RepairAuthority.Automation, context, view).FirstOrDefault(one => !one.IsTransient);
+
+    string DescribeRest(SplitKind kind)
     {
-        if (context.Mode < RepairMode.Fence)
-            return "An operator approves a plan. For automation, set 'repair: protect'.";
-        if (context.Options.IsShadow)
-            return "Automation only records what it would do.";
-        if (context.Managers.Check(view, context.Mode) is { } manager)
-            return manager.Reason;
-        if (context.Mode is not RepairMode.Protect && view.Members.Count < AutomationPolicy.MembersMin)
-            return $"This mode needs {AutomationPolicy.MembersMin} members; 'repair: protect' does not.";
-        if (view.Evidence.ManagerReports.FirstOrDefault(report => report.IsPaused) is { } paused)
-            return $"{paused.DisplayName} is paused.";
-        return Lacking("fence") is [_, ..] open ? $"There is no fence for {HumanReadable.List(open)}." : null;
+        var options = context.Options;
+        if (HasQuorum)
+            return $"{(options.FencesOverLimit ? "" : $" {Limit}")}. {DescribeRejoin()}";
+        if (kind is SplitKind.Returned)
+            return $", only if it has no client transaction. {DescribeRejoin()}";
+        var wait =
+            context.Rules.FencesFirst || context.Managers.Listed is not HaManagers.None
+                ? $" A new primary is only fenced if clients keep using the old one for {HumanReadable.Elapsed(options.RouterTime)}."
+                : "";
+        return $".{wait} "
+            + (context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, an operator has to complete the repair.");
     }
+
+    string Limit => $"if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}";
 
     string DescribeRejoin()
     {
         if (
-            context.Mode is RepairMode.Protect
-            && context.Options.RejoinCommand.Count == 0
+            context is { Rules.FencesFirst: true, Options.RejoinCommand.Count: 0 }
             && ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni)
         )
-            return " Patroni rejoins it.";
-        return context.Mode is RepairMode.Fence || Lacking("rejoin").Length > 0
-            ? " An operator rejoins it."
-            : $" Rejoined if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}.";
+            return "Patroni rejoins it.";
+        if (!context.Rules.Rejoins || Lacking("rejoin").Length > 0)
+            return "An operator rejoins it.";
+        return FindObjection(RepairAction.Rejoin) is { } brake
+            ? $"An operator rejoins it. {brake.Reason}"
+            : $"Rejoined {Limit}.";
     }
 
     InstanceId[] Lacking(string requirement) =>

@@ -13,11 +13,14 @@ internal static class FenceRelease
     public static bool IsOwned(ServerState state) =>
         state.FenceSettings is not null || state is { Role: ServerRole.Primary, HasMarkedDatabases: true };
 
+    /// <summary>Checks for a fence that a person has approved. Only the journal has that for one of version 0.2.</summary>
+    public static bool IsChosen(Member member, RepairContext context) =>
+        member.State is { IsFenceChosen: true } || context.Approved?.Loser == member.Id;
+
     /// <summary>Returns why the fence of a member is to be lifted, as a sentence; null if it stays.</summary>
-    /// <param name="isQuorumOverruled">True if an operator has fenced it although a quorum names it.</param>
-    public static string? FindReason(ClusterView view, Member member, bool isQuorumOverruled = false)
+    public static string? FindReason(ClusterView view, InstanceId instance, RepairContext context)
     {
-        if (member.State is not { } state || !IsOwned(state) || !RepairCaseFinder.HasRecentAnswer(view, member))
+        if (view[instance] is not { State: { } state } member || !IsOwned(state) || !RepairCaseFinder.HasRecentAnswer(view, member))
             return null;
         if (state.Role is ServerRole.Standby)
             return $"{member.Id} is a standby, and would refuse writes after a promotion.";
@@ -26,7 +29,9 @@ internal static class FenceRelease
             && view.FollowersOf(member).Count(one => one.State is not null) == view.Members.Count - 1
         )
             return $"Every other member follows {member.Id}.";
-        return isQuorumOverruled ? null : FindQuorum(view, member);
+        // An operator may keep another primary than the quorum names, for as long as that one may accept writes.
+        var isOtherOpen = view.Primaries.Any(one => one.State is { IsFenced: false }) || view.UnreachablePrimaries.Count > 0;
+        return IsChosen(member, context) && isOtherOpen ? null : FindQuorum(view, member);
     }
 
     /// <summary>A report from before the last promotion names a primary that has been replaced.</summary>

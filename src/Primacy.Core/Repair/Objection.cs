@@ -15,6 +15,7 @@ internal sealed record Objection(string Code, string Reason, bool IsTransient = 
 internal static class ObjectionCodes
 {
     public const string NotConfigured = "not-configured";
+    public const string Shadow = "shadow";
     public const string Vetoed = "vetoed";
     public const string NotAllowed = "not-allowed";
     public const string Maintenance = "maintenance";
@@ -28,6 +29,9 @@ internal static class ObjectionCodes
     public const string ManagerSilent = "manager-silent";
     public const string Switchover = "switchover";
     public const string Inconclusive = "inconclusive";
+    public const string Incumbent = "incumbent";
+    public const string RecoveredCopy = "recovered-copy";
+    public const string Leaking = "leaking";
     public const string TooFewMembers = "too-few-members";
     public const string MorePrimaries = "more-primaries";
     public const string NewPrimary = "new-primary";

@@ -84,7 +84,10 @@ internal static class PlanValidator
     public static string? BeforeDirectFence(ClusterView view, InstanceId keep, TimelineId timeline, InstanceId loser) =>
         IsWritablePrimary(view, keep, timeline)
             ? FindQuorumFor(view, loser)
-            : $"{keep} does not accept writes, so {loser} may be the last primary.";
+            : DescribeLast(keep, loser);
+
+    public static string DescribeLast(InstanceId keep, InstanceId loser) =>
+        $"{keep} does not accept writes, so {loser} may be the last primary.";
 
     /// <summary>Returns the client transactions of the losing primary; null unless counted up to a position.</summary>
     public static long? CountLoss(RepairCase repairCase, ClusterView view, Lsn upTo) =>
@@ -164,19 +167,20 @@ internal static class PlanValidator
         return hasWon ? $"{loser} is now the only primary, in place of {keep}." : null;
     }
 
+    public static bool LacksSynchronousStandbys(Member? primary) =>
+        primary?.State is { CommitsWaitForStandbys: true, IsReplicationHidden: false } state
+        && state.Standbys.Count(one => one is { SyncState: "sync" or "quorum", HasRecentReply: true })
+            < SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required;
+
     /// <summary>Returns why a client could not commit on a primary, one sentence each.</summary>
     static IEnumerable<string> FindCommitObstacles(ClusterView view, Member primary)
     {
         var state = primary.State!;
-        var synchronous = state.Standbys.Count(one => one is { SyncState: "sync" or "quorum", HasRecentReply: true });
         if (state.IsFenced || state.IsReadOnly)
             yield return $"{primary.Id} refuses writes.";
         else if (WritesBlocked.FindObstacle(view) is { } obstacle)
             yield return obstacle.Text;
-        else if (
-            state is { CommitsWaitForStandbys: true, IsReplicationHidden: false }
-            && synchronous < SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required
-        )
+        else if (LacksSynchronousStandbys(primary))
             yield return $"Commits on {primary.Id} would wait for synchronous standbys.";
     }
 

@@ -8,7 +8,7 @@ namespace Primacy.Hosting;
 /// <summary>Exports the readiness for repairs and the state of automation.</summary>
 internal sealed class RepairMetrics(
     ServerLookup lookup,
-    RepairAutomation automation,
+    RepairWorkers automation,
     RepairReadinessMonitor readiness,
     IMeterFactory meters
 )

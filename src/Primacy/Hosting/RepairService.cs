@@ -1,15 +1,14 @@
 using Primacy.Monitoring;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Readiness;
+using Primacy.Rows.Reading;
 
 namespace Primacy.Hosting;
 
-/// <summary>Runs automatic repairs, standing orders and readiness checks, and keeps fences.</summary>
+/// <summary>Drives the workers of repairs and the checks of readiness.</summary>
 internal sealed partial class RepairService(
-    RepairAutomation automation,
-    StandingOrderExecutor orders,
-    DirectFence fence,
-    FenceKeeper keeper,
+    RepairWorkers workers,
+    ReservedSessions reserved,
     SnapshotFeed feed,
     RepairReadinessMonitor readiness,
     TimeProvider time,
@@ -29,38 +28,27 @@ internal sealed partial class RepairService(
                 LogFailed(fault);
             if (refresh.IsCompleted)
                 refresh = readiness.RefreshAsync(stoppingToken);
-            var split = feed.NextSplit();
-            var isBusy = Evaluate(stoppingToken);
-            // A new split ends the long wait, since every moment before a fence loses commits.
+            var primary = feed.NextPrimary();
+            var isBusy = workers.Step(stoppingToken);
+            reserved.ReleaseAllBut(IsPossiblyClosed, time);
+            // A new primary ends the long wait, since every moment before a fence loses commits.
             await (
                 isBusy
                     ? Task.Delay(BusyInterval, time, stoppingToken)
-                    : split.WaitAsync(IdleInterval, time, stoppingToken)
+                    : primary.WaitAsync(IdleInterval, time, stoppingToken)
             ).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        await Task.WhenAll(refresh, fence.Idle, keeper.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(refresh, workers.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    bool Evaluate(CancellationToken stop)
-    {
-        try
-        {
-            var hasOrders = orders.Evaluate(stop);
-            return automation.Evaluate(stop) | keeper.Evaluate(stop) | hasOrders;
-        }
-        // Nothing is done that cannot be written down. The watchers report the state of the journal.
-        catch (JournalException)
-        {
-            return false;
-        }
-        // A defect in repairs must not end monitoring in the middle of a split.
-        catch (Exception fault)
-        {
-            LogFailed(fault);
-            return false;
-        }
-    }
+    bool IsPossiblyClosed((string Host, int Port) address) =>
+        feed
+            .Newest.Values.SelectMany(snapshot => snapshot.View.Members)
+            .Any(member =>
+                (member.Instance.Host, member.Instance.Port) == address
+                && member.State is null or { ClosedDatabases: not null }
+            );
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "Automatic repair or the readiness check failed unexpectedly")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "The check of readiness failed unexpectedly")]
     partial void LogFailed(Exception fault);
 }

@@ -32,7 +32,6 @@ internal static class RepairServices
         services.AddSingleton<KeptSessions>();
         services.AddSingleton<SessionKeeper>();
         services.AddLoop<SessionKeeper>((keeper, stop) => keeper.RunAsync(stop));
-        services.AddSingleton<RepairPolicy>();
         services.AddSingleton(provider => new RepairNotifier(
             provider.GetRequiredService<SnapshotFeed>(),
             key => FindIncident(provider.GetRequiredService<SqliteJournal>(), key),
@@ -41,13 +40,12 @@ internal static class RepairServices
         ));
         services.AddSingleton<RepairCoordinator>();
         services.AddSingleton<RepairLog>();
-        services.AddSingleton<AutomationContextReader>();
+        services.AddSingleton<RepairContextReader>();
         services.AddSingleton(provider => CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>()));
-        services.AddSingleton<DirectFence>();
-        services.AddSingleton<FenceKeeper>();
-        services.AddSingleton<RepairAutomation>();
+        services.AddSingleton<EffectExecutor>();
+        services.AddSingleton<Func<RepairWorker>>(provider => () => ActivatorUtilities.CreateInstance<RepairWorker>(provider));
+        services.AddSingleton<RepairWorkers>();
         services.AddSingleton<ClusterStatusReader>();
-        services.AddSingleton<StandingOrderExecutor>();
         services.AddSingleton<RepairControls>();
         services.AddSingleton<RepairReadinessMonitor>();
         services.AddSingleton(provider => new DivergenceReader(
@@ -87,13 +85,16 @@ internal static class RepairServices
         services.AddSingleton<WatchedClusters>(() => options.Clusters);
         AddChecks(services);
         AddFences(services, options);
-        return services.BuildServiceProvider();
+        var provider = services.BuildServiceProvider();
+        provider.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
+        return provider;
     }
 
     static void AddChecks(IServiceCollection services)
     {
         services.AddSingleton(new RepairTimeouts());
         services.AddSingleton<ServerLookup>();
+        services.AddSingleton<RepairPolicy>();
         services.AddSingleton<RepairTools>();
         services.AddSingleton<AvailableActionsProvider>();
         services.AddSingleton<ReservedSessions>();

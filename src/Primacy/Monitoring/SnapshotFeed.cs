@@ -21,7 +21,7 @@ internal sealed class SnapshotFeed
     /// <summary>Completed with the next change; null while no reader waits.</summary>
     TaskCompletionSource? _changed;
 
-    TaskCompletionSource _split = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    TaskCompletionSource _primary = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The newest snapshot of each cluster, by name.</summary>
     public ImmutableSortedDictionary<string, ClusterSnapshot> Newest => Volatile.Read(ref _newest);
@@ -31,16 +31,18 @@ internal sealed class SnapshotFeed
 
     public void Publish(ClusterSnapshot snapshot)
     {
-        var isNewSplit =
-            snapshot.FindSplit() is not null && Newest.GetValueOrDefault(snapshot.Cluster)?.FindSplit() is null;
+        var last = Newest.GetValueOrDefault(snapshot.Cluster);
+        var hasNewPrimary =
+            (snapshot.FindSplit() is not null && last?.FindSplit() is null)
+            || (last is { IsComplete: true } && snapshot.View.Primaries.Count > last.View.Primaries.Count);
         ImmutableInterlocked.Update(ref _newest, static (all, one) => all.SetItem(one.Cluster, one), snapshot);
         Signal();
-        if (isNewSplit)
-            Interlocked.Exchange(ref _split, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+        if (hasNewPrimary)
+            Interlocked.Exchange(ref _primary, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 
-    /// <summary>Completes when the next split of any cluster begins.</summary>
-    public Task NextSplit() => Volatile.Read(ref _split).Task;
+    /// <summary>Completes when any cluster gets another primary, or its split fires.</summary>
+    public Task NextPrimary() => Volatile.Read(ref _primary).Task;
 
     public void Remove(string cluster)
     {

@@ -184,5 +184,7 @@ internal sealed record RepairTools(
     SequenceMover? Sequences = null
 )
 {
+    public ServerTurns Turns { get; } = new();
+
     public IFence? FindFence(string? name) => Fences.FirstOrDefault(fence => fence.Name == name);
 }

@@ -57,6 +57,8 @@ internal sealed class PlanExecutor(
         for (var number = 0; number < _plan.Steps.Count; number++)
         {
             var step = _plan.Steps[number];
+            var isChange = step.Kind is not PlanStepKind.KeepBranch && IsGuarded(step);
+            using var turn = isChange ? await tools.Turns.EnterAsync(_plan.Case.Loser, stop) : null;
             if (await FindObjectionAsync(step, stop) is { } objection)
             {
                 Stop($"Stopped before {NameOf(number)}: {objection}");
@@ -362,7 +364,7 @@ internal sealed class PlanExecutor(
     {
         var objection = policy.FindObjection(Run.Cluster) ?? approved.Veto();
         if (objection is null)
-            log.Write(feed.Newest[Run.Cluster], new("repair.step", intent) { Actor = Run.Actor });
+            log.Write(feed.Newest[Run.Cluster], new("repair.step", intent), actor: Run.Actor);
         return objection;
     }
 

@@ -20,6 +20,8 @@ internal sealed record RepairInstructions(string Cluster)
     public string? RearmedAfter { get; init; }
 
     public StandingOrder? Order { get; init; }
+
+    public RepairInstructions Without(StandingOrder ended) => Order == ended ? this with { Order = null } : this;
 }
 
 /// <summary>
@@ -53,10 +55,12 @@ internal sealed partial class RepairLog(
 
     /// <summary>Adds an entry to the audit log and to the timeline of the cluster's most severe incident.</summary>
     /// <param name="change">Changes the instructions in the same transaction.</param>
+    /// <param name="actor">The operator; null for automation.</param>
     public void Write(
         ClusterSnapshot snapshot,
         RepairLogEntry entry,
-        Func<RepairInstructions, RepairInstructions>? change = null
+        Func<RepairInstructions, RepairInstructions>? change = null,
+        Actor? actor = null
     )
     {
         var cluster = snapshot.Cluster;
@@ -65,7 +69,7 @@ internal sealed partial class RepairLog(
         {
             var changed = change?.Invoke(InstructionsFor(cluster));
             store.Save(
-                new AuditEntry(time.GetUtcNow(), entry.Actor, entry.Action, incident ?? cluster, entry.Text),
+                new AuditEntry(time.GetUtcNow(), actor ?? RepairRun.Automation, entry.Action, incident ?? cluster, entry.Text),
                 changed
             );
             if (changed is not null)
@@ -142,23 +146,4 @@ internal sealed partial class RepairLog(
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: {Action}: {Text}")]
     partial void LogWritten(string cluster, string action, string text);
-}
-
-/// <summary>A decision about repairs.</summary>
-/// <param name="Action">Its name in the audit log, such as "repair.veto".</param>
-/// <param name="Text">The decision, in sentences.</param>
-/// <param name="Next">The next step of the operator; null if receivers are not notified.</param>
-/// <param name="Subject">See <see cref="RepairProgress.Subject"/>.</param>
-internal sealed record RepairLogEntry(
-    string Action,
-    string Text,
-    string? Next = null,
-    RepairPhase Phase = default,
-    string? Subject = null
-)
-{
-    public Actor Actor { get; init; } = RepairRun.Automation;
-
-    /// <inheritdoc cref="IncidentEvent.IsDelayed"/>
-    public bool IsDelayed { get; init; }
 }

@@ -2,7 +2,7 @@ using Primacy.Kubernetes.Leadership;
 
 namespace Primacy.Repair;
 
-/// <summary>Decides whether repairs are allowed at the moment.</summary>
+/// <summary>Provides the configuration and the lease that <see cref="RepairGate"/> decides by.</summary>
 /// <param name="elector">Null if this is the only replica.</param>
 internal sealed class RepairPolicy(ServerLookup lookup, LeaderElector? elector = null)
 {
@@ -19,15 +19,15 @@ internal sealed class RepairPolicy(ServerLookup lookup, LeaderElector? elector =
     public RepairMode GetMode(string cluster) => lookup.ModeOf(cluster);
 
     /// <summary>Returns why no plan for a cluster may be carried out now, as a sentence; null if one may.</summary>
-    public string? FindObjection(string cluster)
-    {
-        if (IsDisabled)
-            return "Repairs are disabled: 'repair: off' is set at the top of the configuration.";
-        if (GetMode(cluster) is RepairMode.Observe)
-            return $"'repair: observe' is set for {cluster}: plans are shown but not carried out. To allow it, set "
-                + "'repair: propose' in the configuration.";
-        return IsLeader ? null : "This replica is not the leader, and only the leader carries out repairs.";
-    }
+    public string? FindObjection(string cluster) => RepairGate.CheckPermission(cluster, ReadContext(cluster))?.Reason;
+
+    public RepairContext ReadContext(string cluster) =>
+        new(GetMode(cluster), lookup.OptionsOf(cluster))
+        {
+            Managers = lookup.ManagersOf(cluster),
+            IsDisabled = IsDisabled,
+            IsFollower = !IsLeader,
+        };
 }
 
 /// <summary>

@@ -95,7 +95,7 @@ public sealed class DetectorsTests
                 "the other side has written nothing past the fork, so nothing would be lost"
             )
             {
-                Basis = RecommendationBasis.NothingLost,
+                Basis = RecommendationBasis.IdleIncumbent,
             },
             step.Assessment.Headline.Recommendation
         );

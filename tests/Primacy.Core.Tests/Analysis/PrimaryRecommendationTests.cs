@@ -56,7 +56,7 @@ public sealed class PrimaryRecommendationTests
                 "no client has committed anything on the other side since the fork, so nothing would be lost"
             )
             {
-                Basis = RecommendationBasis.NothingLost,
+                Basis = RecommendationBasis.IdleIncumbent,
             },
             keep
         );
@@ -66,7 +66,7 @@ public sealed class PrimaryRecommendationTests
                 "the other side has written nothing past the fork, so nothing would be lost"
             )
             {
-                Basis = RecommendationBasis.NothingLost,
+                Basis = RecommendationBasis.IdleIncumbent,
             },
             Chosen(Nested("a", 0, 0, 3), Nested("b", 0, 0, 3))
         );

@@ -71,7 +71,7 @@ public sealed class PrimarySuccessionTests
     [Fact]
     public void Split_RoutesOnlyToTheKeptSide_AndIsRecordedWhenItEnds()
     {
-        Assert.Equal("a? [c]", Poll(Promoted, "a primary tl=3 lsn=0/5300"));
+        Assert.Equal("a [c]", Poll(Promoted, "a primary tl=3 lsn=0/5300"));
         Assert.Equal("b []", Poll(Elected));
         Assert.Equal("b? []", Poll("b timed-out"));
         Assert.Empty(_records);
@@ -88,11 +88,11 @@ public sealed class PrimarySuccessionTests
     [Fact]
     public void Split_NoMajorityAfterTheComparison_KeepsClientsOnTheEstablishedPrimary()
     {
-        Assert.Equal("a? []", Poll(Promoted, "a primary tl=3 lsn=0/5300", "c standby"));
+        Assert.Equal("a []", Poll(Promoted, "a primary tl=3 lsn=0/5300", "c standby"));
 
         var answers = Enumerable.Range(0, 80).Select(_ => Poll()).Distinct();
 
-        Assert.Equal(["a? []", "a []"], answers);
+        Assert.Equal(["a []"], answers);
     }
 
     [Fact]
@@ -109,6 +109,7 @@ public sealed class PrimarySuccessionTests
     [InlineData("patroni", "patroni", "a=primary", "a [b,c]")]
     [InlineData("", "", "a=primary", "a [b,c]")]
     [InlineData("", "patroni", "quorum a=primary", "a [b,c]")]
+    [InlineData("", "patroni", "quorum b=primary", " []")]
     [InlineData("", "patroni", "paused a=primary", "a [b,c]")]
     [InlineData("", "patroni", "silent", "a [b,c]")]
     public void Primary_WhosePatroniHasStopped_GetsNoClientsWhileAFailoverIsDue(

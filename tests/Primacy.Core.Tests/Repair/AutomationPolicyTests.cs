@@ -12,7 +12,7 @@ public sealed class AutomationPolicyTests
     static readonly AvailableFence Stop = new("command", FenceEffect.EndsServer, Yes);
     static readonly AvailableFence Pod = new("pod", FenceEffect.RestartsServer, Yes);
     static readonly AvailableActions All = new(Yes, [Sql, Stop, Pod]) { Rejoins = [new("command", null, Yes)] };
-    static readonly AutomationContext Armed = new(RepairMode.Rejoin, RepairOptions.Default);
+    static readonly RepairContext Armed = new(RepairMode.Rejoin, RepairOptions.Default) { Incident = Incident };
     static readonly SplitCluster Idle = new();
     static readonly SplitCluster Used = Idle.With(Primary("a", 3, 0x5040)) with
     {
@@ -70,13 +70,13 @@ public sealed class AutomationPolicyTests
     {
         Assert.Equal(
             "The cluster has fewer than 3 members.",
-            Outcome(Idle with { Members = [.. Idle.Members.Take(2)] })
+            Outcome(Idle with { Members = [.. Idle.Members.Take(2)], Claims = [Quorum] })
         );
-        Assert.Equal("Only 2 of 4 members answer.", Outcome(Idle.With(Silent("c"), Silent("d"))));
+        Assert.Equal("Only 2 of 4 members answer.", Outcome(Idle.With(Silent("c"), Silent("d")) with { Claims = [Quorum] }));
         Assert.Equal("c follows a, which is not b, the primary to keep.", Outcome(Idle.With(Standby("c", "a", 3))));
         Assert.Equal(
             "There may be more than two primaries.",
-            Outcome(Idle.With(Silent("d") with { LastKnown = Primary("d", 2, 1).LastKnown }))
+            Outcome(Idle.With(Silent("d") with { LastKnown = Primary("d", 2, 1).LastKnown }) with { Claims = [Quorum] })
         );
         Assert.Equal("Patroni (etcd) is paused.", Outcome(Idle with { Claims = [Quorum with { IsPaused = true }] }));
         Assert.Equal(
@@ -89,11 +89,11 @@ public sealed class AutomationPolicyTests
     public void Decide_AdverseCircumstances_Declines()
     {
         var earlier = new AutomaticRun("other", Noon.AddHours(-1), HasFailed: false);
-        (AutomationContext Context, string Start)[] cases =
+        (RepairContext Context, string Start)[] cases =
         [
             (Armed with { Mode = RepairMode.Propose }, "Automatic repair is not configured"),
             (Armed with { VetoedBy = "anna" }, "anna vetoed"),
-            (Armed with { Prohibition = "Not the leader." }, "Not the leader"),
+            (Armed with { IsFollower = true }, "This replica is not the leader"),
             (Armed with { IsInMaintenance = true }, "A maintenance window"),
             (Armed with { IsMuted = true }, "The incident is acknowledged"),
             (Armed with { OtherCluster = "stock" }, "stock is split"),
@@ -165,18 +165,18 @@ public sealed class AutomationPolicyTests
 
     static AutomationDecision Decide(
         SplitCluster cluster,
-        AutomationContext? context = null,
+        RepairContext? context = null,
         AvailableActions? actions = null
     ) =>
-        AutomationPolicy.Decide(
+        new AutomationPolicy(
             context ?? Armed,
             cluster.View,
             cluster.Assessment,
             cluster.Incidents,
             _ => actions ?? All
-        );
+        ).Decide();
 
-    static string Outcome(SplitCluster cluster, AutomationContext? context = null, AvailableActions? actions = null) =>
+    static string Outcome(SplitCluster cluster, RepairContext? context = null, AvailableActions? actions = null) =>
         Decide(cluster, context, actions) switch
         {
             { Plan: { } plan } => string.Join(

@@ -15,7 +15,7 @@ public sealed class ProtectionPolicyTests
     {
         Rejoins = [new("command", null, Yes)],
     };
-    static readonly AutomationContext Protect = new(RepairMode.Protect, RepairOptions.Default)
+    static readonly RepairContext Protect = new(RepairMode.Protect, RepairOptions.Default)
     {
         Managers = new(true, HaManagers.None),
     };
@@ -72,8 +72,9 @@ public sealed class ProtectionPolicyTests
         };
         var counts = Both.Comparisons[0].OneWrote! with
         {
-            FirstCommitAt = Noon,
-            LastCommitAt = Noon.AddSeconds(span),
+            FirstCommitAt = Noon.AddSeconds(-span),
+            LastCommitAt = Noon,
+            ResumedAt = Noon.AddSeconds(-2),
             LongestPause = TimeSpan.FromSeconds(pause),
         };
 
@@ -102,15 +103,15 @@ public sealed class ProtectionPolicyTests
         };
         var actions = LosingPodsTests.Actions(mayDelete ? Yes : new ActionAvailability.Impossible("No.", ""));
 
-        var decision = AutomationPolicy.Decide(
+        var decision = new AutomationPolicy(
             context,
             cluster.View,
             cluster.Assessment,
             cluster.Incidents,
             _ => actions
-        );
+        ).Decide();
 
-        Assert.Null(decision.Fence);
+        Assert.True(decision.Effect is null or { Plan: not null });
         var words =
             decision.Plan?.Steps.Select(step => step.Method).OfType<string>()
             ?? decision.Objections.Select(one => one.Code);
@@ -133,8 +134,7 @@ public sealed class ProtectionPolicyTests
             Comparisons = [Unused.Comparisons[0] with { OneWrote = new(new(0x5000), new(0x5040), 1, 0, null, null) }],
         };
         var used = Returned with { Claims = [Pgpool] };
-        var plan = AutomationPolicy
-            .Decide(context, used.View, used.Assessment, used.Incidents, _ => LosingPodsTests.Actions(Yes))
+        var plan = new AutomationPolicy(context, used.View, used.Assessment, used.Incidents, _ => LosingPodsTests.Actions(Yes)).Decide()
             .Plan!;
         var reversed = used with { Comparisons = Unused.Comparisons };
         var fenced = reversed.With(Fenced(reversed.Members[0]));
@@ -158,8 +158,7 @@ public sealed class ProtectionPolicyTests
         Assert.Equal("no-client-work", Outcome(later, context));
         var stalled = later with { Claims = [Pgpool with { Error = "does not answer" }] };
         Assert.True(
-            AutomationPolicy
-                .Decide(context, stalled.View, stalled.Assessment, stalled.Incidents, _ => LosingPodsTests.Actions(Yes))
+            new AutomationPolicy(context, stalled.View, stalled.Assessment, stalled.Incidents, _ => LosingPodsTests.Actions(Yes)).Decide()
                 .Plan?.Rejoins
         );
         Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
@@ -172,12 +171,12 @@ public sealed class ProtectionPolicyTests
         var context = Protect with { Options = new() { MaxLostTransactions = 100 } };
         var before = Unused.With(Restarted(Unused.Members[0]));
         EquatableArray<Incident> open = [before.Incidents[^1] with { Verdict = before.Assessment.Split! }];
-        var fenced = Returned.With(Fenced(Returned.Members[1]));
+        var fenced = Returned.With(Fenced(Returned.Members[1])) with { Histories = [HistoryOfB("no recovery target specified")] };
 
         var held = Hold(fenced);
 
         Assert.Equal("a", KeptOf(held));
-        Assert.True(AutomationPolicy.Decide(context, fenced.View, held, open, _ => Actions).Plan?.Rejoins);
+        Assert.True(new AutomationPolicy(context, fenced.View, held, open, _ => Actions).Decide().Plan?.Rejoins);
         Assert.Equal("b", KeptOf(Hold(Returned)));
         Assert.Equal("b", KeptOf(Hold(fenced with { Claims = [Quorum] })));
 
@@ -192,7 +191,7 @@ public sealed class ProtectionPolicyTests
     {
         Assert.Equal("new-primary", Outcome(Unused));
         Assert.True(Decide(Unused).IsWaiting);
-        Assert.Equal("fence b later", Outcome(Unused, Protect with { HasRouterStayed = true }));
+        Assert.Equal("fence b later", Outcome(Unused, Protect with { Memory = new() { HasRouterStayed = true } }));
         Assert.Equal("new-primary", Outcome(Unused.With(Restarted(Unused.Members[0]))));
         Assert.Equal(
             "no-client-work",
@@ -246,9 +245,11 @@ public sealed class ProtectionPolicyTests
         );
         Assert.Equal("manager-paused", Outcome(Returned with { Claims = [Quorum with { IsPaused = true }] }));
         Assert.Equal("maintenance", Outcome(Returned, Protect with { IsInMaintenance = true }));
-        Assert.Equal("other-cluster", Outcome(Returned, Protect with { OtherCluster = "stock" }));
-        Assert.Equal("disarmed", Outcome(Returned, Protect with { LastRun = new("other", Noon, HasFailed: true) }));
+        Assert.Equal("fence a now", Outcome(Returned, Protect with { OtherCluster = "stock" }));
+        Assert.Equal("fence a now", Outcome(Returned, Protect with { LastRun = new("other", Noon, HasFailed: true) }));
         Assert.Equal("last-primary", Outcome(Returned.With(Fenced(Returned.Members[1]))));
+        var waiting = Change(Returned.Members[1], state => state with { SynchronousStandbyNames = "*", CommitsWaitForStandbys = true });
+        Assert.Equal("last-primary", Outcome(Returned.With(waiting)));
         Assert.Equal("router", Outcome(Returned with { Claims = [Pgpool] }));
         Assert.Equal("fence a now", Outcome(Returned with { Claims = [Pgpool with { CanBeMoved = true }] }));
     }
@@ -265,10 +266,12 @@ public sealed class ProtectionPolicyTests
             StringComparison.Ordinal
         );
         Assert.Equal("over-limit", Outcome(fenced));
+        Assert.Equal("other-cluster", Outcome(fenced, generous with { OtherCluster = "stock" }));
+        Assert.Equal("disarmed", Outcome(fenced, generous with { LastRun = new("other", Noon, HasFailed: true) }));
         Assert.True(Decide(fenced, generous).Plan is { Rejoins: true, NeedsRows: true, LossLimit: 2 });
         Assert.Equal(
             "rows-not-saved",
-            Outcome(fenced, generous with { MissingRows = new(ObjectionCodes.RowsNotSaved, "") })
+            Outcome(fenced, generous with { Memory = new() { MissingRows = new(ObjectionCodes.RowsNotSaved, "") } })
         );
     }
 
@@ -299,7 +302,7 @@ public sealed class ProtectionPolicyTests
             )
         );
 
-        static string? Reason(SplitCluster cluster) => FenceRelease.FindReason(cluster.View, cluster.View[new("a")]!);
+        static string? Reason(SplitCluster cluster) => FenceRelease.FindReason(cluster.View, new("a"), Protect);
     }
 
     [Fact]
@@ -326,6 +329,71 @@ public sealed class ProtectionPolicyTests
         Assert.Equal(former, FenceSettings.Parse(former.SetStatements.First().Split('\'')[1]));
         Assert.Null(FenceSettings.Parse("primacy_fences"));
     }
+
+    [Theory]
+    [InlineData("no recovery target specified", "")]
+    [InlineData("at restore point \"before\"", "recovered-copy")]
+    [InlineData("before 2026-01-01 11:00:00+00", "recovered-copy")]
+    [InlineData("after transaction 735", "recovered-copy")]
+    [InlineData("reached consistency", "recovered-copy")]
+    [InlineData(null, "checking")]
+    public void FencedCopy_IsRejoinedOnlyIfItsHistoryNamesNoTarget(string? reason, string expected)
+    {
+        var fenced = Unused.With(Fenced(Unused.Members[1])) with { Histories = reason is null ? [] : [HistoryOfB(reason)] };
+
+        Assert.Equal(expected, Outcome(fenced, Protect with { Memory = new() { HasRouterStayed = true } }));
+    }
+
+    [Fact]
+    public void IdleIncumbent_IsFencedOnlyOnceTheMajorityOrARouterHasLeftIt()
+    {
+        var drill = Both with { Comparisons = [Forked("a", "b", 0x5000, 0, 0x40)] };
+        var moved = Pgpool with { Members = [Pgpool.Members[0] with { Name = "b" }] };
+
+        Assert.Equal("incumbent", Outcome(drill));
+        Assert.Equal("incumbent", Outcome(drill.With(Standby("c", "a", 3))));
+        Assert.Equal("fence a later", Outcome(drill.With(Standby("c", "b"))));
+        Assert.Equal("fence a later", Outcome(drill with { Claims = [moved] }));
+    }
+
+    [Theory]
+    [InlineData(99, "fence a now")]
+    [InlineData(100, "undecidable")]
+    public void ReturnedPrimary_WithMostOfTheWork_IsLeftToAPerson(int commits, string expected) =>
+        Assert.Equal(
+            expected,
+            Outcome(Returned.With(Standby("c", "b")) with { Comparisons = [Forked("a", "b", 0x5000, commits, 0x40)] })
+        );
+
+    [Fact]
+    public void ChosenFence_IsNotLiftedForAQuorum_WhileTheKeptPrimaryIsOpen()
+    {
+        var automatic = Both.With(Fenced(Both.Members[1])) with { Claims = [Quorum] };
+        var chosen = automatic.With(Change(automatic.Members[1], state => state with { IsFenceChosen = true }));
+
+        Assert.NotNull(FenceRelease.FindReason(automatic.View, new("b"), Protect));
+        Assert.Null(FenceRelease.FindReason(chosen.View, new("b"), Protect));
+        Assert.NotNull(FenceRelease.FindReason(chosen.With(Fenced(Both.Members[0])).View, new("b"), Protect));
+    }
+
+    [Fact]
+    public void NewLeader_FencesAReturnedPrimary_UnlessItsFenceWasLifted()
+    {
+        SplitMemory late = new() { HasJoinedLate = true };
+
+        Assert.Equal("fence a now", Outcome(Returned, Protect with { Memory = late }));
+        Assert.Equal("not-allowed", Outcome(Returned, Protect with { Memory = late with { WasReopened = true } }));
+    }
+
+    static TimelineHistory HistoryOfB(string reason) =>
+        new()
+        {
+            Instance = new("b"),
+            At = Noon,
+            StartedAt = Noon.AddHours(-1),
+            Timeline = new(4),
+            Switches = [new(new(3), new(0x5000), reason)],
+        };
 
     static Member Established(Member member) =>
         member with
@@ -358,13 +426,13 @@ public sealed class ProtectionPolicyTests
             Newest = member.Newest! with { Outcome = new ProbeOutcome.Answered(change(member.State!)) },
         };
 
-    static AutomationDecision Decide(SplitCluster cluster, AutomationContext? context = null) =>
-        AutomationPolicy.Decide(context ?? Protect, cluster.View, cluster.Assessment, cluster.Incidents, _ => Actions);
+    static AutomationDecision Decide(SplitCluster cluster, RepairContext? context = null) =>
+        new AutomationPolicy(context ?? Protect, cluster.View, cluster.Assessment, cluster.Incidents, _ => Actions).Decide();
 
-    static string Outcome(SplitCluster cluster, AutomationContext? context = null) =>
+    static string Outcome(SplitCluster cluster, RepairContext? context = null) =>
         Decide(cluster, context) switch
         {
-            { Fence: { } fence } => $"fence {fence.Loser.Instance} {(fence.IsUrgent ? "now" : "later")}",
+            { Effect: { Plan: null } fence, IsUrgent: var isUrgent } => $"fence {fence.Server.Instance} {(isUrgent ? "now" : "later")}",
             var other => string.Join(" ", other.Objections.Select(one => one.Code)),
         };
 }

@@ -18,6 +18,8 @@ sealed record SplitCluster
 
     public EquatableArray<WalComparison> Comparisons { get; init; } = [Forked("a", "b", 0x5000, 0)];
 
+    public EquatableArray<TimelineHistory> Histories { get; init; }
+
     public IncidentPhase Phase { get; init; } = IncidentPhase.Firing;
 
     public bool InPods { get; init; }
@@ -30,7 +32,7 @@ sealed record SplitCluster
             Noon,
             new(7501),
             Members,
-            new SupplementaryEvidence { ManagerReports = Claims, WalComparisons = Comparisons }
+            new SupplementaryEvidence { ManagerReports = Claims, WalComparisons = Comparisons, TimelineHistories = Histories }
         );
 
     public Assessment Assessment => Analyzer.Analyze(View, new AnalysisPolicy());

@@ -2,10 +2,20 @@ using Primacy.Simulation.Checks;
 
 namespace Primacy.Simulation;
 
+/// <summary>The counts of a simulation that has violated no invariant.</summary>
+interface ISimulationResult
+{
+    int Fired { get; }
+
+    int Splits { get; }
+
+    bool HasActed { get; }
+}
+
 /// <summary>Runs many simulations in parallel. The first failed one is repeated to record it.</summary>
 /// <param name="run">Runs the simulation of a seed.</param>
 /// <param name="kind">The kind of the simulations.</param>
-sealed class SimulationBatch(Func<int, HistoryRecorder?, InvariantChecker> run, string kind)
+sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run, string kind)
 {
     const int MessagesMax = 100;
 
@@ -14,7 +24,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, InvariantChecker> run, 
     int _repairs;
     int _completed;
 
-    /// <summary>Creates a batch of a kind: "wild", "storm", "split" or "quiet".</summary>
+    /// <summary>Creates a batch of a kind: "wild", "storm", "split", "quiet" or "protect".</summary>
     public static SimulationBatch Of(
         string kind,
         string directory,
@@ -27,6 +37,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, InvariantChecker> run, 
                 "quiet" => SimulatedHistory.Quiet,
                 "storm" => SimulatedHistory.Storm,
                 "split" => SimulatedHistory.Split,
+                "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
                 _ => SimulatedHistory.Wild,
             },
             kind
@@ -98,11 +109,11 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, InvariantChecker> run, 
         }
     }
 
-    void AddCounts(InvariantChecker checker)
+    void AddCounts(ISimulationResult checker)
     {
         Interlocked.Add(ref _fired, checker.Fired);
         Interlocked.Add(ref _splits, checker.Splits);
-        Interlocked.Add(ref _repairs, checker.Automation.HasActed ? 1 : 0);
+        Interlocked.Add(ref _repairs, checker.HasActed ? 1 : 0);
         Interlocked.Increment(ref _completed);
     }
 
@@ -116,6 +127,8 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, InvariantChecker> run, 
         }
         catch (InvariantViolationException failure)
         {
+            if (kind == "protect")
+                return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);
             return $"Seed {seed}, {kind}: {failure.Message} Scenario: {path}";

@@ -26,6 +26,18 @@ public sealed class SimulationTests
         Assert.InRange(Run("split", 1, 100).Repairs, 5, 100);
 
     [Fact]
+    public void Protection_violates_no_invariant() => Run("protect");
+
+    [Fact]
+    public void Protection_reaches_every_phase_and_effect()
+    {
+        var runs = Enumerable.Range(1, 200).Select(Protection.ProtectionHistory.Run).ToArray();
+
+        Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());
+        Assert.Equal(Enum.GetValues<Repair.RepairAction>(), runs.SelectMany(run => run.Actions).Distinct().Order());
+    }
+
+    [Fact]
     public void Rapid_faults_violate_no_invariant() => Run("storm");
 
     [Fact]

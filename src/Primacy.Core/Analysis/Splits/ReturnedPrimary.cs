@@ -8,7 +8,10 @@ namespace Primacy.Analysis.Splits;
 /// </summary>
 internal static class ReturnedPrimary
 {
-    /// <summary>More WAL than an idle server writes, which may take long to count.</summary>
+    /// <summary>More WAL than an idle server writes.</summary>
+    const ulong UsedBytesMin = 1 << 20;
+
+    /// <summary>WAL that may take long to count.</summary>
     const ulong BusyBytesMin = 64 << 20;
 
     /// <summary>The least work that counts as much: in transactions or, if they cannot be counted, in WAL.</summary>
@@ -61,13 +64,14 @@ internal static class ReturnedPrimary
         return pair.IsNested && isMuch && isLittle;
     }
 
-    /// <summary>Checks the newer primary. One that has recycled its WAL since the promotion was not idle.</summary>
+    /// <summary>Checks the newer primary. Without a count, its sessions and the size of its WAL have to do.</summary>
     public static bool HasServedClients(ClusterView view, Divergence pair)
     {
         if (pair.NewerWrote is { } wrote)
             return wrote.ClientCommits > 0;
         var (older, newer) = (view[pair.Older]!, view[pair.Newer]!);
         return view.WalComparisonOf(older, newer) is { IsForkRecycled: true }
-            || (pair.NewerBytes >= BusyBytesMin && newer.State?.Clients > 0);
+            ? pair.NewerBytes >= UsedBytesMin || newer.State?.Clients > 0
+            : pair.NewerBytes >= BusyBytesMin && newer.State?.Clients > 0;
     }
 }

@@ -8,7 +8,7 @@ namespace Primacy.Repair.Automation;
 /// <summary>Combines the verdict on a cluster with its repair into one state.</summary>
 internal sealed class ClusterStatusReader(
     RepairLog log,
-    RepairAutomation automation,
+    RepairWorkers automation,
     ServerLookup lookup,
     IncidentLookup incidents,
     TimeProvider time

@@ -46,10 +46,10 @@ internal sealed class RepairControls(
     SnapshotFeed feed,
     ServerLookup lookup,
     RepairPolicy policy,
-    RepairAutomation automation,
-    FenceKeeper fences,
+    RepairWorkers automation,
+    EffectExecutor executor,
     RepairLog log,
-    RepairTimeouts timeouts,
+    RepairContextReader contexts,
     TimeProvider time
 )
 {
@@ -96,7 +96,7 @@ internal sealed class RepairControls(
             $"{request.Actor.Name} re-armed automatic repair.",
             known => known with { RearmedAfter = last?.Id, VetoedIncident = null, VetoedBy = null }
         );
-        automation.Reset(request.Cluster);
+        automation.Rearm(request.Cluster);
         return result;
     }
 
@@ -114,6 +114,8 @@ internal sealed class RepairControls(
             );
         if (policy.FindObjection(request.Cluster) is { } objection)
             return Reject($"{objection} {FenceDescription.ManualRemedy(member.State!)}");
+        if (log.GetLatestRun(request.Cluster) is { State: RepairRunState.Running } run && run.Loser == member.Id.Name && run.Steps.Any(step => step is { Slug: "rejoin", State: RepairStepState.Begun }))
+            return Reject($"{member.Id} is being rejoined. Wait for the end of that step.");
         // Automation would otherwise set the fence again at once.
         var (split, by) = (snapshot.FindSplit(), request.Actor.Name);
         Save(
@@ -128,11 +130,13 @@ internal sealed class RepairControls(
                     Order = known.Order?.Loser == member.Id ? null : known.Order,
                 }
         );
-        var result = await fences.LiftAsync(view, member, opensAll: true, CancellationToken.None);
-        log.Write(snapshot, new(FenceKeeper.ReopenAction, result.Outcome) { Actor = request.Actor });
+        var server = RepairCaseFinder.TargetOnAnyTimeline(view, member);
+        var lift = new RepairEffect(RepairAction.Lift, RepairAuthority.Approval, server) { IsRequested = true };
+        var result = await executor.RunAsync(lift, snapshot, CancellationToken.None);
+        log.Write(snapshot, new(RepairMessages.ReopenAction, result.Text), actor: request.Actor);
         var others = view.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
         var warning = others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too." : "";
-        return result.IsDone ? new Result.Succeeded(result.Outcome + warning) : Reject(result.Outcome);
+        return result.Status is EffectStatus.Done ? new Result.Succeeded(result.Text + warning) : Reject(result.Text);
     }
 
     Result Withdraw(ClusterSnapshot snapshot, RepairControlRequest request) =>
@@ -148,10 +152,9 @@ internal sealed class RepairControls(
     async Task<Result> OrderAsync(ClusterSnapshot snapshot, RepairControlRequest request)
     {
         var view = snapshot.View;
-        if (policy.FindObjection(request.Cluster) is { } objection)
-            return Reject(objection);
-        if (timeouts.IsOutdated(view, time))
-            return Reject($"{request.Cluster} was not checked recently.");
+        var action = request.Control == RepairControl.Stop ? RepairAction.Stop : RepairAction.UrgentFence;
+        if (RepairGate.Check(action, RepairAuthority.StandingOrder, contexts.Read(snapshot), view).FirstOrDefault() is { } objection)
+            return Reject(objection.Reason);
         var (order, refusal) = StandingOrder.Create(view, view.Resolve(request.Instance ?? ""), request.Actor.Name);
         if (order is null)
             return Reject(refusal!);
@@ -185,7 +188,7 @@ internal sealed class RepairControls(
             $"{effect} Reason: {request.Reason.Trim()}",
             "See the cluster's page."
         );
-        log.Write(snapshot, entry with { Actor = request.Actor }, change);
+        log.Write(snapshot, entry, change, request.Actor);
         return new(effect);
     }
 

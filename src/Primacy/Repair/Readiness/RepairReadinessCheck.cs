@@ -9,6 +9,7 @@ namespace Primacy.Repair.Readiness;
 /// <summary>Checks for each member whether it could be repaired if it lost a split. It changes nothing.</summary>
 internal sealed class RepairReadinessCheck(
     ServerLookup lookup,
+    RepairPolicy policy,
     AvailableActionsProvider actions,
     SqlFence fence,
     PgpoolRouter router,
@@ -26,20 +27,16 @@ internal sealed class RepairReadinessCheck(
     /// <summary>The last results of the configured commands.</summary>
     readonly ConcurrentDictionary<(string Cluster, InstanceId), CommandResults> _commands = new();
 
-    public Task<RepairReadiness> RunAsync(ClusterView view, CancellationToken cancellation) =>
-        RunAsync(view, runsCommands: true, cancellation);
+    public Task<RepairReadiness> RunAsync(ClusterView view, bool runsCommands, CancellationToken cancellation) =>
+        RunAsync(view, policy.ReadContext(view.Cluster), runsCommands, cancellation);
 
     /// <param name="runsCommands">False to repeat the last results of the configured commands instead.</param>
-    public async Task<RepairReadiness> RunAsync(ClusterView view, bool runsCommands, CancellationToken cancellation)
+    public async Task<RepairReadiness> RunAsync(ClusterView view, RepairContext context, bool runsCommands, CancellationToken cancellation)
     {
         var routing = CheckRouterAsync(view, cancellation);
         var members = await Task.WhenAll(
             view.Members.Select(one => CheckAsync(view, one, routing, runsCommands, cancellation))
         );
-        var context = new AutomationContext(lookup.ModeOf(view.Cluster), lookup.OptionsOf(view.Cluster))
-        {
-            Managers = lookup.ManagersOf(view.Cluster),
-        };
         return new(view.Cluster, time.GetUtcNow(), [.. members])
         {
             Outlook = new AutomationOutlook(context, view, members).Describe(),
@@ -106,8 +103,8 @@ internal sealed class RepairReadinessCheck(
         actions.Tools.Saved?.FindShortage() is { } shortage ? [new("space", false, shortage)] : [];
 
     static RepairRequirement[] CheckMembers(ClusterView view, RepairMode mode) =>
-        mode is RepairMode.Fence or RepairMode.Rejoin && view.Members.Count < AutomationPolicy.MembersMin
-            ? [new("members", false, $"Automatic repair needs {AutomationPolicy.MembersMin} members.")]
+        AutomationRules.Of(mode).MembersMin is var least && view.Members.Count < least
+            ? [new("members", false, $"Automatic repair needs {least} members.")]
             : [];
 
     RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>

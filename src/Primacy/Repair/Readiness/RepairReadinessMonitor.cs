@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
 using Primacy.Monitoring;
+using Primacy.Repair.Automation;
 
 namespace Primacy.Repair.Readiness;
 
@@ -10,6 +11,7 @@ internal sealed class RepairReadinessMonitor(
     ServerLookup lookup,
     RepairReadinessCheck check,
     RepairPolicy policy,
+    RepairContextReader contexts,
     TimeProvider time
 )
 {
@@ -38,8 +40,9 @@ internal sealed class RepairReadinessMonitor(
             return _checks[key].WaitAsync(cancellation);
         }
 
+        // Every replica answers for the leader.
         async Task<RepairReadiness> RunAsync() =>
-            _results[key.Cluster] = await check.RunAsync(snapshot.View, runsCommands, CancellationToken.None);
+            _results[key.Cluster] = await check.RunAsync(snapshot.View, contexts.Read(snapshot) with { IsFollower = false }, runsCommands, CancellationToken.None);
     }
 
     /// <summary>Checks the clusters that are due, one at a time. Those in trouble get no additional load.</summary>

@@ -27,7 +27,7 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, Repa
     async Task<IResult> DownloadAsync(ApiRequest request)
     {
         var snapshot = clusters.Get(request.Cluster);
-        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL.") { Actor = request.Actor });
+        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: request.Actor);
         var response = request.Context.Response;
         response.ContentType = ContentType;
         try

@@ -10,7 +10,7 @@ internal sealed class PlanRoutes(
     RepairCoordinator repairs,
     DivergenceMonitor divergences,
     ServerLookup lookup,
-    RepairAutomation automation,
+    RepairWorkers automation,
     ClusterStatusReader states,
     RepairLog log
 )

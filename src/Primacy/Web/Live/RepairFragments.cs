@@ -12,7 +12,7 @@ internal sealed class RepairFragments(
     RepairCoordinator repairs,
     DivergenceMonitor divergences,
     ServerLookup lookup,
-    RepairAutomation automation,
+    RepairWorkers automation,
     RepairLog log,
     RepairReadinessMonitor readiness
 )

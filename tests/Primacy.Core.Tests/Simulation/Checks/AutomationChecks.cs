@@ -17,7 +17,7 @@ sealed class AutomationChecks
         Rejoins = [new("command", null, Possible)],
     };
 
-    static readonly AutomationContext Context = new(RepairMode.Rejoin, new() { FencesOverLimit = true });
+    static readonly RepairContext Context = new(RepairMode.Rejoin, new() { FencesOverLimit = true });
 
     AutomationCountdown _countdown = new();
 
@@ -30,11 +30,11 @@ sealed class AutomationChecks
     {
         if (!step.State.Incidents.Any(incident => incident.Code is VerdictCode.MultiplePrimaries))
             return;
-        var decision = AutomationPolicy.Decide(Context, step.View, step.Assessment, step.State.Incidents, _ => Actions);
+        var decision = new AutomationPolicy(Context, step.View, step.Assessment, step.State.Incidents, _ => Actions).Decide();
         _countdown = _countdown.Next(decision, step.View.At, isDelivered: true);
         if (_countdown.NeedsAnnouncement)
             _countdown = _countdown.AfterAnnouncement();
-        if (_countdown.FindDue(TimeSpan.Zero) is not { } plan)
+        if (_countdown.FindDue(TimeSpan.Zero) is not { Plan: { } plan })
             return;
         HasActed = true;
         var (keep, loser) = (plan.Case.Keep.Instance, plan.Case.Loser.Instance);

@@ -12,7 +12,7 @@ sealed class InvariantChecker(
     SimulatedCluster cluster,
     bool isQuiet,
     HistoryRecorder? recorder
-)
+) : IWatchObserver, ISimulationResult
 {
     readonly Dictionary<string, string> _eventsByKey = [];
     readonly SafetyChecks _safety = new(cluster);
@@ -20,6 +20,8 @@ sealed class InvariantChecker(
     readonly EvidenceChecks _evidenceChecks = new(scheduler, cluster);
 
     public AutomationChecks Automation { get; } = new();
+
+    public bool HasActed => Automation.HasActed;
 
     public int Fired { get; private set; }
 

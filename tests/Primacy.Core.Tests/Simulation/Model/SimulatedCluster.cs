@@ -36,7 +36,10 @@ sealed class SimulatedCluster
     public IReadOnlyList<SimulatedServer> Servers => _servers;
 
     /// <summary>True if the role of the watcher has REPLICATION, and may read WAL and timeline histories.</summary>
-    public bool HasReplicationRight { get; }
+    public bool HasReplicationRight { get; init; }
+
+    /// <summary>The probability that a primary writes WAL by itself in a tenth of a second.</summary>
+    public double Activity { get; init; } = 0.4;
 
     public IEnumerable<SimulatedServer> Primaries =>
         _servers.Where(s => s is { Mode: ServerMode.Primary, IsFrozen: false });
@@ -96,7 +99,7 @@ sealed class SimulatedCluster
     {
         foreach (var server in _servers)
         {
-            if (server is { IsTruePrimary: true, IsFrozen: false } && _scheduler.Chance(0.4))
+            if (server is { IsTruePrimary: true, IsFrozen: false } && _scheduler.Chance(Activity))
                 server.Write((ulong)_scheduler.Random.Next(1, 200));
         }
         foreach (var standby in _servers)

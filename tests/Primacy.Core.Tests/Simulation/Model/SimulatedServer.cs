@@ -73,6 +73,14 @@ sealed class SimulatedServer
     /// <summary>True if clients write to it while it is a primary.</summary>
     public bool HasClients { get; set; }
 
+    /// <summary>The sessions of an application that commits by itself; null if <see cref="HasClients"/> applies.</summary>
+    public int? Sessions { get; set; }
+
+    public SimulatedFence Fence { get; set; }
+
+    /// <summary>True if recovery_min_apply_delay is set, which a promotion does not change.</summary>
+    public bool HasDelaySetting { get; set; }
+
     /// <summary>The difference between its clock and the simulated time.</summary>
     public long ClockAheadMilliseconds { get; private set; }
 
@@ -154,9 +162,23 @@ sealed class SimulatedServer
     public void Write(ulong bytes)
     {
         Lsn += bytes;
-        if (HasClients ? _scheduler.Chance(0.5) : _scheduler.Chance(0.1))
-            Branch.Add(new(Lsn, HasClients, ClockMilliseconds));
+        var isOfClient = HasClients && Sessions is null;
+        if (_scheduler.Chance(isOfClient ? 0.5 : 0.1))
+            Branch.Add(new(Lsn, isOfClient, ClockMilliseconds));
     }
+
+    /// <summary>Commits a client transaction, unless its role or its fence prevents that.</summary>
+    public bool TryCommit(bool overridesSettings = false)
+    {
+        if (Mode is not ServerMode.Primary || Fence > (overridesSettings ? SimulatedFence.Settings : SimulatedFence.None))
+            return false;
+        Lsn += 0x80;
+        Branch.Add(new(Lsn, IsOfClient: true, ClockMilliseconds));
+        return true;
+    }
+
+    public int CountCommitsNotIn(SimulatedServer other) =>
+        Branch.Commits(WalBranch.CommonEnd(Branch, Lsn, other.Branch, other.Lsn) ?? 0, Lsn).Count(one => one.IsOfClient);
 
     /// <summary>Copies the state of its upstream.</summary>
     public void Receive(SimulatedServer upstream)
@@ -274,6 +296,15 @@ sealed class ReplayDelay(long milliseconds)
 /// of the own WAL, often including the fork.
 /// </param>
 sealed record LeftoverBranch(WalBranch Branch, ulong End, ulong WalFrom);
+
+enum SimulatedFence
+{
+    None,
+    Settings,
+
+    /// <summary>Settings, and closed databases.</summary>
+    Closed,
+}
 
 /// <summary>The state of a simulated server.</summary>
 enum ServerMode

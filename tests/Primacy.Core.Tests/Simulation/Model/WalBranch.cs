@@ -24,6 +24,9 @@ sealed class WalBranch(WalBranch? parent, ulong fork, uint timeline)
     /// <summary>True if it started with a promotion, not with a missing standby.signal.</summary>
     public bool IsOfPromotion => Parent is { } left && left.Timeline != Timeline;
 
+    /// <summary>True if it started where a recovery had reached its target.</summary>
+    public bool IsAtTarget { get; set; }
+
     public void Add(BranchCommit commit) => _commits.Add(commit);
 
     /// <summary>Returns the last common position of two histories; null if they have nothing in common.</summary>

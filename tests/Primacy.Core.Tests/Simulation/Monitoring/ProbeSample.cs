@@ -26,8 +26,24 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
         var links = line.IsAnswer
             ? cluster.ListedBy(server).Select(listed => Link(server, listed)).ToEquatableArray()
             : [];
-        return new(line, ObservationBuilder.By(line, links, at.Clock), server, at.Milliseconds);
+        var observation = ObservationBuilder.By(line, links, at.Clock);
+        if (observation.State is { } state && server.Sessions is not null)
+            observation = observation with { Outcome = new ProbeOutcome.Answered(WithApplication(state, server, at.Clock)) };
+        return new(line, observation, server, at.Milliseconds);
     }
+
+    /// <summary>Adds what only the simulation of protection has.</summary>
+    static ServerState WithApplication(ServerState state, SimulatedServer server, DateTimeOffset now) =>
+        state with
+        {
+            Clients = server.Sessions,
+            ClockOffset = ObservationBuilder.ServerTime(server.ClockMilliseconds) - now,
+            IsReadOnly = server.Fence is not SimulatedFence.None,
+            SynchronousStandbyNames = server.Fence is SimulatedFence.None ? "" : FenceSettings.Mark,
+            ClosedDatabases = server.Fence is SimulatedFence.Closed ? "shop" : null,
+            HasMarkedDatabases = server.Fence is SimulatedFence.Closed,
+            Setup = new() { IsDelayed = server.HasDelaySetting },
+        };
 
     /// <summary>A standby acknowledges what it has in common with its upstream.</summary>
     static StandbyLink Link(SimulatedServer upstream, (SimulatedServer Standby, long SilentMilliseconds) listed)

@@ -1,5 +1,4 @@
 using Primacy.Scenarios;
-using Primacy.Simulation.Checks;
 using Primacy.Simulation.Model;
 using Primacy.Topology;
 
@@ -18,7 +17,7 @@ sealed class SimulatedWatcher
     readonly SimulatedCluster _cluster;
     readonly WatcherClock _clock;
     readonly SimulatedEvidenceCollector _collector;
-    readonly InvariantChecker _checker;
+    readonly IWatchObserver _checker;
     readonly ProbeNoise _noise;
     readonly EquatableArray<Instance> _declared;
     readonly ClusterPolicy _policy;
@@ -32,7 +31,7 @@ sealed class SimulatedWatcher
         SimulatedCluster cluster,
         WatcherClock clock,
         SimulatedEvidenceCollector collector,
-        InvariantChecker checker,
+        IWatchObserver checker,
         ProbeNoise noise
     )
     {
@@ -54,14 +53,16 @@ sealed class SimulatedWatcher
     /// <summary>
     /// Simulates a crash and a restart: everything that was not persisted is lost, including a running poll.
     /// </summary>
-    public void Restart()
+    public void Restart() => Restart(downMilliseconds: 0);
+
+    public void Restart(long downMilliseconds)
     {
         _persisted = JournalRoundTrip.Of(_persisted);
         _newest.Clear();
         _collector.Clear();
         var generation = ++_generation;
         _checker.Restarted();
-        _scheduler.Within(200, 1500, () => Poll(generation));
+        _scheduler.Within(downMilliseconds + 200, downMilliseconds + 1500, () => Poll(generation));
     }
 
     void Poll(int generation)
@@ -146,6 +147,16 @@ sealed class SimulatedWatcher
         );
         _collector.Ask(step.EvidenceRequests);
     }
+}
+
+/// <summary>Receives the polls of a watcher.</summary>
+interface IWatchObserver
+{
+    void Restarted();
+
+    void Observe(WatcherInput seen, bool isSecondRead) { }
+
+    void Check(ClusterStep step, WatcherInput seen);
 }
 
 /// <summary>The watcher's clock, which can be changed.</summary>

@@ -1,0 +1,74 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>The state of automation for a cluster, with an explanation.</summary>
+internal sealed record AutomationStatus(
+    AutomationState State,
+    string Summary,
+    EquatableArray<Objection> Objections = default
+)
+{
+    public static AutomationStatus Of(RepairState state, RepairContext context, ClusterView view, Verdict? split)
+    {
+        if (context.Options.IsShadow)
+            return new(AutomationState.Shadow, "Automation only records what it would do.");
+        if (context.Running is { IsAutomatic: true })
+            return new(AutomationState.Running, "An automatic repair is in progress.");
+        var countdown = state.Split?.Countdown ?? new();
+        if (
+            countdown.Decision is not { Effect: not null, Plan: null }
+            && RepairGate.CheckHistory(context with { Incident = null }, view.At) is { } block
+        )
+            return new(
+                block.Code is ObjectionCodes.Disarmed ? AutomationState.Disarmed : AutomationState.Blocked,
+                context.Rules.FencesFirst ? $"{block.Reason} Until then it fences, but does not rejoin." : block.Reason,
+                [block]
+            );
+        return countdown.Decision switch
+        {
+            // A manager that is not configured is reported before it keeps a split from being repaired.
+            null => context.Managers.Check(view, context.Mode) is { } unknown
+                ? new(AutomationState.Declined, $"Automation is off. {unknown.Reason}", [unknown])
+                : new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive."),
+            { Effect: { } effect, IsUrgent: true } => new(
+                AutomationState.Running,
+                $"Primacy will {RepairMessages.Describe(effect)} now."
+            ),
+            { Effect: { } effect } => new(
+                AutomationState.Pending,
+                $"Primacy will {RepairMessages.Describe(effect)} {DescribeWait(countdown, context.Options)}."
+            ),
+            { IsWaiting: true } waiting => new(AutomationState.Waiting, RepairMessages.Reasons(waiting), waiting.Objections),
+            var declined => new(AutomationState.Declined, RepairMessages.DescribeDecline(declined, split), declined.Objections),
+        };
+    }
+
+    static string DescribeWait(AutomationCountdown countdown, RepairOptions options) =>
+        countdown.NotifiedFor is { } passed
+            ? $"in {Math.Max(0, (options.VetoTime - passed).TotalSeconds):F0} s"
+            : $"when a receiver has had the announcement for {options.VetoTime.TotalSeconds:F0} s";
+}
+
+internal enum AutomationState
+{
+    Armed,
+    Shadow,
+
+    /// <summary>Evidence is still being collected, or a router gets its time.</summary>
+    Waiting,
+
+    /// <summary>A repair will start unless it is vetoed.</summary>
+    Pending,
+    Running,
+
+    /// <summary>The current split is left to an operator.</summary>
+    Declined,
+
+    /// <summary>The last automatic repair was less than an hour ago.</summary>
+    Blocked,
+
+    /// <summary>The last automatic repair has failed.</summary>
+    Disarmed,
+}

@@ -1,0 +1,76 @@
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>The circumstances of a repair that a view of the cluster does not show.</summary>
+internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
+{
+    public AutomationRules Rules => AutomationRules.Of(Mode);
+
+    public ManagerStatement Managers { get; init; }
+
+    /// <summary>True if <c>repair: off</c> is set at the top of the configuration.</summary>
+    public bool IsDisabled { get; init; }
+
+    /// <summary>True if another replica is the leader, or none is.</summary>
+    public bool IsFollower { get; init; }
+
+    /// <summary>True if the view is too old to act on.</summary>
+    public bool IsViewOutdated { get; init; }
+
+    public bool IsInMaintenance { get; init; }
+
+    /// <summary>The key of the firing split; null if there is none.</summary>
+    public string? Incident { get; init; }
+
+    /// <summary>The user who vetoed the repair of this incident; null if none did.</summary>
+    public string? VetoedBy { get; init; }
+
+    /// <summary>The plan for this incident that a person has approved; null if there is none.</summary>
+    public ApprovedRepair? Approved { get; init; }
+
+    /// <summary>True if the incident is acknowledged or silenced, so that an announcement would not be sent.</summary>
+    public bool IsMuted { get; init; }
+
+    public StandingOrder? Order { get; init; }
+
+    /// <summary>The plan that is being carried out; null if there is none.</summary>
+    public RunningPlan? Running { get; init; }
+
+    /// <summary>The last automatic repair since automation was re-armed; null if there was none.</summary>
+    public AutomaticRun? LastRun { get; init; }
+
+    /// <summary>Another cluster that is split or being repaired; null if there is none.</summary>
+    public string? OtherCluster { get; init; }
+
+    /// <summary>The findings of <see cref="RepairStateMachine"/> in earlier polls of this incident.</summary>
+    public SplitMemory Memory { get; init; } = new();
+}
+
+/// <summary>The facts about a split that no single poll shows.</summary>
+internal sealed record SplitMemory
+{
+    /// <inheritdoc cref="RouterWait.HasStayed"/>
+    public bool HasRouterStayed { get; init; }
+
+    /// <summary>True if this replica was not always allowed to act, so that another one may have a veto.</summary>
+    public bool HasJoinedLate { get; init; }
+
+    /// <summary>True if a primary has had a fence, and has none now.</summary>
+    public bool WasReopened { get; init; }
+
+    /// <summary>Servers whose clients cannot be stopped by SQL, so that they take a plan.</summary>
+    public EquatableArray<RepairTarget> BeyondSql { get; init; }
+
+    /// <summary>The reason why the rows of a fenced server are not all exported; null if they are.</summary>
+    public Objection? MissingRows { get; init; }
+}
+
+/// <summary>A repair that automation has started.</summary>
+/// <param name="HasFailed">True if a step failed or its result is unknown.</param>
+internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, bool HasFailed);
+
+internal sealed record ApprovedRepair(string By, InstanceId Loser);
+
+/// <param name="IsVerifying">True if it only waits for its result, and changes no server any more.</param>
+internal sealed record RunningPlan(InstanceId Loser, bool IsAutomatic, bool IsVerifying);

@@ -1,0 +1,120 @@
+using Primacy.Incidents;
+
+namespace Primacy.Repair;
+
+/// <summary>An action that <see cref="RepairStateMachine"/> or an operator asks the worker of a cluster for.</summary>
+/// <param name="Server">The server that it is about.</param>
+/// <param name="Keep">The primary that has to accept writes meanwhile; null if the action needs none.</param>
+internal sealed record RepairEffect(
+    RepairAction Action,
+    RepairAuthority Authority,
+    RepairTarget Server,
+    RepairTarget? Keep = null
+)
+{
+    /// <summary>The reason, as a sentence.</summary>
+    public string Reason { get; init; } = "";
+
+    /// <summary>True if an operator has asked for this very action, so that it needs no reason.</summary>
+    public bool IsRequested { get; init; }
+
+    /// <summary>The plan that it starts; null if the worker acts directly.</summary>
+    public RepairPlan? Plan { get; init; }
+
+    /// <summary>The client transactions that an export has to contain; null if they are not counted.</summary>
+    public long? Commits { get; init; }
+
+    /// <summary>True if it sets, keeps or lifts a fence directly. A server gets one such change at a time.</summary>
+    public bool IsChangeOfFence =>
+        Plan is null && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
+
+    /// <summary>Returns the start of an automatic plan, as the gravest action in it.</summary>
+    public static RepairEffect Of(RepairPlan plan, bool stops)
+    {
+        var action = stops ? RepairAction.Stop : RepairAction.Fence;
+        return new(plan.Rejoins ? RepairAction.Rejoin : action, RepairAuthority.Automation, plan.Case.Loser, plan.Case.Keep)
+        {
+            Plan = plan,
+            Reason = plan.Case.Decision,
+        };
+    }
+}
+
+/// <summary>Everything that Primacy does with a server.</summary>
+internal enum RepairAction
+{
+    /// <summary>A fence by SQL without an announcement.</summary>
+    UrgentFence,
+
+    /// <summary>A fence after an announcement and the veto time.</summary>
+    Fence,
+
+    /// <summary>Moving a router that still sends clients to a fenced server.</summary>
+    MoveRouter,
+
+    /// <summary>Ending the sessions whose commits a fence holds back.</summary>
+    Hold,
+
+    /// <summary>Closing the databases of a server whose clients override its fence.</summary>
+    Tighten,
+    Lift,
+    Export,
+
+    /// <summary>Moving the sequences of the kept primary beyond the loser's.</summary>
+    MoveSequences,
+
+    /// <summary>Moving the sequences of a new primary ahead.</summary>
+    LeaveGap,
+    Stop,
+    Rejoin,
+}
+
+/// <summary>The origin of the decision to act.</summary>
+internal enum RepairAuthority
+{
+    /// <summary>A person has asked for this action, or for the fence that it keeps up.</summary>
+    Approval,
+    StandingOrder,
+    Automation,
+}
+
+/// <summary>The end of an effect, which is an input of the next step.</summary>
+/// <param name="Text">The result, in sentences; empty if there is nothing to report.</param>
+internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, string Text = "");
+
+internal enum EffectStatus
+{
+    Done,
+
+    /// <summary>The gate objected before it began, so it does not count as an attempt.</summary>
+    Withheld,
+
+    /// <summary>It was refused, has failed, or its effect is unknown. Another attempt may succeed.</summary>
+    Failed,
+
+    /// <summary>SQL cannot stop the clients of this server until an operator has changed something.</summary>
+    Unavailable,
+
+    /// <summary>Clients try to commit in spite of the fence.</summary>
+    Overridden,
+}
+
+/// <summary>A decision about repairs.</summary>
+/// <param name="Action">Its name in the audit log, such as "repair.veto".</param>
+/// <param name="Text">The decision, in sentences.</param>
+/// <param name="Next">The next step of the operator; null if receivers are not notified.</param>
+/// <param name="Subject">See <see cref="RepairProgress.Subject"/>.</param>
+internal sealed record RepairLogEntry(
+    string Action,
+    string Text,
+    string? Next = null,
+    RepairPhase Phase = default,
+    string? Subject = null
+)
+{
+    /// <inheritdoc cref="IncidentEvent.IsDelayed"/>
+    public bool IsDelayed { get; init; }
+
+    /// <summary>The standing order that ends with this entry; null if none does.</summary>
+    public StandingOrder? EndedOrder { get; init; }
+}

@@ -1,0 +1,196 @@
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// Decides whether an action is allowed. Decisions, the worker directly before each change, and the check of readiness
+/// all ask here. <see cref="LoserEvidence"/> decides which server an action is for.
+/// </summary>
+internal static class RepairGate
+{
+    /// <summary>Repeated splits have a cause that repairs do not remove.</summary>
+    static readonly TimeSpan BlockTime = TimeSpan.FromHours(1);
+
+    /// <summary>Returns why an action may not begin, whatever server it is for.</summary>
+    public static IEnumerable<Objection> Check(
+        RepairAction action,
+        RepairAuthority authority,
+        RepairContext context,
+        ClusterView view
+    )
+    {
+        var objections = CheckAlways(action, authority, context, view);
+        return authority is RepairAuthority.Automation && IsDecision(action)
+            ? objections.Concat(CheckBeginning(action, context, view)).Concat(CheckManagers(context, view))
+            : objections;
+    }
+
+    /// <summary>Returns why an effect may not begin.</summary>
+    public static IEnumerable<Objection> Check(RepairEffect effect, RepairContext context, ClusterView view) =>
+        Check(effect.Action, effect.Authority, context, view).Concat(CheckServers(effect, context, view));
+
+    /// <summary>Returns why an effect that has begun may not make its next change; null if it may.</summary>
+    public static Objection? Recheck(RepairEffect effect, RepairContext context, ClusterView view) =>
+        CheckAlways(effect.Action, effect.Authority, context, view)
+            .Concat(CheckServers(effect, context, view))
+            .FirstOrDefault();
+
+    /// <summary>Returns why this replica may do nothing at all, not even with an approval; null if it may.</summary>
+    public static Objection? CheckPermission(string cluster, RepairContext context)
+    {
+        var reason = context switch
+        {
+            { IsDisabled: true } => "Repairs are disabled: 'repair: off' is set at the top of the configuration.",
+            { Mode: RepairMode.Observe } =>
+                $"'repair: observe' is set for {cluster}: plans are shown but not carried out. To allow it, set "
+                    + "'repair: propose' in the configuration.",
+            { IsFollower: true } => "This replica is not the leader, and only the leader carries out repairs.",
+            _ => null,
+        };
+        return reason is null ? null : new(ObjectionCodes.NotAllowed, reason);
+    }
+
+    /// <summary>Returns why an earlier automatic repair prevents another one; null if none does.</summary>
+    public static Objection? CheckHistory(RepairContext context, DateTimeOffset now) =>
+        context.LastRun switch
+        {
+            { HasFailed: true } => new(
+                ObjectionCodes.Disarmed,
+                "A step of the last automatic repair failed or has an unknown result: no plan starts until automation is re-armed."
+            ),
+            { } last when last.Incident == context.Incident => new(
+                ObjectionCodes.RecentRepair,
+                "An automatic repair was already started for this incident."
+            ),
+            { } last when now - last.StartedAt < BlockTime => new(
+                ObjectionCodes.RecentRepair,
+                $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC, unless it is re-armed."
+            ),
+            _ => null,
+        };
+
+    /// <summary>Checks for an action that chooses a loser. The others only follow from a fence or a promotion.</summary>
+    static bool IsDecision(RepairAction action) =>
+        action is RepairAction.UrgentFence or RepairAction.Fence or RepairAction.Stop or RepairAction.Rejoin;
+
+    /// <summary>Brakes are for what cannot be undone, and for plans.</summary>
+    static bool HasBrakes(RepairAction action, RepairContext context) =>
+        action is RepairAction.Stop or RepairAction.Rejoin || !context.Rules.FencesFirst;
+
+    static IEnumerable<Objection> CheckAlways(
+        RepairAction action,
+        RepairAuthority authority,
+        RepairContext context,
+        ClusterView view
+    )
+    {
+        if (CheckPermission(view.Cluster, context) is { } forbidden)
+            yield return forbidden;
+        // A fence can always be lifted, and its server is identified on the connection that does it.
+        if (context.IsViewOutdated && (action, authority) != (RepairAction.Lift, RepairAuthority.Approval))
+            yield return Objection.Waiting(ObjectionCodes.Checking, $"{view.Cluster} was not checked recently.");
+        if (authority is not RepairAuthority.Automation)
+            yield break;
+        if (context.Options.IsShadow)
+            yield return new(ObjectionCodes.Shadow, "Automation only records what it would do.");
+        // An export changes no server, and a manager may rewind the loser whatever Primacy is allowed to do.
+        if (action is RepairAction.Export)
+            yield break;
+        if (context.VetoedBy is { } user)
+            yield return new(ObjectionCodes.Vetoed, $"{user} vetoed it.");
+        if (context.IsInMaintenance)
+            yield return new(ObjectionCodes.Maintenance, "A maintenance window is active.");
+        if (!IsDecision(action))
+            yield break;
+        if (!context.Rules.IsAutomatic || (action is RepairAction.Rejoin && !context.Rules.Rejoins))
+            yield return new(ObjectionCodes.NotConfigured, "Automatic repair is not configured.");
+        if (context.Approved is { By: var approver })
+            yield return new(ObjectionCodes.NotAllowed, $"{approver} has approved a repair of this incident.");
+        if (context.OtherCluster is { } other && HasBrakes(action, context))
+            yield return new(
+                ObjectionCodes.OtherCluster,
+                $"{other} is split or being repaired too, so the network may be at fault."
+            );
+    }
+
+    /// <summary>A repair that is under way is not stopped by an acknowledgement, or by its own record.</summary>
+    static IEnumerable<Objection> CheckBeginning(RepairAction action, RepairContext context, ClusterView view)
+    {
+        var isUrgent = action is RepairAction.UrgentFence;
+        // An urgent fence is not announced in advance, so a silence does not hold it back.
+        if (context.IsMuted && !isUrgent)
+            yield return new(ObjectionCodes.Muted, "The incident is acknowledged or silenced.");
+        // Vetoes and runs are in the journal of the former leader. A fence that was lifted is the sign of a veto.
+        if (context.Memory is { HasJoinedLate: true } memory && (!isUrgent || memory.WasReopened))
+            yield return new(
+                ObjectionCodes.NotAllowed,
+                "This replica was not allowed to act during a part of the incident."
+            );
+        if (HasBrakes(action, context) && CheckHistory(context, view.At) is { } history)
+            yield return history;
+        var (least, all) = (context.Rules.MembersMin, view.Members.Count);
+        var seen = view.Primaries.Concat(view.Standbys).Count(one => RepairCaseFinder.HasRecentAnswer(view, one));
+        if (all < least)
+            yield return new(ObjectionCodes.TooFewMembers, $"The cluster has fewer than {least} members.");
+        else if (least > 0 && seen * 2 <= all)
+            yield return new(ObjectionCodes.TooFewMembers, $"Only {seen} of {all} members answer.");
+    }
+
+    static IEnumerable<Objection> CheckManagers(RepairContext context, ClusterView view)
+    {
+        if (context.Managers.Check(view, context.Mode) is { } unknown)
+            yield return unknown;
+        foreach (var report in view.Evidence.ManagerReports)
+        {
+            if (report.IsPaused)
+                yield return new(ObjectionCodes.ManagerPaused, $"{report.DisplayName} is paused.");
+            else if (report.CanHaveQuorum && !report.IsFresh(view.At))
+                yield return new(
+                    ObjectionCodes.ManagerSilent,
+                    $"{report.DisplayName} does not answer, and may support the other primary."
+                );
+        }
+        // After a start of Primacy, the first report may still be on its way.
+        if (view.Evidence.ManagerReports.Count < context.Managers.Reports)
+            yield return Objection.Waiting(ObjectionCodes.Checking, "The HA managers are being asked.");
+    }
+
+    static IEnumerable<Objection> CheckServers(RepairEffect effect, RepairContext context, ClusterView view)
+    {
+        var server = effect.Server.Instance;
+        if (effect.Authority is RepairAuthority.StandingOrder && context.Order?.Loser != server)
+            yield return new(ObjectionCodes.NotAllowed, "The order was withdrawn.");
+        if ((effect.Plan is { } plan ? CheckLimit(plan, context, view) : CheckFence(effect, context, view)) is { } found)
+            yield return found;
+    }
+
+    /// <summary><see cref="PlanValidator"/> checks the servers of a plan before each of its steps.</summary>
+    static Objection? CheckLimit(RepairPlan plan, RepairContext context, ClusterView view) =>
+        context is { Rules.FencesFirst: false, Options.FencesOverLimit: false }
+        && PlanValidator.CountLoss(plan.Case, view, plan.Case.Fork) > context.Options.MaxLostTransactions
+            ? new(
+                ObjectionCodes.OverLimit,
+                $"Clients have committed more than 'maxLostTransactions' on {plan.Case.Loser.Instance} in the meantime."
+            )
+            : null;
+
+    static Objection? CheckFence(RepairEffect effect, RepairContext context, ClusterView view)
+    {
+        var (server, action) = (effect.Server.Instance, effect.Action);
+        if (action is RepairAction.Lift)
+            return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
+                ? null
+                : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
+        if (!effect.IsChangeOfFence)
+            return null;
+        if (!IsDecision(action) && view[server]?.State is not { IsFenced: true })
+            return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");
+        if (effect.Keep is not { } keep)
+            return null;
+        if (!PlanValidator.IsWritablePrimary(view, keep.Instance, keep.Timeline))
+            return Objection.Of(new(RefusalCode.LastPrimary, PlanValidator.DescribeLast(keep.Instance, server), ""));
+        return effect.Authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, server) is { } named
+            ? Objection.Waiting(ObjectionCodes.Inconclusive, named)
+            : null;
+    }
+}

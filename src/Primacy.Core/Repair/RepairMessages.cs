@@ -1,0 +1,153 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>Describes the decisions and effects of <see cref="RepairStateMachine"/> for the journal and for people.</summary>
+internal static class RepairMessages
+{
+    public const string ReopenAction = "repair.reopen";
+    const string FenceAction = "repair.fence";
+    const string OrderAction = "repair.order";
+    const string SequencesAction = "repair.sequences";
+    const string ShadowAction = "repair.shadow";
+
+    /// <summary>Returns the entry that precedes an effect; null for a retry, and if an earlier entry covers it.</summary>
+    /// <param name="last">The result of the last attempt; null if there was none.</param>
+    public static RepairLogEntry? Intent(RepairEffect effect, EffectResult? last)
+    {
+        var server = effect.Server.Instance;
+        if (effect.Plan is not null || last is { Status: not EffectStatus.Done })
+            return null;
+        return effect.Action switch
+        {
+            _ when effect.Authority is RepairAuthority.StandingOrder => new(
+                OrderAction,
+                $"{server} answers as a primary. Closing it {effect.Reason}"
+            ),
+            RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
+            RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
+            _ when last is not null => null,
+            RepairAction.MoveRouter => new(FenceAction, $"pgpool still sends clients to {server}. Moving it."),
+            RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),
+            RepairAction.MoveSequences => new(
+                SequencesAction,
+                $"Moving the sequences of {effect.Keep?.Instance} that are behind those of {server}."
+            ),
+            RepairAction.LeaveGap => new(SequencesAction, $"{server} was promoted. Moving its sequences ahead."),
+            _ => null,
+        };
+    }
+
+    /// <summary>Returns the entry that follows an effect; null if it has ended as the last attempt did.</summary>
+    public static RepairLogEntry? Outcome(EffectResult result, EffectResult? last, ClusterView view, StandingOrder? order)
+    {
+        var (effect, isDone) = (result.Effect, result.Status is EffectStatus.Done);
+        if (result.Text == "" || (!isDone && last is { Status: not EffectStatus.Done }))
+            return null;
+        return effect.Action switch
+        {
+            _ when effect.Authority is RepairAuthority.StandingOrder => Ordered(result, order),
+            RepairAction.UrgentFence or RepairAction.Fence => Fenced(result),
+            RepairAction.Lift => Lifted(result, view),
+            _ when result.Status == last?.Status => null,
+            RepairAction.Tighten => Tightened(result),
+            RepairAction.MoveRouter => new(FenceAction, result.Text, isDone ? null : "Move pgpool by hand."),
+            RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
+            _ => null,
+        };
+    }
+
+    public static RepairLogEntry OrderEnded(StandingOrder order, string reason) =>
+        new(OrderAction, $"The standing order has ended: {reason}") { EndedOrder = order };
+
+    public static RepairLogEntry Shadow(RepairEffect effect) =>
+        new(ShadowAction, $"Primacy would now {Describe(effect)}. {effect.Reason}");
+
+    /// <param name="rows">The place of the exported rows, as a sentence; null if there are none.</param>
+    public static RepairLogEntry Announcement(
+        string cluster,
+        AutomationDecision decision,
+        Verdict split,
+        RepairOptions options,
+        string? rows
+    )
+    {
+        var note = rows is null ? "" : $" {rows}";
+        RepairLogEntry entry = decision.Effect is { } effect
+            ? new(
+                "repair.announce",
+                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s. {effect.Reason}{note}",
+                $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
+            )
+            : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster));
+        return options.IsShadow ? new(ShadowAction, $"In shadow mode, this was not sent: {entry.Text}") : entry;
+    }
+
+    /// <summary>Describes a decision as a verb and its object: "fence db1".</summary>
+    public static string Describe(RepairEffect effect) =>
+        (effect.Action, effect.Plan?.Case.LoserSide.IsFenced) switch
+        {
+            (RepairAction.Rejoin, true) => "rejoin",
+            (RepairAction.Rejoin, _) => "fence and rejoin",
+            (RepairAction.Stop, _) => "stop",
+            _ => "fence",
+        } + $" {effect.Server.Instance}";
+
+    public static string Reasons(AutomationDecision decision) =>
+        string.Join(" ", decision.Objections.Select(one => one.Reason));
+
+    public static string DescribeDecline(AutomationDecision decision, Verdict? split) =>
+        split?.Split?.Sides.FirstOrDefault(side => !side.AcceptsWrites) is { } fenced
+            ? $"{fenced.Instance} stays fenced, and Primacy does not rejoin it by itself. {Reasons(decision)}"
+            : $"Primacy does not repair this split by itself. {Reasons(decision)}";
+
+    static RepairLogEntry Fenced(EffectResult result)
+    {
+        var (effect, cluster, loser) = (result.Effect, result.Effect.Server.Cluster, result.Effect.Server.Instance);
+        if (result.Status is not EffectStatus.Done)
+            return new(FenceAction, $"Fencing {loser} failed: {result.Text}", Review(cluster), RepairPhase.Failed, "Fence failed.");
+        var text = $"Primacy has fenced {loser}. {effect.Reason} {result.Text}";
+        return new(FenceAction, text, $"See what remains: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
+        {
+            // This fence was announced, and the decision about the rejoin follows.
+            IsDelayed = effect.Action is RepairAction.Fence,
+        };
+    }
+
+    static RepairLogEntry Ordered(EffectResult result, StandingOrder? order)
+    {
+        var (cluster, loser) = (result.Effect.Server.Cluster, result.Effect.Server.Instance);
+        if (result.Status is not EffectStatus.Done)
+            return new(OrderAction, $"Closing {loser} failed, will retry: {result.Text}", "Stop it by other means.");
+        var text = $"{loser} is closed {result.Effect.Reason} {result.Text}";
+        return new(OrderAction, text, $"Complete the repair: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
+        {
+            EndedOrder = order?.Loser == loser ? order : null,
+        };
+    }
+
+    static RepairLogEntry Tightened(EffectResult result)
+    {
+        var server = result.Effect.Server;
+        var text = $"Clients have overridden the fence of {server.Instance}. {result.Text}";
+        return result.Status is EffectStatus.Done
+            ? new(FenceAction, text, Review(server.Cluster))
+            : new(FenceAction, text, "Stop these clients, or the server.", RepairPhase.Failed, "Clients still commit there.");
+    }
+
+    /// <summary>A standby that loses a leftover fence needs no attention.</summary>
+    static RepairLogEntry Lifted(EffectResult result, ClusterView view)
+    {
+        var isPrimary = view.Primaries.Any(one => one.Id == result.Effect.Server.Instance);
+        var next = result.Status switch
+        {
+            EffectStatus.Done => isPrimary ? "Check that clients can commit." : null,
+            _ => "Lift it by hand.",
+        };
+        return new(ReopenAction, $"{result.Effect.Reason} {result.Text}", next);
+    }
+
+    static string Review(string cluster) => $"Review the plan: primacy plan {cluster}";
+}

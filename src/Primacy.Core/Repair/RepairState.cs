@@ -1,0 +1,106 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// The state of repairs in a cluster between two steps. It is not stored: fences are found on the servers, and runs and
+/// instructions in the journal.
+/// </summary>
+/// <param name="Split">The split that automation follows; null if there is none.</param>
+internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRepair> Servers)
+{
+    public static RepairState Initial { get; } = new(null, []);
+
+    /// <summary>The effects that have begun, and whose results are missing.</summary>
+    public EquatableArray<RepairEffect> Pending { get; init; }
+}
+
+/// <summary>The decisions of automation about one incident.</summary>
+internal sealed record FollowedSplit(string Incident, bool IsShadow)
+{
+    public AutomationCountdown Countdown { get; init; } = new();
+
+    public DateTimeOffset AnnouncedAt { get; init; }
+
+    public RouterWait Router { get; init; }
+
+    public bool WasForbidden { get; init; }
+
+    /// <summary>The primaries that have had a fence.</summary>
+    public EquatableArray<InstanceId> Fenced { get; init; }
+
+    /// <summary>True once a plan was started, or shadow mode has recorded an action.</summary>
+    public bool IsClosed { get; init; }
+
+    public bool AwaitsDelivery => Countdown is { Announced.Effect: not null, NotifiedFor: null };
+}
+
+/// <summary>The state of one postmaster in a repair.</summary>
+internal sealed record ServerRepair(RepairTarget Server)
+{
+    public LoserPhase Phase { get; init; }
+
+    /// <summary>The last attempt of each action.</summary>
+    public EquatableArray<Attempt> Attempts { get; init; }
+
+    /// <summary>The last attempt to set its fence; null if there was none.</summary>
+    public Attempt? LastFence => Attempts.LastOrDefault(one => one.Action is RepairAction.UrgentFence or RepairAction.Fence);
+
+    public Attempt? Last(RepairAction action) => Attempts.FirstOrDefault(one => one.Action == action);
+
+    public ServerRepair After(Attempt attempt) =>
+        this with
+        {
+            Attempts = [.. Attempts.Where(one => one.Action != attempt.Action), attempt],
+        };
+}
+
+/// <summary>An effect that has ended.</summary>
+internal sealed record Attempt(EffectResult Result, DateTimeOffset EndedAt)
+{
+    public RepairAction Action => Result.Effect.Action;
+
+    public EffectStatus Status => Result.Status;
+}
+
+/// <summary>The phases of a server that loses a split. docs/design/repair.md has their transitions.</summary>
+internal enum LoserPhase
+{
+    Open,
+    Announced,
+    Fencing,
+    Fenced,
+    Leaking,
+    Saved,
+    InPlan,
+    Lifting,
+}
+
+/// <summary>Everything that a step depends on, besides the state.</summary>
+/// <param name="FindActions">Returns the actions for a case; null while they are being checked.</param>
+internal sealed record RepairInputs(
+    ClusterView View,
+    Assessment Assessment,
+    EquatableArray<Incident> Incidents,
+    RepairContext Context,
+    Func<RepairCase, AvailableActions?> FindActions
+)
+{
+    /// <summary>The effects that have ended since the last step.</summary>
+    public EquatableArray<EffectResult> Results { get; init; }
+
+    /// <summary>True if a receiver has accepted the last announcement.</summary>
+    public bool IsAnnouncementDelivered { get; init; }
+
+    /// <summary>True if an operator has re-armed automation since the last step.</summary>
+    public bool IsRearmed { get; init; }
+}
+
+/// <summary>The result of a step. Neither the state nor an effect counts before all entries are written.</summary>
+internal sealed record RepairStep(
+    RepairState State,
+    EquatableArray<RepairLogEntry> Entries,
+    EquatableArray<RepairEffect> Effects
+);

@@ -1,0 +1,344 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// Derives the next state of repairs and the effects to carry out from a poll, the instructions of operators and the
+/// results of earlier effects. It is pure, and the only origin of actions that no person has just asked for.
+/// </summary>
+internal sealed class RepairStateMachine
+{
+    /// <summary>A gap in sequences that comes later than this after a promotion prevents no clash any more.</summary>
+    static readonly TimeSpan GapTime = TimeSpan.FromMinutes(1);
+
+    readonly RepairInputs _inputs;
+    readonly DateTimeOffset _now;
+    readonly List<ServerRepair> _servers;
+    readonly List<RepairEffect> _pending;
+    readonly List<RepairEffect> _effects = [];
+    readonly List<RepairLogEntry> _entries = [];
+    FollowedSplit? _split;
+
+    RepairStateMachine(RepairState state, RepairInputs inputs, DateTimeOffset now)
+    {
+        (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
+        (_servers, _pending) = ([.. state.Servers], [.. state.Pending]);
+    }
+
+    ClusterView View => _inputs.View;
+
+    RepairContext Context => _inputs.Context;
+
+    public static RepairStep Step(RepairState state, RepairInputs inputs, DateTimeOffset now) =>
+        new RepairStateMachine(state, inputs, now).Step();
+
+    /// <summary>Checks for a fence or a recent promotion. Without them, a split and an order, a step does nothing.</summary>
+    public static bool HasWork(ClusterView view, RepairOptions options) =>
+        view.Members.Any(one =>
+            one.State is { } state && (FenceRelease.IsOwned(state) || NeedsGap(view, one, options))
+        );
+
+    static bool NeedsGap(ClusterView view, Member member, RepairOptions options) =>
+        options.SequenceGap > 0
+        && member.LastKnown is { Role: ServerRole.Primary, RoleChanged: true } known
+        && (view.At - known.RoleSince).Duration() < GapTime;
+
+    RepairStep Step()
+    {
+        foreach (var result in _inputs.Results)
+            Apply(result);
+        _servers.RemoveAll(IsReplaced);
+        if (Context.Order is { } order)
+            FollowOrder(order);
+        FollowSplit();
+        foreach (var member in View.Members.Where(one => one.State is not null))
+        {
+            var server = Find(RepairCaseFinder.TargetOnAnyTimeline(View, member));
+            Advance(member, server.Server, PhaseOf(member, server));
+            Save(server with { Phase = PhaseOf(member, server) });
+        }
+        return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
+    }
+
+    LoserPhase PhaseOf(Member member, ServerRepair server)
+    {
+        if (IsInPlan(member.Id))
+            return LoserPhase.InPlan;
+        if (FindChange(member.Id) is { Action: RepairAction.UrgentFence or RepairAction.Fence })
+            return LoserPhase.Fencing;
+        if (FenceRelease.FindReason(View, member.Id, Context) is not null)
+            return LoserPhase.Lifting;
+        if (member.State is not { Role: ServerRole.Primary, IsFenced: true })
+            return _split?.Countdown.Announced?.Effect?.Server == server.Server ? LoserPhase.Announced : LoserPhase.Open;
+        if (SideOf(member.Id) is { IsLeaking: true } || IsOverridden(server))
+            return LoserPhase.Leaking;
+        return FindMissingRows(member) is null ? LoserPhase.Saved : LoserPhase.Fenced;
+    }
+
+    /// <summary>Begins the effects of a phase. Fences and plans begin with a decision or an order instead.</summary>
+    void Advance(Member member, RepairTarget server, LoserPhase phase)
+    {
+        // Keeping up a fence is part of its approval, until a person takes that back.
+        var authority = FenceRelease.IsChosen(member, Context) && Context.VetoedBy is null ? RepairAuthority.Approval : RepairAuthority.Automation;
+        switch (phase)
+        {
+            case LoserPhase.Open when NeedsGap(View, member, Context.Options):
+                if (Find(server).Last(RepairAction.LeaveGap) is null)
+                    Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server));
+                break;
+            case LoserPhase.Lifting when FenceRelease.FindReason(View, member.Id, Context) is { } reason:
+                Begin(new(RepairAction.Lift, authority, server) { Reason = reason });
+                break;
+            case LoserPhase.Fencing:
+                SaveRows(member, server);
+                break;
+            case LoserPhase.Fenced or LoserPhase.Saved or LoserPhase.Leaking:
+                KeepFence(member, new(RepairAction.Hold, authority, server), tightens: phase is LoserPhase.Leaking);
+                SaveRows(member, server);
+                break;
+            case LoserPhase.InPlan:
+                KeepFence(member, new(RepairAction.Hold, authority, server), tightens: IsOverridden(Find(server)));
+                break;
+        }
+    }
+
+    void KeepFence(Member member, RepairEffect hold, bool tightens)
+    {
+        if (member.State is not { Role: ServerRole.Primary } state || !FenceRelease.IsOwned(state))
+            return;
+        var keep = FindOpenPrimary();
+        // pgpool takes an ended session for a failure of its primary, so it has to leave first.
+        if (IsUsedByRouter(hold.Server))
+        {
+            if (keep is not null && !IsInPlan(member.Id))
+                Begin(hold with { Action = RepairAction.MoveRouter, Keep = keep });
+            return;
+        }
+        if (tightens && keep is not null)
+            Begin(hold with { Action = RepairAction.Tighten, Keep = keep });
+        if (state.FenceSettings is not null)
+            Begin(hold);
+    }
+
+    /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
+    void SaveRows(Member member, RepairTarget server)
+    {
+        if (!Context.Rules.FencesFirst || FindSideWithRows(member) is not { } side || FindOpenPrimary() is not { } keep)
+            return;
+        RepairEffect export = new(RepairAction.Export, RepairAuthority.Automation, server, keep) { Commits = side.ClientCommits };
+        if (!Covers(Find(server).Last(RepairAction.Export), side))
+            Begin(export);
+        if (Context.Options.MovesSequences && !Covers(Find(server).Last(RepairAction.MoveSequences), side))
+            Begin(export with { Action = RepairAction.MoveSequences });
+    }
+
+    void FollowOrder(StandingOrder order)
+    {
+        if (FindChange(order.Loser) is not null || _entries.Exists(entry => entry.EndedOrder == order))
+            return;
+        if (order.FindEnd(View) is { } end)
+            _entries.Add(RepairMessages.OrderEnded(order, end));
+        else if (order.FindTarget(View) is { } loser && View[order.Keep] is { } keep)
+            Begin(
+                new(RepairAction.UrgentFence, RepairAuthority.StandingOrder, loser, RepairCaseFinder.Target(View, keep))
+                {
+                    Reason = $"by order of {order.By}.",
+                }
+            );
+    }
+
+    void FollowSplit()
+    {
+        if (!Context.Rules.IsAutomatic || Context.Incident is not { } incident)
+        {
+            _split = null;
+            return;
+        }
+        // The end of shadow mode starts over, because its announcements were not sent.
+        if (_split is null || (_split.Incident, _split.IsShadow) != (incident, Context.Options.IsShadow))
+            _split = new(incident, Context.Options.IsShadow);
+        if (_split.Countdown.At == View.At)
+            return;
+        var isForbidden = RepairGate.CheckPermission(View.Cluster, Context) is not null;
+        _split = Decide(_split, isForbidden);
+        if (!isForbidden)
+            _split = Act(_split);
+    }
+
+    FollowedSplit Decide(FollowedSplit split, bool isForbidden)
+    {
+        var isFenced = View.Primaries.ToLookup(one => one.State is { IsFenced: true }, one => one.Id);
+        split = split with
+        {
+            WasForbidden = split.WasForbidden || isForbidden,
+            Fenced = [.. split.Fenced.Union(isFenced[true])],
+            Router = _inputs.Assessment.Split is { } verdict
+                ? split.Router.Next(View, verdict, Context.Options)
+                : split.Router,
+        };
+        var context = Context with
+        {
+            // Shadow mode shows what would be decided without it.
+            Options = Context.Options with { IsShadow = false },
+            Memory = new()
+            {
+                HasRouterStayed = split.Router.HasStayed,
+                HasJoinedLate = split.WasForbidden && !isForbidden,
+                WasReopened = isFenced[false].Any(one => split.Fenced.Contains(one)),
+                BeyondSql = [.. _servers.Where(IsBeyondSql).Select(one => one.Server)],
+                MissingRows =
+                    Context.Rules.FencesFirst && !split.IsShadow && !isForbidden
+                        ? View.Primaries.Select(FindMissingRows).FirstOrDefault(one => one is not null)
+                        : null,
+            },
+        };
+        var policy = new AutomationPolicy(context, View, _inputs.Assessment, _inputs.Incidents, _inputs.FindActions);
+        var isDelivered = split.AwaitsDelivery && (split.IsShadow || _inputs.IsAnnouncementDelivered);
+        return split with { Countdown = split.Countdown.Next(policy.Decide(), View.At, isDelivered) };
+    }
+
+    FollowedSplit Act(FollowedSplit split)
+    {
+        if (split.Countdown.Decision is not { } decision)
+            return split;
+        // A loser that comes back from its plan as a primary is fenced again.
+        var isPressing = decision is { IsUrgent: true, Effect: { } fence } && !IsInPlan(fence.Server.Instance);
+        if ((split.IsClosed || Context.Running is not null) && (split.IsShadow || !isPressing))
+            return split;
+        if (split.Countdown.NeedsAnnouncement && !decision.IsUrgent)
+        {
+            // The incident stays open for some seconds after the split has ended. That is not announced.
+            if (_inputs.Assessment.Split is { } verdict)
+                _entries.Add(RepairMessages.Announcement(View.Cluster, decision, verdict, Context.Options, FindExport()));
+            split = split with { AnnouncedAt = _now, Countdown = split.Countdown.AfterAnnouncement() };
+        }
+        if (split.Countdown.FindDue(Context.Options.VetoTime) is not { } due)
+            return split;
+        if (split.IsShadow)
+            _entries.Add(RepairMessages.Shadow(due));
+        var hasPlanBegun = Begin(due) && due.Plan is not null;
+        return split with { IsClosed = split.IsClosed || split.IsShadow || hasPlanBegun };
+    }
+
+    /// <summary>Adds an effect with its intent, unless its server is busy, it was just tried, or the gate objects.</summary>
+    bool Begin(RepairEffect effect)
+    {
+        var last = Find(effect.Server).Last(effect.Action);
+        var isBusy = effect.IsChangeOfFence
+            ? FindChange(effect.Server.Instance) is not null
+            : _pending.Exists(one => (one.Action, one.Server) == (effect.Action, effect.Server));
+        if (
+            isBusy
+            || (_now - last?.EndedAt)?.Duration() < PauseAfter(effect.Action)
+            || RepairGate.Check(effect, Context, View).Any()
+        )
+            return false;
+        if (RepairMessages.Intent(effect, last?.Result) is { } intent)
+            _entries.Add(intent);
+        _pending.Add(effect);
+        _effects.Add(effect);
+        return true;
+    }
+
+    static TimeSpan PauseAfter(RepairAction action) =>
+        action switch
+        {
+            RepairAction.Hold => TimeSpan.FromMilliseconds(50),
+            RepairAction.Export => TimeSpan.Zero,
+            // Longer than the age of the details of a probe, which show the effect.
+            RepairAction.Lift => TimeSpan.FromSeconds(6),
+            _ => TimeSpan.FromSeconds(2),
+        };
+
+    void Apply(EffectResult result)
+    {
+        var effect = result.Effect;
+        _pending.Remove(effect);
+        if (effect.Plan is not null)
+        {
+            if (result.Status is not EffectStatus.Done && _split is not null)
+                _split = _split with { IsClosed = false };
+            return;
+        }
+        if (result.Status is EffectStatus.Withheld)
+            return;
+        var server = Find(effect.Server);
+        if (RepairMessages.Outcome(result, server.Last(effect.Action)?.Result, View, Context.Order) is { } entry)
+            _entries.Add(entry);
+        Save(server.After(new(result, _now)));
+    }
+
+    /// <summary>A missing right may have been granted, so SQL gets another chance after a while.</summary>
+    bool IsBeyondSql(ServerRepair server) =>
+        server.Last(RepairAction.Tighten) is { Status: EffectStatus.Unavailable }
+        || (
+            server.LastFence is { Status: EffectStatus.Unavailable } last
+            && (_now - last.EndedAt).Duration() < Context.Options.VetoTime + TimeSpan.FromMinutes(1)
+        );
+
+    static bool IsOverridden(ServerRepair server) =>
+        server.Last(RepairAction.Hold) is { Status: EffectStatus.Overridden } hold
+        && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
+
+    /// <summary>A report from before the last move of the router does not count.</summary>
+    bool IsUsedByRouter(RepairTarget server)
+    {
+        Attempt?[] moves = [Find(server).LastFence, Find(server).Last(RepairAction.MoveRouter)];
+        var movedAt = moves.Max(one => one is { Status: EffectStatus.Done } ? one.EndedAt : DateTimeOffset.MinValue);
+        return View.Evidence.ManagerReports.Any(report =>
+            report.CanBeMoved && report.At > movedAt && View.IsNamedPrimary(report, server.Instance)
+        );
+    }
+
+    /// <summary>No export catches up with a leak, so the last one has to do for stopping that server.</summary>
+    Objection? FindMissingRows(Member member)
+    {
+        if (FindSideWithRows(member) is not { } side)
+            return null;
+        var export = Find(RepairCaseFinder.TargetOnAnyTimeline(View, member)).Last(RepairAction.Export);
+        if (export is null || !(side.IsLeaking || Covers(export, side)))
+            return Objection.Waiting(ObjectionCodes.RowsNotSaved, $"The rows of {member.Id} are being exported.");
+        return export.Status is EffectStatus.Done ? null : new(ObjectionCodes.RowsNotSaved, export.Result.Text);
+    }
+
+    static bool Covers(Attempt? attempt, SplitSide side) =>
+        attempt is not null && (attempt.Result.Effect.Commits ?? 0) >= (side.ClientCommits ?? 0);
+
+    string? FindExport() =>
+        _servers
+            .Select(one => one.Last(RepairAction.Export))
+            .FirstOrDefault(one => one is { Status: EffectStatus.Done })
+            ?.Result.Text;
+
+    SplitSide? FindSideWithRows(Member member) =>
+        SideOf(member.Id) is { IsFenced: true, ClientCommits: not 0, NothingLost: false } side ? side : null;
+
+    SplitSide? SideOf(InstanceId member) =>
+        _inputs.Assessment.Split?.Split?.Sides.FirstOrDefault(side => side.Instance == member);
+
+    /// <summary>Returns a primary without a fence, preferably the one to keep; null if there is none.</summary>
+    RepairTarget? FindOpenPrimary()
+    {
+        var kept = (_inputs.Assessment.Split?.Recommendation as PrimaryRecommendation.Keep)?.Instance;
+        var open = View.Primaries.Where(one => one.State is { IsFenced: false }).MaxBy(one => one.Id == kept);
+        return open is null ? null : RepairCaseFinder.Target(View, open);
+    }
+
+    bool IsInPlan(InstanceId member) => Context.Running is { IsVerifying: false } plan && plan.Loser == member;
+
+    RepairEffect? FindChange(InstanceId member) =>
+        _pending.Find(one => one.IsChangeOfFence && one.Server.Instance == member);
+
+    bool IsReplaced(ServerRepair known) =>
+        View[known.Server.Instance] is not { } member
+        || (member.State is not null && RepairCaseFinder.TargetOnAnyTimeline(View, member) != known.Server);
+
+    ServerRepair Find(RepairTarget server) => _servers.Find(one => one.Server == server) ?? new(server);
+
+    void Save(ServerRepair server)
+    {
+        _servers.RemoveAll(one => one.Server == server.Server);
+        _servers.Add(server);
+    }
+}

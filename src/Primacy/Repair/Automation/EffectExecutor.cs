@@ -1,0 +1,141 @@
+using Primacy.Analysis;
+using Primacy.Monitoring;
+using Primacy.Notifications.Muting;
+using Primacy.Repair.Fencing;
+using Primacy.Repair.Routers;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Automation;
+
+/// <summary>Carries out effects that are written down already. The gate is asked again before each change.</summary>
+internal sealed partial class EffectExecutor(
+    RepairContextReader contexts,
+    RepairCoordinator repairs,
+    RepairTools tools,
+    SqlFence fence,
+    PgpoolRouter router,
+    RepairLog log,
+    ILogger<EffectExecutor> logger
+)
+{
+    /// <summary>Returns a result whatever happens, since the state machine waits for one.</summary>
+    public async Task<EffectResult> RunAsync(RepairEffect effect, ClusterSnapshot snapshot, CancellationToken stop)
+    {
+        try
+        {
+            using var turn = effect.IsChangeOfFence ? await tools.Turns.EnterAsync(effect.Server, stop) : null;
+            var objection = contexts.CreateCheck(effect, snapshot);
+            return objection() is { } reason
+                ? new(effect, EffectStatus.Withheld, reason)
+                : await ExecuteAsync(effect, snapshot, objection, stop);
+        }
+        catch (Exception fault)
+        {
+            if (fault is not (OperationCanceledException or JournalException))
+                LogFailed(fault, snapshot.Cluster, effect.Action, effect.Server.Instance);
+            return new(effect, EffectStatus.Failed, $"It failed, and its effect is unknown: {fault.Message}");
+        }
+    }
+
+    async Task<EffectResult> ExecuteAsync(
+        RepairEffect effect,
+        ClusterSnapshot snapshot,
+        ObjectionCheck objection,
+        CancellationToken stop
+    )
+    {
+        var (server, view) = (effect.Server, snapshot.View);
+        if (effect.Plan is { } plan)
+            return new(effect, Start(plan, objection) ? EffectStatus.Done : EffectStatus.Failed);
+        return (effect.Action, effect.Keep, tools.Sequences) switch
+        {
+            (RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, { } keep, _) => ResultOf(
+                effect,
+                await FenceAsync(effect, keep, view, objection, stop)
+            ),
+            (RepairAction.Hold, _, _) => new(
+                effect,
+                await fence.MaintainAsync(server, objection, stop) ? EffectStatus.Overridden : EffectStatus.Done
+            ),
+            (RepairAction.Tighten, _, _) => ResultOf(effect, await fence.TightenAsync(server, objection, stop)),
+            (RepairAction.Lift, _, _) => ResultOf(effect, await LiftAsync(effect, view, objection, stop)),
+            (RepairAction.Export, { } keep, _) => ResultOf(effect, await ExportAsync(effect, keep, snapshot, stop)),
+            (RepairAction.MoveSequences, { } keep, { } mover) => ResultOf(
+                effect,
+                await mover.MoveBeyondAsync(keep, server, objection, stop)
+            ),
+            (RepairAction.LeaveGap, _, { } mover) => ResultOf(effect, await mover.LeaveGapAsync(server, objection, stop)),
+            _ => throw new System.Diagnostics.UnreachableException(),
+        };
+    }
+
+    bool Start(RepairPlan plan, ObjectionCheck objection)
+    {
+        var (cluster, hash) = (plan.Case.Loser.Cluster, RepairStatus.HashOf(plan));
+        var approval = new PlanApproval(cluster, hash, null, plan.Case.Decision, RepairRun.Automation) { Veto = objection };
+        return repairs.Start(plan, approval) is OperationResult<RepairRun>.Succeeded;
+    }
+
+    async Task<FenceResult> FenceAsync(
+        RepairEffect effect,
+        RepairTarget keep,
+        ClusterView view,
+        ObjectionCheck objection,
+        CancellationToken stop
+    )
+    {
+        ManagerReport[] routers = [.. view.Evidence.ManagerReports.Where(report => report.CanBeMoved)];
+        var isUsed = routers.Any(report => view.IsNamedPrimary(report, effect.Server.Instance));
+        if (isUsed && await router.FindObstacleAsync(view.Cluster, stop) is { } obstacle)
+            return new FenceResult.Refused($"pgpool sends clients there, and cannot be moved. {obstacle}");
+        return await fence.FenceNowAsync(effect.Server, objection, stop, moveRouter: routers.Length == 0 ? null : MoveAsync);
+
+        // A pgpool that is down or elsewhere must not keep the sessions of other clients alive.
+        async Task<StepResult> MoveAsync()
+        {
+            var moved = await router.PointToAsync(view, keep.Instance, objection, stop);
+            return moved with { IsDone = moved.IsDone || !isUsed };
+        }
+    }
+
+    /// <summary>Lifts the fence of a member, and moves the router to it if it is the only open primary.</summary>
+    async Task<StepResult> LiftAsync(RepairEffect effect, ClusterView view, ObjectionCheck objection, CancellationToken stop)
+    {
+        var name = effect.Server.Instance;
+        var state = view[name]!.State!;
+        if (await fence.LiftAsync(effect.Server, opensAll: effect.IsRequested, objection, stop) is { } error)
+            return StepResult.Failed($"The fence of {name} was not lifted: {error} {FenceDescription.ManualRemedy(state)}");
+        var lifted = $"The fence of {name} is lifted.";
+        if (
+            state.Role is ServerRole.Standby
+            || view.Primaries.Any(one => one.Id != name && one.State is { IsFenced: false })
+            || tools.Lookup?.FindCluster(view.Cluster) is not { Managers.Pcp: not null }
+        )
+            return StepResult.Done(lifted);
+        // The reason for lifting ends with the fence, so only the permission counts from here on.
+        ObjectionCheck permission = () => repairs.Policy.FindObjection(view.Cluster);
+        var moved = await router.PointToAsync(view, name, permission, stop, awaitsSearch: false);
+        return StepResult.Done($"{lifted} {moved.Outcome}");
+    }
+
+    async Task<StepResult> ExportAsync(RepairEffect effect, RepairTarget keep, ClusterSnapshot snapshot, CancellationToken stop)
+    {
+        if (tools.Rows is not { } rows)
+            return StepResult.Failed("The rows were not exported: this service saves none.");
+        var saved = await rows.SaveAsync(effect.Server, keep, effect.Commits, isRepeated: true).WaitAsync(stop);
+        log.Write(snapshot, effect.Server.Instance, saved);
+        return new(saved.IsComplete, saved.Summary);
+    }
+
+    static EffectResult ResultOf(RepairEffect effect, FenceResult result) =>
+        result is FenceResult.Refused { IsUnavailable: true } refused
+            ? new(effect, EffectStatus.Unavailable, refused.Reason)
+            : ResultOf(effect, StepResult.Of(result));
+
+    /// <param name="result">Null if there was nothing to do.</param>
+    static EffectResult ResultOf(RepairEffect effect, StepResult? result) =>
+        new(effect, result is { IsDone: false } ? EffectStatus.Failed : EffectStatus.Done, result?.Outcome ?? "");
+
+    [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: {Action} on {Server} failed unexpectedly")]
+    partial void LogFailed(Exception fault, string cluster, RepairAction action, InstanceId server);
+}

@@ -1,0 +1,87 @@
+using Primacy.Incidents;
+using Primacy.Monitoring;
+using Primacy.Muting;
+using Primacy.Notifications.Muting;
+
+namespace Primacy.Repair.Automation;
+
+/// <summary>Collects the circumstances that <see cref="RepairGate"/> needs. It decides and starts nothing.</summary>
+internal sealed class RepairContextReader(
+    SnapshotFeed feed,
+    RepairCoordinator repairs,
+    RepairLog log,
+    ActiveMutes mutes,
+    RepairTimeouts timeouts,
+    TimeProvider time
+)
+{
+    static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(10);
+
+    /// <summary>Reads the configuration and the runs of a cluster, which is enough for its status.</summary>
+    public RepairContext ReadRuns(string cluster) =>
+        repairs.Policy.ReadContext(cluster) with
+        {
+            LastRun = FindLastRun(cluster),
+            Running = log.GetLatestRun(cluster) is { State: RepairRunState.Running } run
+                ? new(new(run.Loser), run.IsAutomatic, run.IsVerifying)
+                : null,
+        };
+
+    public RepairContext Read(ClusterSnapshot snapshot) => Read(snapshot, snapshot.FindSplit());
+
+    /// <summary>Asks the gate with the newest poll and instructions whether an effect may go on.</summary>
+    /// <param name="origin">The poll in which it began. A plan can outlast its incident, but a veto still counts.</param>
+    public ObjectionCheck CreateCheck(RepairEffect effect, ClusterSnapshot origin) =>
+        () =>
+        {
+            var newest = feed.NewestOf(origin);
+            return RepairGate.Recheck(effect, Read(newest, newest.FindSplit() ?? origin.FindSplit()), newest.View)?.Reason;
+        };
+
+    RepairContext Read(ClusterSnapshot snapshot, Incident? incident)
+    {
+        var (cluster, now) = (snapshot.Cluster, time.GetUtcNow());
+        var instructions = log.InstructionsFor(cluster);
+        var windows = mutes.Mutes.Recurring.Select(one => one.Newest(now)).Concat(mutes.Mutes.Windows);
+        return ReadRuns(cluster) with
+        {
+            IsViewOutdated = timeouts.IsOutdated(snapshot.View, time),
+            IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
+            Incident = incident?.Key,
+            VetoedBy = instructions.VetoedIncident == incident?.Key ? instructions.VetoedBy : null,
+            Approved =
+                log.GetLatestRun(cluster) is { IsAutomatic: false } run && run.Incident == incident?.Key
+                    ? new(run.Actor.Name, new(run.Loser))
+                    : null,
+            IsMuted = incident is not null && mutes.FindMute(incident, now) is not null,
+            Order = instructions.Order,
+            OtherCluster = FindBusyClusters(now).FirstOrDefault(name => name != cluster),
+        };
+    }
+
+    IEnumerable<string> FindBusyClusters(DateTimeOffset now) =>
+        feed
+            .Newest.Values.Where(one => one.FindSplit() is { } split && !IsContained(one, split, now))
+            .Select(one => one.Cluster)
+            .Concat(
+                repairs
+                    .Running.Where(run => !run.IsVerifying || now - run.StartedAt < RecentTime)
+                    .Select(run => run.Cluster)
+            );
+
+    /// <summary>
+    /// An old split whose loser is fenced or powered off only waits for an operator, and is no sign of a faulty network.
+    /// </summary>
+    static bool IsContained(ClusterSnapshot snapshot, Incident split, DateTimeOffset now) =>
+        now - split.Since > RecentTime && snapshot.View.Primaries.Count(one => one.State is { IsFenced: false }) <= 1;
+
+    AutomaticRun? FindLastRun(string cluster)
+    {
+        var run = log.GetLatestRun(cluster);
+        if (run is { IsAutomatic: false })
+            run = log.GetLatestAutomaticRun(cluster);
+        return run is not null && run.Id != log.InstructionsFor(cluster).RearmedAfter
+            ? new AutomaticRun(run.Incident, run.StartedAt, run.HasFailedStep)
+            : null;
+    }
+}

@@ -1,0 +1,59 @@
+using Primacy.Monitoring;
+
+namespace Primacy.Repair.Automation;
+
+/// <summary>Returns true if a notification of an incident that was created since a time has reached people.</summary>
+internal delegate bool DeliveryCheck(string incident, DateTimeOffset since);
+
+/// <summary>Runs <see cref="RepairStateMachine"/> for one cluster: step, write down, and then act.</summary>
+internal sealed class RepairWorker(
+    RepairContextReader contexts,
+    AvailableActionsProvider actions,
+    EffectExecutor executor,
+    RepairLog log,
+    DeliveryCheck isDelivered,
+    TimeProvider time
+)
+{
+    readonly List<Task<EffectResult>> _effects = [];
+    readonly Lock _gate = new();
+    bool _isRearmed;
+
+    public RepairState State { get; private set; } = RepairState.Initial;
+
+    /// <summary>Completes when no effect is in progress.</summary>
+    public Task Idle => Task.WhenAll(_effects);
+
+    /// <summary>Starts over with the current incident, after an operator has re-armed automation.</summary>
+    public void Rearm()
+    {
+        lock (_gate)
+            _isRearmed = true;
+    }
+
+    /// <summary>Takes one step without waiting for its effects.</summary>
+    /// <exception cref="JournalException">It cannot be written down, so the next call repeats it.</exception>
+    public void Step(ClusterSnapshot snapshot, CancellationToken stop)
+    {
+        lock (_gate)
+        {
+            var ended = _effects.FindAll(effect => effect.IsCompleted);
+            var step = RepairStateMachine.Step(State, ReadInputs(snapshot, ended), time.GetUtcNow());
+            foreach (var entry in step.Entries)
+                log.Write(snapshot, entry, entry.EndedOrder is { } order ? known => known.Without(order) : null);
+            (State, _isRearmed) = (step.State, false);
+            _effects.RemoveAll(ended.Contains);
+            foreach (var effect in step.Effects)
+                _effects.Add(Task.Run(() => executor.RunAsync(effect, snapshot, stop), CancellationToken.None));
+        }
+    }
+
+    RepairInputs ReadInputs(ClusterSnapshot snapshot, List<Task<EffectResult>> ended) =>
+        new(snapshot.View, snapshot.Assessment, snapshot.Incidents, contexts.Read(snapshot), actions.GetCached)
+        {
+            Results = [.. ended.Select(effect => effect.Result)],
+            IsRearmed = _isRearmed,
+            IsAnnouncementDelivered =
+                State.Split is { AwaitsDelivery: true } split && isDelivered(split.Incident, split.AnnouncedAt),
+        };
+}

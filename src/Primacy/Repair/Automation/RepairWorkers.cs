@@ -1,0 +1,88 @@
+using System.Collections.Concurrent;
+using Primacy.Monitoring;
+
+namespace Primacy.Repair.Automation;
+
+/// <summary>Keeps one worker for each cluster that has a split, a fence or a standing order.</summary>
+internal sealed partial class RepairWorkers(
+    SnapshotFeed feed,
+    ServerLookup lookup,
+    RepairContextReader contexts,
+    RepairLog log,
+    Func<RepairWorker> createWorker,
+    ILogger<RepairWorkers> logger
+)
+{
+    readonly ConcurrentDictionary<string, RepairWorker> _workers = new();
+
+    /// <summary>Completes when no effect is in progress.</summary>
+    public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+
+    /// <summary>Lets each worker take a step. Returns true while any has work.</summary>
+    public bool Step(CancellationToken stop)
+    {
+        var (newest, isBusy) = (feed.Newest, false);
+        foreach (var cluster in lookup.Clusters)
+        {
+            if (newest.GetValueOrDefault(cluster.Name) is { } snapshot)
+                isBusy |= TryStep(cluster, snapshot, stop);
+        }
+        foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key) && one.Value.Idle.IsCompleted))
+            _workers.TryRemove(removed);
+        return isBusy;
+    }
+
+    /// <inheritdoc cref="RepairWorker.Rearm"/>
+    public void Rearm(string cluster) => _workers.GetValueOrDefault(cluster)?.Rearm();
+
+    /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
+    public AutomationStatus? GetStatus(ClusterOptions cluster)
+    {
+        if (!AutomationRules.Of(cluster.Repair).IsAutomatic)
+            return null;
+        if (feed.Newest.GetValueOrDefault(cluster.Name) is not { } snapshot)
+            return new(AutomationState.Waiting, $"{cluster.Name} has not been checked yet.");
+        try
+        {
+            var state = _workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial;
+            return AutomationStatus.Of(state, contexts.ReadRuns(cluster.Name), snapshot.View, snapshot.Assessment.Split);
+        }
+        catch (JournalException fault)
+        {
+            return new(AutomationState.Disarmed, $"Automation is off while the journal fails: {fault.Message}");
+        }
+    }
+
+    bool TryStep(ClusterOptions cluster, ClusterSnapshot snapshot, CancellationToken stop)
+    {
+        try
+        {
+            if (!HasWork(cluster, snapshot))
+                return false;
+            _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
+            return true;
+        }
+        // Nothing is done that cannot be written down. The watchers report the state of the journal.
+        catch (JournalException)
+        {
+            return false;
+        }
+        // A defect must end neither the repairs of other clusters, nor monitoring in the middle of a split.
+        catch (Exception fault)
+        {
+            LogFailed(fault, cluster.Name);
+            return false;
+        }
+    }
+
+    bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>
+        _workers.GetValueOrDefault(cluster.Name)?.State is { Split: not null } or { Pending.Count: > 0 }
+        || log.Instructions.GetValueOrDefault(cluster.Name)?.Order is not null
+        || (
+            cluster.Repair is not RepairMode.Observe
+            && (snapshot.FindSplit() is not null || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions))
+        );
+
+    [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]
+    partial void LogFailed(Exception fault, string cluster);
+}

@@ -1,0 +1,170 @@
+using Primacy.Repair;
+using Primacy.Simulation.Actors;
+using Primacy.Simulation.Model;
+using Primacy.Topology;
+
+namespace Primacy.Simulation.Protection;
+
+/// <summary>A simulated cluster with its application, its router or manager, and its configuration.</summary>
+sealed class ProtectedCluster : ISimulatedManager
+{
+    readonly ProtectionHistory _history;
+
+    public ProtectedCluster(ProtectionHistory history, string name)
+    {
+        var scheduler = history.Scheduler;
+        (_history, Name) = (history, name);
+        Model = new(scheduler, scheduler.Random.Next(2, 5)) { HasReplicationRight = true, Activity = 0.02 };
+        Leader = Target = Model.Servers[0];
+        foreach (var server in Model.Servers)
+            (server.Sessions, server.Delay, server.Upstream) = (0, null, server == Leader ? null : Leader);
+        Stack = (SimulatedStack)Math.Max(0, scheduler.Random.Next(-1, 3));
+        (CanClose, HasStopCommand) = (scheduler.Chance(0.6), scheduler.Chance(0.7));
+        (HasHeartbeat, HasPool) = (scheduler.Chance(0.25), scheduler.Chance(0.6));
+        RepairOptions options = new()
+        {
+            IsShadow = scheduler.Chance(0.04),
+            VetoTime = TimeSpan.FromSeconds(scheduler.Random.Next(4)),
+            RouterTime = TimeSpan.FromSeconds(4),
+            MaxLostTransactions = scheduler.Chance(0.7) ? 1000 : 0,
+            SequenceGap = scheduler.Chance(0.1) ? 1000 : 0,
+        };
+        Configuration = new(scheduler.Chance(0.05) ? RepairMode.Observe : RepairMode.Protect, options)
+        {
+            IsDisabled = scheduler.Chance(0.04),
+            Managers = new(true, Stack is SimulatedStack.Quorum ? HaManagers.Patroni : HaManagers.None, Managers.Count),
+        };
+        Trace($"{Model.Servers.Count} members, {Stack}, heartbeat {HasHeartbeat}, pool {HasPool}, closes {CanClose}");
+        scheduler.Every(250, RunClients);
+        scheduler.Every(2000, RunHeartbeat);
+    }
+
+    public string Name { get; }
+
+    public SimulatedCluster Model { get; }
+
+    public SimulatedStack Stack { get; }
+
+    public IReadOnlyList<ISimulatedManager> Managers => Stack is SimulatedStack.Plain ? [] : [this];
+
+    public RepairContext Configuration { get; set; }
+
+    /// <summary>True if the role for repairs may close databases.</summary>
+    public bool CanClose { get; }
+
+    public bool HasStopCommand { get; }
+
+    /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
+    public bool HasHeartbeat { get; }
+
+    /// <summary>True if the application keeps its sessions between transactions.</summary>
+    public bool HasPool { get; }
+
+    /// <summary>The primary that the operator, or the manager with a quorum, has chosen.</summary>
+    public SimulatedServer Leader { get; set; }
+
+    /// <summary>The server to which the router sends the application.</summary>
+    public SimulatedServer Target { get; set; }
+
+    public Episode Episode { get; set; } = new();
+
+    /// <summary>The last time at which each server was a primary without a fence.</summary>
+    public Dictionary<SimulatedServer, long> OpenAt { get; } = [];
+
+    /// <summary>The time since which a client commits behind a fence; null while none does.</summary>
+    public long? LeakingSince { get; private set; }
+
+    public SimulatedServer this[InstanceId id] => Model.Servers.First(server => server.Name == id.Name);
+
+    public void Trace(string text) => _history.Trace($"{Name}: {text}");
+
+    public ManagerReport Report()
+    {
+        var (isPgpool, primary) = Stack is SimulatedStack.Pgpool ? (true, Target) : (false, Leader);
+        return new()
+        {
+            Manager = isPgpool ? "pgpool" : "Patroni",
+            Source = "manager",
+            At = default,
+            IsRouter = isPgpool,
+            CanBeMoved = isPgpool,
+            CanHaveQuorum = !isPgpool,
+            HasQuorum = !isPgpool && primary.Mode is ServerMode.Primary,
+            Members = [new(primary.Name, primary.Name, 5432, ServerRole.Primary, "up")],
+        };
+    }
+
+    /// <summary>Overwrites a server. Like a rejoin that keeps the configuration, it leaves a fence by settings.</summary>
+    public void Rebuild(SimulatedServer server, SimulatedServer source)
+    {
+        Episode.LostCommits += server.CountCommitsNotIn(source);
+        server.CloneFrom(source);
+        server.Fence = server.Fence is SimulatedFence.None ? SimulatedFence.None : SimulatedFence.Settings;
+        server.HasDelaySetting = false;
+        new PlannedOperations(_history.Scheduler, Model).Start(server, afterCrash: false);
+    }
+
+    void RunClients()
+    {
+        var now = _history.Scheduler.NowMilliseconds;
+        foreach (var server in Model.Servers)
+        {
+            server.Sessions = server == Target && HasPool ? 3 : 0;
+            if (server is { Mode: ServerMode.Primary, Fence: SimulatedFence.None })
+                OpenAt[server] = now;
+        }
+        if (Episode.IsBusy)
+            Target.TryCommit();
+        var leaks = Episode.StrayClient is { } stray && stray.TryCommit(Episode.Overrides) && stray.Fence > 0;
+        LeakingSince = leaks ? LeakingSince ?? now : null;
+    }
+
+    void RunHeartbeat()
+    {
+        foreach (var server in HasHeartbeat ? Model.Servers : [])
+            server.TryCommit();
+    }
+}
+
+enum SimulatedStack
+{
+    /// <summary>No manager, and a router that Primacy does not know.</summary>
+    Plain,
+    Quorum,
+
+    /// <summary>A pgpool that Primacy may move.</summary>
+    Pgpool,
+}
+
+/// <summary>The truth about the current fault of a cluster, which only the checks use.</summary>
+sealed class Episode
+{
+    public bool IsBusy { get; set; }
+
+    /// <summary>The server that one client keeps using, whatever the router does.</summary>
+    public SimulatedServer? StrayClient { get; set; }
+
+    /// <summary>True if that client overrides a fence by settings.</summary>
+    public bool Overrides { get; init; }
+
+    /// <summary>The primary that was in service during a promotion, and that nothing has left.</summary>
+    public SimulatedServer? Incumbent { get; set; }
+
+    /// <summary>True if the incumbent has been up and reachable all the time.</summary>
+    public bool IsUninterrupted { get; set; }
+
+    /// <summary>The primary that was down during the promotion of the leader, or that the quorum has passed over.</summary>
+    public SimulatedServer? Superseded { get; set; }
+
+    /// <summary>True if there is no second primary.</summary>
+    public bool IsHarmless { get; set; }
+
+    /// <summary>The acknowledged commits that were overwritten.</summary>
+    public int LostCommits { get; set; }
+
+    /// <summary>The number of commits in the last complete export of each server.</summary>
+    public Dictionary<SimulatedServer, int> SavedCommits { get; } = [];
+
+    /// <summary>The attempts to fence that will still fail.</summary>
+    public int FailingFences { get; set; }
+}

@@ -1,0 +1,102 @@
+using Primacy.Repair;
+using Primacy.Simulation.Checks;
+
+namespace Primacy.Simulation.Protection;
+
+/// <summary>
+/// One simulated history of <c>repair: protect</c>: one or two clusters with their applications, and one or two
+/// services whose effects change the servers. It is completely determined by its seed.
+/// </summary>
+sealed class ProtectionHistory : ISimulationResult
+{
+    const int Episodes = 2;
+
+    readonly List<string> _trace = [];
+
+    ProtectionHistory(int seed) => Scheduler = new(seed);
+
+    public EventScheduler Scheduler { get; }
+
+    public List<SimulatedService> Services { get; } = [];
+
+    public HashSet<LoserPhase> Phases { get; } = [];
+
+    /// <summary>The effects that were carried out.</summary>
+    public HashSet<RepairAction> Actions { get; } = [];
+
+    public int Fired { get; set; }
+
+    public int Splits { get; set; }
+
+    public bool HasActed => Actions.Count > 0;
+
+    public static ProtectionHistory Run(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        history.Schedule();
+        try
+        {
+            history.Scheduler.Run(Episodes * ClusterEpisodes.LengthMilliseconds);
+            return history;
+        }
+        catch (InvariantViolationException failure)
+        {
+            throw new InvariantViolationException(
+                $"At {history.Scheduler.NowMilliseconds} ms: {failure.Message}.\n{string.Join('\n', history._trace)}"
+            );
+        }
+    }
+
+    public void Trace(string text) => _trace.Add($"{Scheduler.NowMilliseconds,8} {text}");
+
+    void Schedule()
+    {
+        string[] names = Scheduler.Chance(0.3) ? ["orders", "stock"] : ["orders"];
+        ProtectedCluster[] clusters = [.. names.Select(name => new ProtectedCluster(this, name))];
+        Services.Add(new(this, "first", clusters));
+        if (Scheduler.Chance(0.3))
+            Services.Add(new(this, "second", clusters) { IsLeader = Scheduler.Chance(0.4) });
+        for (var start = 0L; start < Episodes * ClusterEpisodes.LengthMilliseconds; start += ClusterEpisodes.LengthMilliseconds)
+        {
+            foreach (var cluster in clusters)
+                Scheduler.After(start, new ClusterEpisodes(this, cluster).Begin);
+            if (Scheduler.Chance(0.3))
+                Scheduler.Within(start + 5000, start + 35_000, () => Scheduler.Any(Services)?.Restart(0));
+            if (Services is [var one, { IsLeader: false } other])
+                Scheduler.Within(start + 5000, start + 25_000, () => ChangeLeader(one, other));
+        }
+    }
+
+    void ChangeLeader(SimulatedService one, SimulatedService other)
+    {
+        var next = one.IsLeader ? other : one;
+        Trace("the lease expires");
+        (one.IsLeader, other.IsLeader) = (false, false);
+        Scheduler.Within(0, 5000, () => next.IsLeader = true);
+    }
+}
+
+/// <summary>A process of Primacy with its own journal. Two are replicas with one leader, or independent.</summary>
+sealed class SimulatedService
+{
+    readonly ProtectionHistory _history;
+
+    public SimulatedService(ProtectionHistory history, string name, ProtectedCluster[] clusters)
+    {
+        (_history, Name) = (history, name);
+        Workers = [.. clusters.Select(cluster => new SimulatedWorker(history, this, cluster))];
+    }
+
+    public string Name { get; }
+
+    public SimulatedWorker[] Workers { get; }
+
+    public bool IsLeader { get; set; } = true;
+
+    public void Restart(long downMilliseconds)
+    {
+        _history.Trace($"{Name} is killed for {downMilliseconds} ms");
+        foreach (var worker in Workers)
+            worker.Watcher.Restart(downMilliseconds);
+    }
+}

@@ -1,0 +1,215 @@
+using Primacy.Failovers;
+using Primacy.Incidents;
+using Primacy.Repair;
+using Primacy.Simulation.Model;
+using Primacy.Simulation.Monitoring;
+
+namespace Primacy.Simulation.Protection;
+
+/// <summary>
+/// Runs the state machine of repairs for one cluster in one service, and applies its effects to the simulated servers.
+/// They take time and may fail. A restart ends them, and keeps only what the journal has.
+/// </summary>
+sealed class SimulatedWorker : IWatchObserver
+{
+    static readonly ActionAvailability Possible = new ActionAvailability.Possible("", "");
+
+    readonly ProtectionHistory _history;
+    readonly WatcherClock _clock;
+    readonly ProtectionChecks _checks;
+    readonly List<EffectResult> _results = [];
+    RepairState _state = RepairState.Initial;
+    PrimarySuccession _succession = PrimarySuccession.None;
+    ClusterStep? _newest;
+    RunningPlan? _running;
+    string? _vetoed;
+    int _generation;
+
+    public SimulatedWorker(ProtectionHistory history, SimulatedService service, ProtectedCluster cluster)
+    {
+        (_history, Service, Cluster, _clock) = (history, service, cluster, new(history.Scheduler));
+        var collector = new SimulatedEvidenceCollector(Scheduler, cluster.Model, _clock, cluster.Managers);
+        var noise = Scheduler.Chance(0.5) ? new ProbeNoise(0, 0) : new ProbeNoise(Lost: 0.01, Late: 0.05);
+        Watcher = new(Scheduler, cluster.Model, _clock, collector, this, noise);
+        _checks = new(Scheduler, this);
+    }
+
+    public SimulatedService Service { get; }
+
+    public ProtectedCluster Cluster { get; }
+
+    public SimulatedWatcher Watcher { get; }
+
+    public AutomaticRun? LastRun { get; private set; }
+
+    /// <summary>The key of the firing split; null if there is none.</summary>
+    public string? Incident => _newest?.State.Incidents.FirstOrDefault(one => one.IsFiringSplit)?.Key;
+
+    public RepairContext Context =>
+        Cluster.Configuration with
+        {
+            IsFollower = !Service.IsLeader,
+            Incident = Incident,
+            VetoedBy = _vetoed is not null && _vetoed == Incident ? "the operator" : null,
+            Running = _running,
+            LastRun = LastRun,
+            OtherCluster = Service.Workers.FirstOrDefault(one => one != this && one.Incident is not null)?.Cluster.Name,
+        };
+
+    EventScheduler Scheduler => _history.Scheduler;
+
+    AvailableActions Actions =>
+        new(
+            Possible,
+            [
+                new("sql", FenceEffect.BlocksWrites, Possible),
+                new("command", FenceEffect.EndsServer, Cluster.HasStopCommand ? Possible : ActionAvailability.NotApplicable),
+            ]
+        )
+        {
+            Rejoins = [new("command", null, Possible)],
+        };
+
+    public void Veto() => _vetoed = Incident;
+
+    public void Restarted()
+    {
+        _generation++;
+        if (_running is not null)
+            EndPlan(hasFailed: true);
+        _succession = PrimarySuccession.From(_newest?.State ?? ClusterState.Initial);
+        _state = RepairState.Initial;
+        _results.Clear();
+        _checks.Restarted();
+    }
+
+    public void Check(ClusterStep step, WatcherInput seen)
+    {
+        (_newest, _succession) = (step, _succession.After(step).Next);
+        _history.Fired += step.Events.Count(one => one.Kind is IncidentEventKind.Fired);
+        _history.Splits += step.Assessment.Split is null ? 0 : 1;
+        foreach (var change in step.Events.Where(one => one.Incident.Verdict.Split is not null))
+            Cluster.Trace($"{Service.Name}: {change.Kind}: {change.Incident.Verdict.Summary}");
+        _checks.CheckPoll(step, _succession, seen.HasReliableEvidence);
+        var inputs = new RepairInputs(step.View, step.Assessment, step.State.Incidents, Context, _ => Actions)
+        {
+            Results = [.. _results],
+            IsAnnouncementDelivered = true,
+        };
+        (_state, var entries, var effects) = RepairStateMachine.Step(_state, inputs, _clock.Now);
+        _results.Clear();
+        _history.Phases.UnionWith(_state.Servers.Select(server => server.Phase));
+        foreach (var entry in entries)
+            Cluster.Trace($"{Service.Name}: {entry.Text}");
+        _checks.CheckStep(_state, entries, effects);
+        foreach (var effect in effects)
+            Later(effect.Action is RepairAction.Export ? 2000 : 200, () => Complete(effect));
+    }
+
+    void Complete(RepairEffect effect)
+    {
+        var status = MayAct(effect) ? Execute(effect, Cluster[effect.Server.Instance]) : EffectStatus.Withheld;
+        _results.Add(new(effect, status, $"{status}."));
+    }
+
+    /// <summary>As in the service, the gate is asked again, and the server is identified on the connection.</summary>
+    bool MayAct(RepairEffect effect)
+    {
+        var server = Cluster[effect.Server.Instance];
+        return _newest is { View: var view }
+            && RepairGate.Recheck(effect, Context, view) is null
+            && SimulatedWalReader.Answers(server)
+            && Scenarios.ObservationBuilder.ServerTime(server.StartedAtMilliseconds) == effect.Server.StartedAt;
+    }
+
+    EffectStatus Execute(RepairEffect effect, SimulatedServer server)
+    {
+        _history.Actions.Add(effect.Action);
+        _checks.CheckAction(effect.Action, server);
+        switch (effect)
+        {
+            case { Plan: { } plan }:
+                LastRun = new(plan.Case.Incident, _clock.Now, HasFailed: false);
+                _running = new(effect.Server.Instance, IsAutomatic: true, IsVerifying: false);
+                Later(3000, () => EndPlan(hasFailed: !RunPlan(effect, plan, server)));
+                return EffectStatus.Done;
+            case { Action: RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, Keep: { } keep }:
+                return Fence(server, Cluster[keep.Instance]);
+            case { Action: RepairAction.Tighten }:
+                server.Fence = Cluster.CanClose ? SimulatedFence.Closed : server.Fence;
+                return Cluster.CanClose ? EffectStatus.Done : EffectStatus.Unavailable;
+            case { Action: RepairAction.Lift }:
+                server.Fence = SimulatedFence.None;
+                return EffectStatus.Done;
+            case { Action: RepairAction.Export, Keep: { } keep }:
+                return Export(server, Cluster[keep.Instance]) ? EffectStatus.Done : EffectStatus.Failed;
+            default:
+                return EffectStatus.Done;
+        }
+    }
+
+    EffectStatus Fence(SimulatedServer loser, SimulatedServer keep)
+    {
+        if (Cluster.Episode.FailingFences-- > 0)
+            return EffectStatus.Failed;
+        if (loser.Fence is SimulatedFence.None)
+            loser.Fence = SimulatedFence.Settings;
+        if (Cluster.Stack is not SimulatedStack.Pgpool || Cluster.Target == keep)
+            return EffectStatus.Done;
+        if (Scheduler.Chance(0.6))
+            return EffectStatus.Failed;
+        Cluster.Target = keep;
+        return EffectStatus.Done;
+    }
+
+    bool Export(SimulatedServer loser, SimulatedServer keep)
+    {
+        if (Scheduler.Chance(0.1))
+            return false;
+        Cluster.Episode.SavedCommits[loser] = loser.CountCommitsNotIn(keep);
+        return true;
+    }
+
+    /// <summary>Follows the executor of plans, with the same checks of the core. Returns false if a step fails.</summary>
+    bool RunPlan(RepairEffect effect, RepairPlan plan, SimulatedServer loser)
+    {
+        var keep = Cluster[plan.Case.Keep.Instance];
+        if (
+            _newest is not { } step
+            || !MayAct(effect)
+            || PlanValidator.BeforeFence(plan, step.View, step.Assessment, step.State.Incidents).Count > 0
+        )
+            return true;
+        _checks.CheckAction(effect.Action, loser);
+        if (!plan.Rejoins)
+        {
+            loser.Mode = ServerMode.Down;
+            return true;
+        }
+        var lost = loser.CountCommitsNotIn(keep);
+        if (keep.Mode is not ServerMode.Primary || lost > plan.LossLimit || Scheduler.Chance(0.3))
+            return false;
+        if (lost > 0 && !Export(loser, keep) && plan.NeedsRows)
+            return false;
+        _checks.CheckOverwrite(loser, keep);
+        Cluster.Trace($"{Service.Name} rejoins {loser.Name}");
+        Cluster.Rebuild(loser, keep);
+        return true;
+    }
+
+    void EndPlan(bool hasFailed) => (_running, LastRun) = (null, LastRun is { } run ? run with { HasFailed = hasFailed } : null);
+
+    void Later(long millisecondsMax, Action action)
+    {
+        var generation = _generation;
+        Scheduler.Within(
+            10,
+            millisecondsMax,
+            () =>
+            {
+                if (generation == _generation)
+                    action();
+            }
+        );
+    }
+}
