@@ -60,7 +60,10 @@ internal sealed record SimulateOptions(
             "--jobs" when Number(value) is { } jobs => this with { Jobs = Math.Max(jobs, 1) },
             "--keep" => this with { Keep = value },
             "--go-on" when value is "yes" or "no" => this with { ContinuesAfterFailure = value == "yes" },
-            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" => this with { Kinds = [value] },
+            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" => this with
+            {
+                Kinds = [value],
+            },
             _ => null,
         };
 

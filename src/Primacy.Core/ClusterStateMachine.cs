@@ -68,7 +68,12 @@ internal static class ClusterStateMachine
             formerPrimaries.Count == 0 ? divergedMembers : [.. divergedMembers, .. formerPrimaries];
         if (allDiverged != lastKnown.DivergedMembers)
             lastKnown = lastKnown with { DivergedMembers = allDiverged };
-        var next = state with { LastKnown = lastKnown, FastPollingUntil = FastPolling.Until(state, view, now, policy), Fences = ObservedFence.Update(state.Fences, view) };
+        var next = state with
+        {
+            LastKnown = lastKnown,
+            FastPollingUntil = FastPolling.Until(state, view, now, policy),
+            Fences = ObservedFence.Update(state.Fences, view),
+        };
         var assessment = StandingRecommendation.Apply(Analyzer.Analyze(view, policy.Analysis), state.Incidents, view);
         return new(next, view, ObservedFence.Apply(assessment, next.Fences, now), [], [], EvidenceRequests.Of(view));
     }

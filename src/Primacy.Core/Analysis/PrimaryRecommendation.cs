@@ -107,7 +107,12 @@ internal sealed class PrimarySelection(
         ByQuorum() ?? AwaitQuorum() ?? UnmanagedPrimary.Overrule(ByMembers(), view, candidates);
 
     PrimaryRecommendation ByMembers() =>
-        ByReturn() ?? AwaitComparison() ?? AwaitRouter(ByNothingLost()) ?? ExplainOutdated() ?? ByMajority() ?? ExplainUndecidable();
+        ByReturn()
+        ?? AwaitComparison()
+        ?? AwaitRouter(ByNothingLost())
+        ?? ExplainOutdated()
+        ?? ByMajority()
+        ?? ExplainUndecidable();
 
     /// <summary>
     /// Checks that no counted client transaction is lost with the other primary. The newest WAL may not be counted yet.

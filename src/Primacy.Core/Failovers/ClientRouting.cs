@@ -62,7 +62,10 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
             return new(left, IsKnown: true);
         var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, split.Divergences);
-        if ((keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
+        if (
+            (keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id
+            || view[id] is not { } member
+        )
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))
             return new(null, IsKnown: true);
@@ -97,7 +100,9 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
         // A quorum that has not confirmed it may be about to name the promoted one, and commits would be lost.
-        var isConfirmed = view.Evidence.ManagerReports.Any(report => report.HasQuorum && view.IsNamedPrimary(report, established.Id));
+        var isConfirmed = view.Evidence.ManagerReports.Any(report =>
+            report.HasQuorum && view.IsNamedPrimary(report, established.Id)
+        );
         return (isConfirmed || ManagerVotes.PendingQuorum(view, view.Primaries) is null)
             && !split.Divergences.Any(pair => pair.Older == established.Id && MayHaveReturned(view, split, pair));
     }
@@ -105,7 +110,11 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     /// <summary>After an outage of Primacy, the last undisputed primary may have been superseded long ago.</summary>
     static bool MayHaveReturned(ClusterView view, Verdict split, Divergence pair) =>
         Takeover.Of(view, pair) is { HasOlderStayed: false }
-        && (split.Recommendation is { IsPending: true } || (view[pair.Newer] is { } newer && view.HistoryOf(newer) is null) || ReturnedPrimary.HasReturned(view, pair));
+        && (
+            split.Recommendation is { IsPending: true }
+            || (view[pair.Newer] is { } newer && view.HistoryOf(newer) is null)
+            || ReturnedPrimary.HasReturned(view, pair)
+        );
 
     /// <summary>Checks whether a quorum has since elected a member that is unreachable, or not promoted yet.</summary>
     static bool IsReplaced(ClusterView view, Member member) =>
@@ -116,5 +125,9 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
                 && report.At > member.LastKnown?.RoleSince
             )
             .SelectMany(report => report.Members.Where(reported => reported.Role is ServerRole.Primary))
-            .Any(leader => view.FindMember(leader) is { } other && other.Id != member.Id && (view.IsUnreachable(other) || view.Standbys.Contains(other)));
+            .Any(leader =>
+                view.FindMember(leader) is { } other
+                && other.Id != member.Id
+                && (view.IsUnreachable(other) || view.Standbys.Contains(other))
+            );
 }

@@ -55,7 +55,11 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 ? $" A new primary is only fenced if clients keep using the old one for {HumanReadable.Elapsed(options.RouterTime)}."
                 : "";
         return $".{wait} "
-            + (context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, an operator has to complete the repair.");
+            + (
+                context.Managers.InPods
+                    ? DescribeRejoin()
+                    : "If a standby follows it, an operator has to complete the repair."
+            );
     }
 
     string Limit => $"if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}";

@@ -53,7 +53,8 @@ internal sealed class AutomationPolicy(
         var kept = RepairCaseFinder.TargetOnAnyTimeline(view, view[keep.Instance]!);
         var decisions =
             from member in view.Primaries
-            where member.Id != keep.Instance && split.Primaries.Contains(member.Id) && member.State is { IsFenced: false }
+            where
+                member.Id != keep.Instance && split.Primaries.Contains(member.Id) && member.State is { IsFenced: false }
             let loser = RepairCaseFinder.Target(view, member)
             where loser is not null && !context.Memory.BeyondSql.Contains(loser)
             let evidence = new LoserEvidence(context, view, split, keep, member.Id)
@@ -134,7 +135,9 @@ internal sealed class AutomationPolicy(
             fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }
         );
         return stop is null
-            ? Decline([new(ObjectionCodes.Leaking, $"{leaks}. To let Primacy stop it, set 'stopCommand' under 'repair'.")])
+            ? Decline([
+                new(ObjectionCodes.Leaking, $"{leaks}. To let Primacy stop it, set 'stopCommand' under 'repair'."),
+            ])
             : Plan(repairCase, actions with { Fences = [stop], Rejoins = [] });
     }
 
@@ -165,7 +168,11 @@ internal sealed class AutomationPolicy(
         if (result is not PlanResult.Ready { Plan: var plan })
             return Decline(((PlanResult.Refused)result).Refusals.Select(Objection.Of));
         if (plan.Rejoins)
-            plan = plan with { LossLimit = plan.LossLimit ?? context.Options.MaxLostTransactions, NeedsRows = FencesFirst };
+            plan = plan with
+            {
+                LossLimit = plan.LossLimit ?? context.Options.MaxLostTransactions,
+                NeedsRows = FencesFirst,
+            };
         return new(RepairEffect.Of(plan, stops: actions.Fences is not [{ Effect: FenceEffect.BlocksWrites }]), []);
     }
 

@@ -16,7 +16,7 @@ internal sealed record AutomationRules(bool IsAutomatic, bool Rejoins, bool Fenc
             RepairMode.Fence => new(IsAutomatic: true, Rejoins: false, FencesFirst: false, MembersMin: 3),
             RepairMode.Rejoin => new(IsAutomatic: true, Rejoins: true, FencesFirst: false, MembersMin: 3),
             RepairMode.Protect => new(IsAutomatic: true, Rejoins: true, FencesFirst: true, MembersMin: 0),
-_ => new(IsAutomatic: false, Rejoins: false, FencesFirst: false, MembersMin: 0),
+            _ => new(IsAutomatic: false, Rejoins: false, FencesFirst: false, MembersMin: 0),
         };
 
     /// <summary>Returns the fence that a kind of split gets; null if a person decides.</summary>

@@ -40,8 +40,16 @@ internal sealed record AutomationStatus(
                 AutomationState.Pending,
                 $"Primacy will {RepairMessages.Describe(effect)} {DescribeWait(countdown, context.Options)}."
             ),
-            { IsWaiting: true } waiting => new(AutomationState.Waiting, RepairMessages.Reasons(waiting), waiting.Objections),
-            var declined => new(AutomationState.Declined, RepairMessages.DescribeDecline(declined, split), declined.Objections),
+            { IsWaiting: true } waiting => new(
+                AutomationState.Waiting,
+                RepairMessages.Reasons(waiting),
+                waiting.Objections
+            ),
+            var declined => new(
+                AutomationState.Declined,
+                RepairMessages.DescribeDecline(declined, split),
+                declined.Objections
+            ),
         };
     }
 

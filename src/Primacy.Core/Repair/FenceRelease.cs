@@ -20,7 +20,11 @@ internal static class FenceRelease
     /// <summary>Returns why the fence of a member is to be lifted, as a sentence; null if it stays.</summary>
     public static string? FindReason(ClusterView view, InstanceId instance, RepairContext context)
     {
-        if (view[instance] is not { State: { } state } member || !IsOwned(state) || !RepairCaseFinder.HasRecentAnswer(view, member))
+        if (
+            view[instance] is not { State: { } state } member
+            || !IsOwned(state)
+            || !RepairCaseFinder.HasRecentAnswer(view, member)
+        )
             return null;
         if (state.Role is ServerRole.Standby)
             return $"{member.Id} is a standby, and would refuse writes after a promotion.";
@@ -30,7 +34,8 @@ internal static class FenceRelease
         )
             return $"Every other member follows {member.Id}.";
         // An operator may keep another primary than the quorum names, for as long as that one may accept writes.
-        var isOtherOpen = view.Primaries.Any(one => one.State is { IsFenced: false }) || view.UnreachablePrimaries.Count > 0;
+        var isOtherOpen =
+            view.Primaries.Any(one => one.State is { IsFenced: false }) || view.UnreachablePrimaries.Count > 0;
         return IsChosen(member, context) && isOtherOpen ? null : FindQuorum(view, member);
     }
 

@@ -63,8 +63,18 @@ internal sealed class LoserEvidence(
             return null;
         if (keep.Basis is RecommendationBasis.IdleIncumbent && Kind is not SplitKind.Returned)
             return HasClientWork ? AwaitDeparture() : AwaitClients();
-        if (PlanValidator.LacksSynchronousStandbys(view[keep.Instance]) && !IsFenced && !PlanValidator.LacksSynchronousStandbys(view[loser]))
-            return Objection.Of(new(RefusalCode.LastPrimary, $"Commits on {keep.Instance} wait for synchronous standbys, so {loser} may be the last primary.", ""));
+        if (
+            PlanValidator.LacksSynchronousStandbys(view[keep.Instance])
+            && !IsFenced
+            && !PlanValidator.LacksSynchronousStandbys(view[loser])
+        )
+            return Objection.Of(
+                new(
+                    RefusalCode.LastPrimary,
+                    $"Commits on {keep.Instance} wait for synchronous standbys, so {loser} may be the last primary.",
+                    ""
+                )
+            );
         if (!fencesFirst)
             return CheckForPlan();
         return Kind switch

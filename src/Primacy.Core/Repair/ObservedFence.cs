@@ -35,7 +35,9 @@ internal sealed record ObservedFence(RepairTarget Server, bool IsClosed, FenceLe
     {
         if (fences.Count == 0 || assessment.Split is not { } split)
             return assessment;
-        var leaking = fences.Where(one => (now - one.LeakedAt)?.Duration() < QuietTime).Select(one => one.Server.Instance);
+        var leaking = fences
+            .Where(one => (now - one.LeakedAt)?.Duration() < QuietTime)
+            .Select(one => one.Server.Instance);
         return leaking.ToArray() is [_, ..] names
             ? assessment.WithSplit(MultiplePrimaries.WithLeaks(split, names))
             : assessment;

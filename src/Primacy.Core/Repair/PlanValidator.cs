@@ -82,9 +82,7 @@ internal static class PlanValidator
 
     /// <summary>Returns why a primary must not be fenced without a plan at the moment; null if it may.</summary>
     public static string? BeforeDirectFence(ClusterView view, InstanceId keep, TimelineId timeline, InstanceId loser) =>
-        IsWritablePrimary(view, keep, timeline)
-            ? FindQuorumFor(view, loser)
-            : DescribeLast(keep, loser);
+        IsWritablePrimary(view, keep, timeline) ? FindQuorumFor(view, loser) : DescribeLast(keep, loser);
 
     public static string DescribeLast(InstanceId keep, InstanceId loser) =>
         $"{keep} does not accept writes, so {loser} may be the last primary.";

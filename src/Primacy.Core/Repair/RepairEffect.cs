@@ -32,7 +32,12 @@ internal sealed record RepairEffect(
     public static RepairEffect Of(RepairPlan plan, bool stops)
     {
         var action = stops ? RepairAction.Stop : RepairAction.Fence;
-        return new(plan.Rejoins ? RepairAction.Rejoin : action, RepairAuthority.Automation, plan.Case.Loser, plan.Case.Keep)
+        return new(
+            plan.Rejoins ? RepairAction.Rejoin : action,
+            RepairAuthority.Automation,
+            plan.Case.Loser,
+            plan.Case.Keep
+        )
         {
             Plan = plan,
             Reason = plan.Case.Decision,

@@ -160,7 +160,9 @@ internal static class RepairGate
         var server = effect.Server.Instance;
         if (effect.Authority is RepairAuthority.StandingOrder && context.Order?.Loser != server)
             yield return new(ObjectionCodes.NotAllowed, "The order was withdrawn.");
-        if ((effect.Plan is { } plan ? CheckLimit(plan, context, view) : CheckFence(effect, context, view)) is { } found)
+        if (
+            (effect.Plan is { } plan ? CheckLimit(plan, context, view) : CheckFence(effect, context, view)) is { } found
+        )
             yield return found;
     }
 
@@ -189,7 +191,8 @@ internal static class RepairGate
             return null;
         if (!PlanValidator.IsWritablePrimary(view, keep.Instance, keep.Timeline))
             return Objection.Of(new(RefusalCode.LastPrimary, PlanValidator.DescribeLast(keep.Instance, server), ""));
-        return effect.Authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, server) is { } named
+        return
+            effect.Authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, server) is { } named
             ? Objection.Waiting(ObjectionCodes.Inconclusive, named)
             : null;
     }

@@ -41,7 +41,12 @@ internal static class RepairMessages
     }
 
     /// <summary>Returns the entry that follows an effect; null if it has ended as the last attempt did.</summary>
-    public static RepairLogEntry? Outcome(EffectResult result, EffectResult? last, ClusterView view, StandingOrder? order)
+    public static RepairLogEntry? Outcome(
+        EffectResult result,
+        EffectResult? last,
+        ClusterView view,
+        StandingOrder? order
+    )
     {
         var (effect, isDone) = (result.Effect, result.Status is EffectStatus.Done);
         if (result.Text == "" || (!isDone && last is { Status: not EffectStatus.Done }))
@@ -107,7 +112,13 @@ internal static class RepairMessages
     {
         var (effect, cluster, loser) = (result.Effect, result.Effect.Server.Cluster, result.Effect.Server.Instance);
         if (result.Status is not EffectStatus.Done)
-            return new(FenceAction, $"Fencing {loser} failed: {result.Text}", Review(cluster), RepairPhase.Failed, "Fence failed.");
+            return new(
+                FenceAction,
+                $"Fencing {loser} failed: {result.Text}",
+                Review(cluster),
+                RepairPhase.Failed,
+                "Fence failed."
+            );
         var text = $"Primacy has fenced {loser}. {effect.Reason} {result.Text}";
         return new(FenceAction, text, $"See what remains: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
         {
@@ -134,7 +145,13 @@ internal static class RepairMessages
         var text = $"Clients have overridden the fence of {server.Instance}. {result.Text}";
         return result.Status is EffectStatus.Done
             ? new(FenceAction, text, Review(server.Cluster))
-            : new(FenceAction, text, "Stop these clients, or the server.", RepairPhase.Failed, "Clients still commit there.");
+            : new(
+                FenceAction,
+                text,
+                "Stop these clients, or the server.",
+                RepairPhase.Failed,
+                "Clients still commit there."
+            );
     }
 
     /// <summary>A standby that loses a leftover fence needs no attention.</summary>

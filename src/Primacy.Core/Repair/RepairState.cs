@@ -46,7 +46,8 @@ internal sealed record ServerRepair(RepairTarget Server)
     public EquatableArray<Attempt> Attempts { get; init; }
 
     /// <summary>The last attempt to set its fence; null if there was none.</summary>
-    public Attempt? LastFence => Attempts.LastOrDefault(one => one.Action is RepairAction.UrgentFence or RepairAction.Fence);
+    public Attempt? LastFence =>
+        Attempts.LastOrDefault(one => one.Action is RepairAction.UrgentFence or RepairAction.Fence);
 
     public Attempt? Last(RepairAction action) => Attempts.FirstOrDefault(one => one.Action == action);
 

@@ -70,7 +70,9 @@ internal sealed class RepairStateMachine
         if (FenceRelease.FindReason(View, member.Id, Context) is not null)
             return LoserPhase.Lifting;
         if (member.State is not { Role: ServerRole.Primary, IsFenced: true })
-            return _split?.Countdown.Announced?.Effect?.Server == server.Server ? LoserPhase.Announced : LoserPhase.Open;
+            return _split?.Countdown.Announced?.Effect?.Server == server.Server
+                ? LoserPhase.Announced
+                : LoserPhase.Open;
         if (SideOf(member.Id) is { IsLeaking: true } || IsOverridden(server))
             return LoserPhase.Leaking;
         return FindMissingRows(member) is null ? LoserPhase.Saved : LoserPhase.Fenced;
@@ -80,7 +82,10 @@ internal sealed class RepairStateMachine
     void Advance(Member member, RepairTarget server, LoserPhase phase)
     {
         // Keeping up a fence is part of its approval, until a person takes that back.
-        var authority = FenceRelease.IsChosen(member, Context) && Context.VetoedBy is null ? RepairAuthority.Approval : RepairAuthority.Automation;
+        var authority =
+            FenceRelease.IsChosen(member, Context) && Context.VetoedBy is null
+                ? RepairAuthority.Approval
+                : RepairAuthority.Automation;
         switch (phase)
         {
             case LoserPhase.Open when NeedsGap(View, member, Context.Options):
@@ -126,7 +131,10 @@ internal sealed class RepairStateMachine
     {
         if (!Context.Rules.FencesFirst || FindSideWithRows(member) is not { } side || FindOpenPrimary() is not { } keep)
             return;
-        RepairEffect export = new(RepairAction.Export, RepairAuthority.Automation, server, keep) { Commits = side.ClientCommits };
+        RepairEffect export = new(RepairAction.Export, RepairAuthority.Automation, server, keep)
+        {
+            Commits = side.ClientCommits,
+        };
         if (!Covers(Find(server).Last(RepairAction.Export), side))
             Begin(export);
         if (Context.Options.MovesSequences && !Covers(Find(server).Last(RepairAction.MoveSequences), side))
@@ -180,7 +188,10 @@ internal sealed class RepairStateMachine
         var context = Context with
         {
             // Shadow mode shows what would be decided without it.
-            Options = Context.Options with { IsShadow = false },
+            Options = Context.Options with
+            {
+                IsShadow = false,
+            },
             Memory = new()
             {
                 HasRouterStayed = split.Router.HasStayed,
@@ -210,7 +221,9 @@ internal sealed class RepairStateMachine
         {
             // The incident stays open for some seconds after the split has ended. That is not announced.
             if (_inputs.Assessment.Split is { } verdict)
-                _entries.Add(RepairMessages.Announcement(View.Cluster, decision, verdict, Context.Options, FindExport()));
+                _entries.Add(
+                    RepairMessages.Announcement(View.Cluster, decision, verdict, Context.Options, FindExport())
+                );
             split = split with { AnnouncedAt = _now, Countdown = split.Countdown.AfterAnnouncement() };
         }
         if (split.Countdown.FindDue(Context.Options.VetoTime) is not { } due)

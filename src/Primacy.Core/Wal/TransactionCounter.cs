@@ -50,7 +50,11 @@ internal sealed class TransactionCounter
     public bool HasBaseline => _baseline.Next is { };
 
     public TransactionCounts Counts =>
-        new(From, To, _commits, _clientCommits, _firstAt, _lastAt) { LongestPause = _longestPause.Length, ResumedAt = _longestPause.End };
+        new(From, To, _commits, _clientCommits, _firstAt, _lastAt)
+        {
+            LongestPause = _longestPause.Length,
+            ResumedAt = _longestPause.End,
+        };
 
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
     public TransactionCounter Branch(Lsn fork) => new(this, [.. _clientTransactions], fork, fork);

@@ -15,7 +15,11 @@ internal sealed class RecycledFork(Lsn fork, bool isOneOlder, BranchCounter coun
 
     /// <summary>Returns null unless the history of one server contains the timeline of the other.</summary>
     /// <param name="comparedFrom">The start of the WAL that both have; null if there is none.</param>
-    public static async Task<RecycledFork?> FindAsync(WalPairReader pair, Lsn? comparedFrom, CancellationToken cancellation)
+    public static async Task<RecycledFork?> FindAsync(
+        WalPairReader pair,
+        Lsn? comparedFrom,
+        CancellationToken cancellation
+    )
     {
         var isOneOlder = pair.One.Info?.Timeline < pair.Other.Info?.Timeline;
         var (older, newer) = isOneOlder ? (pair.One, pair.Other) : (pair.Other, pair.One);

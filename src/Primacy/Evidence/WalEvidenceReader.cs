@@ -132,7 +132,12 @@ internal sealed class WalEvidenceReader(
 /// <summary>Progress of reading the WAL of a pair, kept between comparisons.</summary>
 /// <param name="One">Postmaster and timeline of the first server.</param>
 /// <param name="Other">Postmaster and timeline of the second server.</param>
-internal sealed record ComparisonProgress(WalComparer? Comparer, RecycledFork? Recycled, WalServerInfo One, WalServerInfo Other)
+internal sealed record ComparisonProgress(
+    WalComparer? Comparer,
+    RecycledFork? Recycled,
+    WalServerInfo One,
+    WalServerInfo Other
+)
 {
     public WalComparison? Result { get; set; }
 

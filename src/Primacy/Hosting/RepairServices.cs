@@ -43,7 +43,9 @@ internal static class RepairServices
         services.AddSingleton<RepairContextReader>();
         services.AddSingleton(provider => CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>()));
         services.AddSingleton<EffectExecutor>();
-        services.AddSingleton<Func<RepairWorker>>(provider => () => ActivatorUtilities.CreateInstance<RepairWorker>(provider));
+        services.AddSingleton<Func<RepairWorker>>(provider =>
+            () => ActivatorUtilities.CreateInstance<RepairWorker>(provider)
+        );
         services.AddSingleton<RepairWorkers>();
         services.AddSingleton<ClusterStatusReader>();
         services.AddSingleton<RepairControls>();

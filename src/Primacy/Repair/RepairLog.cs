@@ -69,7 +69,13 @@ internal sealed partial class RepairLog(
         {
             var changed = change?.Invoke(InstructionsFor(cluster));
             store.Save(
-                new AuditEntry(time.GetUtcNow(), actor ?? RepairRun.Automation, entry.Action, incident ?? cluster, entry.Text),
+                new AuditEntry(
+                    time.GetUtcNow(),
+                    actor ?? RepairRun.Automation,
+                    entry.Action,
+                    incident ?? cluster,
+                    entry.Text
+                ),
                 changed
             );
             if (changed is not null)

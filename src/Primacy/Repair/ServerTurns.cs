@@ -10,5 +10,7 @@ internal sealed class ServerTurns
     readonly ConcurrentDictionary<(string Cluster, InstanceId Member), Limiter> _servers = new();
 
     public ValueTask<Permit> EnterAsync(RepairTarget server, CancellationToken cancellation) =>
-        _servers.GetOrAdd((server.Cluster, server.Instance), _ => Limiter.Of(1, TimeProvider.System)).EnterAsync(cancellation);
+        _servers
+            .GetOrAdd((server.Cluster, server.Instance), _ => Limiter.Of(1, TimeProvider.System))
+            .EnterAsync(cancellation);
 }

@@ -72,7 +72,10 @@ public sealed class AutomationPolicyTests
             "The cluster has fewer than 3 members.",
             Outcome(Idle with { Members = [.. Idle.Members.Take(2)], Claims = [Quorum] })
         );
-        Assert.Equal("Only 2 of 4 members answer.", Outcome(Idle.With(Silent("c"), Silent("d")) with { Claims = [Quorum] }));
+        Assert.Equal(
+            "Only 2 of 4 members answer.",
+            Outcome(Idle.With(Silent("c"), Silent("d")) with { Claims = [Quorum] })
+        );
         Assert.Equal("c follows a, which is not b, the primary to keep.", Outcome(Idle.With(Standby("c", "a", 3))));
         Assert.Equal(
             "There may be more than two primaries.",

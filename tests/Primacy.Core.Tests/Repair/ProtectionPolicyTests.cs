@@ -134,7 +134,14 @@ public sealed class ProtectionPolicyTests
             Comparisons = [Unused.Comparisons[0] with { OneWrote = new(new(0x5000), new(0x5040), 1, 0, null, null) }],
         };
         var used = Returned with { Claims = [Pgpool] };
-        var plan = new AutomationPolicy(context, used.View, used.Assessment, used.Incidents, _ => LosingPodsTests.Actions(Yes)).Decide()
+        var plan = new AutomationPolicy(
+            context,
+            used.View,
+            used.Assessment,
+            used.Incidents,
+            _ => LosingPodsTests.Actions(Yes)
+        )
+            .Decide()
             .Plan!;
         var reversed = used with { Comparisons = Unused.Comparisons };
         var fenced = reversed.With(Fenced(reversed.Members[0]));
@@ -158,7 +165,14 @@ public sealed class ProtectionPolicyTests
         Assert.Equal("no-client-work", Outcome(later, context));
         var stalled = later with { Claims = [Pgpool with { Error = "does not answer" }] };
         Assert.True(
-            new AutomationPolicy(context, stalled.View, stalled.Assessment, stalled.Incidents, _ => LosingPodsTests.Actions(Yes)).Decide()
+            new AutomationPolicy(
+                context,
+                stalled.View,
+                stalled.Assessment,
+                stalled.Incidents,
+                _ => LosingPodsTests.Actions(Yes)
+            )
+                .Decide()
                 .Plan?.Rejoins
         );
         Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
@@ -171,7 +185,10 @@ public sealed class ProtectionPolicyTests
         var context = Protect with { Options = new() { MaxLostTransactions = 100 } };
         var before = Unused.With(Restarted(Unused.Members[0]));
         EquatableArray<Incident> open = [before.Incidents[^1] with { Verdict = before.Assessment.Split! }];
-        var fenced = Returned.With(Fenced(Returned.Members[1])) with { Histories = [HistoryOfB("no recovery target specified")] };
+        var fenced = Returned.With(Fenced(Returned.Members[1])) with
+        {
+            Histories = [HistoryOfB("no recovery target specified")],
+        };
 
         var held = Hold(fenced);
 
@@ -248,7 +265,10 @@ public sealed class ProtectionPolicyTests
         Assert.Equal("fence a now", Outcome(Returned, Protect with { OtherCluster = "stock" }));
         Assert.Equal("fence a now", Outcome(Returned, Protect with { LastRun = new("other", Noon, HasFailed: true) }));
         Assert.Equal("last-primary", Outcome(Returned.With(Fenced(Returned.Members[1]))));
-        var waiting = Change(Returned.Members[1], state => state with { SynchronousStandbyNames = "*", CommitsWaitForStandbys = true });
+        var waiting = Change(
+            Returned.Members[1],
+            state => state with { SynchronousStandbyNames = "*", CommitsWaitForStandbys = true }
+        );
         Assert.Equal("last-primary", Outcome(Returned.With(waiting)));
         Assert.Equal("router", Outcome(Returned with { Claims = [Pgpool] }));
         Assert.Equal("fence a now", Outcome(Returned with { Claims = [Pgpool with { CanBeMoved = true }] }));
@@ -339,7 +359,10 @@ public sealed class ProtectionPolicyTests
     [InlineData(null, "checking")]
     public void FencedCopy_IsRejoinedOnlyIfItsHistoryNamesNoTarget(string? reason, string expected)
     {
-        var fenced = Unused.With(Fenced(Unused.Members[1])) with { Histories = reason is null ? [] : [HistoryOfB(reason)] };
+        var fenced = Unused.With(Fenced(Unused.Members[1])) with
+        {
+            Histories = reason is null ? [] : [HistoryOfB(reason)],
+        };
 
         Assert.Equal(expected, Outcome(fenced, Protect with { Memory = new() { HasRouterStayed = true } }));
     }
@@ -427,12 +450,19 @@ public sealed class ProtectionPolicyTests
         };
 
     static AutomationDecision Decide(SplitCluster cluster, RepairContext? context = null) =>
-        new AutomationPolicy(context ?? Protect, cluster.View, cluster.Assessment, cluster.Incidents, _ => Actions).Decide();
+        new AutomationPolicy(
+            context ?? Protect,
+            cluster.View,
+            cluster.Assessment,
+            cluster.Incidents,
+            _ => Actions
+        ).Decide();
 
     static string Outcome(SplitCluster cluster, RepairContext? context = null) =>
         Decide(cluster, context) switch
         {
-            { Effect: { Plan: null } fence, IsUrgent: var isUrgent } => $"fence {fence.Server.Instance} {(isUrgent ? "now" : "later")}",
+            { Effect: { Plan: null } fence, IsUrgent: var isUrgent } =>
+                $"fence {fence.Server.Instance} {(isUrgent ? "now" : "later")}",
             var other => string.Join(" ", other.Objections.Select(one => one.Code)),
         };
 }

@@ -32,7 +32,12 @@ sealed record SplitCluster
             Noon,
             new(7501),
             Members,
-            new SupplementaryEvidence { ManagerReports = Claims, WalComparisons = Comparisons, TimelineHistories = Histories }
+            new SupplementaryEvidence
+            {
+                ManagerReports = Claims,
+                WalComparisons = Comparisons,
+                TimelineHistories = Histories,
+            }
         );
 
     public Assessment Assessment => Analyzer.Analyze(View, new AnalysisPolicy());

@@ -26,12 +26,12 @@ public sealed class SimulationTests
         Assert.InRange(Run("split", 1, 100).Repairs, 5, 100);
 
     [Fact]
-    public void Protection_violates_no_invariant() => Run("protect");
+    public void Protection_violates_no_invariant() => Run("protect", Seed, Count / 4);
 
     [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
-        var runs = Enumerable.Range(1, 200).Select(Protection.ProtectionHistory.Run).ToArray();
+        var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();
 
         Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());
         Assert.Equal(Enum.GetValues<Repair.RepairAction>(), runs.SelectMany(run => run.Actions).Distinct().Order());

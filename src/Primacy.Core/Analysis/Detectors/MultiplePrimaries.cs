@@ -124,7 +124,9 @@ internal static class MultiplePrimaries
     {
         if (split is not { Split: { } details, Recommendation: { } recommendation })
             return split;
-        var sides = details.Sides.Select(side => side with { IsLeaking = leaking.Contains(side.Instance) }).ToEquatableArray();
+        var sides = details
+            .Sides.Select(side => side with { IsLeaking = leaking.Contains(side.Instance) })
+            .ToEquatableArray();
         var situation = DescribeSituation(sides, split.Divergences);
         return With(split with { Split = details with { Sides = sides }, Situation = situation }, recommendation);
     }

@@ -22,7 +22,10 @@ internal static class UnmanagedPrimary
             return other;
         if (candidates.Where(HasPatroni).ToArray() is not [var managed])
             return other;
-        if (other is PrimaryRecommendation.Keep { Basis: not RecommendationBasis.IdleIncumbent } keep && keep.Instance == managed.Id)
+        if (
+            other is PrimaryRecommendation.Keep { Basis: not RecommendationBasis.IdleIncumbent } keep
+            && keep.Instance == managed.Id
+        )
             return other;
         var others = HumanReadable.List(candidates.Where(one => one.Id != managed.Id).Select(one => one.Id));
         var reason = $"Patroni runs only there, and will rewind {others}";

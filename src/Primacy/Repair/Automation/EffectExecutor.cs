@@ -64,7 +64,10 @@ internal sealed partial class EffectExecutor(
                 effect,
                 await mover.MoveBeyondAsync(keep, server, objection, stop)
             ),
-            (RepairAction.LeaveGap, _, { } mover) => ResultOf(effect, await mover.LeaveGapAsync(server, objection, stop)),
+            (RepairAction.LeaveGap, _, { } mover) => ResultOf(
+                effect,
+                await mover.LeaveGapAsync(server, objection, stop)
+            ),
             _ => throw new System.Diagnostics.UnreachableException(),
         };
     }
@@ -72,7 +75,10 @@ internal sealed partial class EffectExecutor(
     bool Start(RepairPlan plan, ObjectionCheck objection)
     {
         var (cluster, hash) = (plan.Case.Loser.Cluster, RepairStatus.HashOf(plan));
-        var approval = new PlanApproval(cluster, hash, null, plan.Case.Decision, RepairRun.Automation) { Veto = objection };
+        var approval = new PlanApproval(cluster, hash, null, plan.Case.Decision, RepairRun.Automation)
+        {
+            Veto = objection,
+        };
         return repairs.Start(plan, approval) is OperationResult<RepairRun>.Succeeded;
     }
 
@@ -88,7 +94,12 @@ internal sealed partial class EffectExecutor(
         var isUsed = routers.Any(report => view.IsNamedPrimary(report, effect.Server.Instance));
         if (isUsed && await router.FindObstacleAsync(view.Cluster, stop) is { } obstacle)
             return new FenceResult.Refused($"pgpool sends clients there, and cannot be moved. {obstacle}");
-        return await fence.FenceNowAsync(effect.Server, objection, stop, moveRouter: routers.Length == 0 ? null : MoveAsync);
+        return await fence.FenceNowAsync(
+            effect.Server,
+            objection,
+            stop,
+            moveRouter: routers.Length == 0 ? null : MoveAsync
+        );
 
         // A pgpool that is down or elsewhere must not keep the sessions of other clients alive.
         async Task<StepResult> MoveAsync()
@@ -99,13 +110,22 @@ internal sealed partial class EffectExecutor(
     }
 
     /// <summary>Lifts the fence of a member, and moves the router to it if it is the only open primary.</summary>
-    async Task<StepResult> LiftAsync(RepairEffect effect, ClusterView view, ObjectionCheck objection, CancellationToken stop)
+    async Task<StepResult> LiftAsync(
+        RepairEffect effect,
+        ClusterView view,
+        ObjectionCheck objection,
+        CancellationToken stop
+    )
     {
         var name = effect.Server.Instance;
         var state = view[name]!.State!;
         if (await fence.LiftAsync(effect.Server, opensAll: effect.IsRequested, objection, stop) is { } error)
-            return StepResult.Failed($"The fence of {name} was not lifted: {error} {FenceDescription.ManualRemedy(state)}");
+            return StepResult.Failed(
+                $"The fence of {name} was not lifted: {error} {FenceDescription.ManualRemedy(state)}"
+            );
         var lifted = $"The fence of {name} is lifted.";
+        if (state is { Role: ServerRole.Primary, FenceSettings: not null })
+            lifted += $" {SqlFence.AfterLift}";
         if (
             state.Role is ServerRole.Standby
             || view.Primaries.Any(one => one.Id != name && one.State is { IsFenced: false })
@@ -118,7 +138,12 @@ internal sealed partial class EffectExecutor(
         return StepResult.Done($"{lifted} {moved.Outcome}");
     }
 
-    async Task<StepResult> ExportAsync(RepairEffect effect, RepairTarget keep, ClusterSnapshot snapshot, CancellationToken stop)
+    async Task<StepResult> ExportAsync(
+        RepairEffect effect,
+        RepairTarget keep,
+        ClusterSnapshot snapshot,
+        CancellationToken stop
+    )
     {
         if (tools.Rows is not { } rows)
             return StepResult.Failed("The rows were not exported: this service saves none.");

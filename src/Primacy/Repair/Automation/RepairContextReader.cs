@@ -35,7 +35,9 @@ internal sealed class RepairContextReader(
         () =>
         {
             var newest = feed.NewestOf(origin);
-            return RepairGate.Recheck(effect, Read(newest, newest.FindSplit() ?? origin.FindSplit()), newest.View)?.Reason;
+            return RepairGate
+                .Recheck(effect, Read(newest, newest.FindSplit() ?? origin.FindSplit()), newest.View)
+                ?.Reason;
         };
 
     RepairContext Read(ClusterSnapshot snapshot, Incident? incident)

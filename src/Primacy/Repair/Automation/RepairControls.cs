@@ -114,7 +114,11 @@ internal sealed class RepairControls(
             );
         if (policy.FindObjection(request.Cluster) is { } objection)
             return Reject($"{objection} {FenceDescription.ManualRemedy(member.State!)}");
-        if (log.GetLatestRun(request.Cluster) is { State: RepairRunState.Running } run && run.Loser == member.Id.Name && run.Steps.Any(step => step is { Slug: "rejoin", State: RepairStepState.Begun }))
+        if (
+            log.GetLatestRun(request.Cluster) is { State: RepairRunState.Running } run
+            && run.Loser == member.Id.Name
+            && run.Steps.Any(step => step is { Slug: "rejoin", State: RepairStepState.Begun })
+        )
             return Reject($"{member.Id} is being rejoined. Wait for the end of that step.");
         // Automation would otherwise set the fence again at once.
         var (split, by) = (snapshot.FindSplit(), request.Actor.Name);
@@ -153,7 +157,10 @@ internal sealed class RepairControls(
     {
         var view = snapshot.View;
         var action = request.Control == RepairControl.Stop ? RepairAction.Stop : RepairAction.UrgentFence;
-        if (RepairGate.Check(action, RepairAuthority.StandingOrder, contexts.Read(snapshot), view).FirstOrDefault() is { } objection)
+        if (
+            RepairGate.Check(action, RepairAuthority.StandingOrder, contexts.Read(snapshot), view).FirstOrDefault() is
+            { } objection
+        )
             return Reject(objection.Reason);
         var (order, refusal) = StandingOrder.Create(view, view.Resolve(request.Instance ?? ""), request.Actor.Name);
         if (order is null)

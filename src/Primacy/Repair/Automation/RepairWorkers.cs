@@ -45,7 +45,12 @@ internal sealed partial class RepairWorkers(
         try
         {
             var state = _workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial;
-            return AutomationStatus.Of(state, contexts.ReadRuns(cluster.Name), snapshot.View, snapshot.Assessment.Split);
+            return AutomationStatus.Of(
+                state,
+                contexts.ReadRuns(cluster.Name),
+                snapshot.View,
+                snapshot.Assessment.Split
+            );
         }
         catch (JournalException fault)
         {

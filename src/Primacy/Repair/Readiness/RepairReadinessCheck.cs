@@ -31,7 +31,12 @@ internal sealed class RepairReadinessCheck(
         RunAsync(view, policy.ReadContext(view.Cluster), runsCommands, cancellation);
 
     /// <param name="runsCommands">False to repeat the last results of the configured commands instead.</param>
-    public async Task<RepairReadiness> RunAsync(ClusterView view, RepairContext context, bool runsCommands, CancellationToken cancellation)
+    public async Task<RepairReadiness> RunAsync(
+        ClusterView view,
+        RepairContext context,
+        bool runsCommands,
+        CancellationToken cancellation
+    )
     {
         var routing = CheckRouterAsync(view, cancellation);
         var members = await Task.WhenAll(

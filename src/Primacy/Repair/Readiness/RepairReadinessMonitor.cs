@@ -42,7 +42,15 @@ internal sealed class RepairReadinessMonitor(
 
         // Every replica answers for the leader.
         async Task<RepairReadiness> RunAsync() =>
-            _results[key.Cluster] = await check.RunAsync(snapshot.View, contexts.Read(snapshot) with { IsFollower = false }, runsCommands, CancellationToken.None);
+            _results[key.Cluster] = await check.RunAsync(
+                snapshot.View,
+                contexts.Read(snapshot) with
+                {
+                    IsFollower = false,
+                },
+                runsCommands,
+                CancellationToken.None
+            );
     }
 
     /// <summary>Checks the clusters that are due, one at a time. Those in trouble get no additional load.</summary>

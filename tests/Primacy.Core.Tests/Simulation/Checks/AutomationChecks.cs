@@ -30,7 +30,13 @@ sealed class AutomationChecks
     {
         if (!step.State.Incidents.Any(incident => incident.Code is VerdictCode.MultiplePrimaries))
             return;
-        var decision = new AutomationPolicy(Context, step.View, step.Assessment, step.State.Incidents, _ => Actions).Decide();
+        var decision = new AutomationPolicy(
+            Context,
+            step.View,
+            step.Assessment,
+            step.State.Incidents,
+            _ => Actions
+        ).Decide();
         _countdown = _countdown.Next(decision, step.View.At, isDelivered: true);
         if (_countdown.NeedsAnnouncement)
             _countdown = _countdown.AfterAnnouncement();

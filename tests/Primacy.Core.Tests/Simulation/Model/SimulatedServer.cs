@@ -170,7 +170,10 @@ sealed class SimulatedServer
     /// <summary>Commits a client transaction, unless its role or its fence prevents that.</summary>
     public bool TryCommit(bool overridesSettings = false)
     {
-        if (Mode is not ServerMode.Primary || Fence > (overridesSettings ? SimulatedFence.Settings : SimulatedFence.None))
+        if (
+            Mode is not ServerMode.Primary
+            || Fence > (overridesSettings ? SimulatedFence.Settings : SimulatedFence.None)
+        )
             return false;
         Lsn += 0x80;
         Branch.Add(new(Lsn, IsOfClient: true, ClockMilliseconds));
@@ -178,7 +181,9 @@ sealed class SimulatedServer
     }
 
     public int CountCommitsNotIn(SimulatedServer other) =>
-        Branch.Commits(WalBranch.CommonEnd(Branch, Lsn, other.Branch, other.Lsn) ?? 0, Lsn).Count(one => one.IsOfClient);
+        Branch
+            .Commits(WalBranch.CommonEnd(Branch, Lsn, other.Branch, other.Lsn) ?? 0, Lsn)
+            .Count(one => one.IsOfClient);
 
     /// <summary>Copies the state of its upstream.</summary>
     public void Receive(SimulatedServer upstream)

@@ -28,7 +28,10 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
             : [];
         var observation = ObservationBuilder.By(line, links, at.Clock);
         if (observation.State is { } state && server.Sessions is not null)
-            observation = observation with { Outcome = new ProbeOutcome.Answered(WithApplication(state, server, at.Clock)) };
+            observation = observation with
+            {
+                Outcome = new ProbeOutcome.Answered(WithApplication(state, server, at.Clock)),
+            };
         return new(line, observation, server, at.Milliseconds);
     }
 

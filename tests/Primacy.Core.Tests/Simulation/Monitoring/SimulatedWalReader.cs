@@ -50,7 +50,15 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
         var to = Math.Min(one.Lsn, other.Lsn);
         // Starts at the oldest WAL that both servers have.
         var from = Math.Max(one.WalFrom, other.WalFrom);
-        if (other.Branch is { IsOfPromotion: true, Fork: var fork } successor && successor.Parent == one.Branch && one.Leftover is null && other.Leftover is null && one.WalFrom <= fork && fork <= one.Lsn && fork < from)
+        if (
+            other.Branch is { IsOfPromotion: true, Fork: var fork } successor
+            && successor.Parent == one.Branch
+            && one.Leftover is null
+            && other.Leftover is null
+            && one.WalFrom <= fork
+            && fork <= one.Lsn
+            && fork < from
+        )
             return known with
             {
                 IsForkRecycled = true,
@@ -106,7 +114,10 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             .Where(c => c.IsOfClient)
             .Select(c => ObservationBuilder.ServerTime(c.ClockMilliseconds))
             .ToArray();
-        var pause = clients.Zip(clients.Skip(1), (later, earlier) => (Length: later - earlier, End: (DateTimeOffset?)later)).DefaultIfEmpty().Max();
+        var pause = clients
+            .Zip(clients.Skip(1), (later, earlier) => (Length: later - earlier, End: (DateTimeOffset?)later))
+            .DefaultIfEmpty()
+            .Max();
         return new(
             new(fork),
             new(server.Lsn),
@@ -114,7 +125,11 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             clients.Length,
             clients.Length > 0 ? clients[^1] : null,
             clients.Length > 0 ? clients[0] : null
-        ) { LongestPause = pause.Length, ResumedAt = pause.End };
+        )
+        {
+            LongestPause = pause.Length,
+            ResumedAt = pause.End,
+        };
     }
 
     /// <summary>Returns the content of the history file, which does not contain branches without a promotion.</summary>
@@ -125,7 +140,9 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
         for (; branch.Parent is { } parent; branch = parent)
         {
             if (parent.Timeline != branch.Timeline)
-                switches.Push(new(new(parent.Timeline), new(branch.Fork), branch.IsAtTarget ? "before transaction 735" : ""));
+                switches.Push(
+                    new(new(parent.Timeline), new(branch.Fork), branch.IsAtTarget ? "before transaction 735" : "")
+                );
         }
         return branch.Timeline > 1 ? InitialSwitches.Concat(switches) : switches;
     }

@@ -135,7 +135,8 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         }
     }
 
-    void SetMaintenance(bool isActive) => cluster.Configuration = cluster.Configuration with { IsInMaintenance = isActive };
+    void SetMaintenance(bool isActive) =>
+        cluster.Configuration = cluster.Configuration with { IsInMaintenance = isActive };
 
     void CleanUp()
     {

@@ -32,7 +32,14 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
 
     bool IsAllowed =>
         worker.Context
-            is { Mode: RepairMode.Protect, IsDisabled: false, IsFollower: false, Options.IsShadow: false, IsInMaintenance: false, VetoedBy: null };
+            is {
+                Mode: RepairMode.Protect,
+                IsDisabled: false,
+                IsFollower: false,
+                Options.IsShadow: false,
+                IsInMaintenance: false,
+                VetoedBy: null
+            };
 
     public void Restarted() => (_clearSince, _observedSince, _hasIntent) = (null, null, false);
 
@@ -42,29 +49,44 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
         _observedSince = isObservable ? _observedSince ?? Now : null;
         _clearSince = isObservable && IsAllowed && HasClearLoser() ? _clearSince ?? Now : null;
         Require(!(Now - _clearSince > ReactionMilliseconds), $"4: a clear loser is open since {_clearSince} ms");
-        foreach (var change in step.Events.Where(one => one is { Kind: IncidentEventKind.Resolved, Incident.Verdict.Split: { } }))
+        foreach (
+            var change in step.Events.Where(one =>
+                one is { Kind: IncidentEventKind.Resolved, Incident.Verdict.Split: { } }
+            )
+        )
             CheckResolution(change.Incident);
         if (step.Assessment.Split is not { } split)
             return;
         CheckRouting(ClientRouting.Of(step.View, step.State.Incidents, succession));
-        var isKnownLeak = Now - Cluster.LeakingSince > ReactionMilliseconds && Now - _observedSince > ReactionMilliseconds;
+        var isKnownLeak =
+            Now - Cluster.LeakingSince > ReactionMilliseconds && Now - _observedSince > ReactionMilliseconds;
         Require(
             !isKnownLeak || !IncidentStatus.Of(Cluster.Name, split).IsContained,
             $"7: a fence that leaks since {Cluster.LeakingSince} ms is reported as holding"
         );
-        var outlook = new AutomationOutlook(worker.Context, step.View, []).Describe().First(one => one.Kind == "returned");
+        var outlook = new AutomationOutlook(worker.Context, step.View, [])
+            .Describe()
+            .First(one => one.Kind == "returned");
         Require(outlook.Acts == IsAllowed, $"9: readiness reports '{outlook.Detail}'");
     }
 
-    public void CheckStep(RepairState state, EquatableArray<RepairLogEntry> entries, EquatableArray<RepairEffect> effects)
+    public void CheckStep(
+        RepairState state,
+        EquatableArray<RepairLogEntry> entries,
+        EquatableArray<RepairEffect> effects
+    )
     {
         _hasIntent |= entries.Any(entry => entry.Text.StartsWith("Fencing ", StringComparison.Ordinal));
         Require(
-            _hasIntent || !effects.Any(one => one is { Plan: null, Action: RepairAction.UrgentFence or RepairAction.Fence }),
+            _hasIntent
+                || !effects.Any(one => one is { Plan: null, Action: RepairAction.UrgentFence or RepairAction.Fence }),
             $"a fence was not written down first"
         );
         Require(
-            state.Pending.Where(one => one.IsChangeOfFence).CountBy(one => one.Server.Instance).All(one => one.Value == 1),
+            state
+                .Pending.Where(one => one.IsChangeOfFence)
+                .CountBy(one => one.Server.Instance)
+                .All(one => one.Value == 1),
             $"a server gets two changes at once"
         );
         Require(
@@ -79,8 +101,18 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
         Require(!Episode.IsHarmless || action is RepairAction.LeaveGap, $"1: {action} without a fault");
         Require(IsAllowed || action is RepairAction.Export, $"5: {action} on {server.Name} although it is not allowed");
         if (action is RepairAction.Lift)
-            Require(server.Mode is ServerMode.Standby || server == Cluster.Leader, $"4: the loser {server.Name} is reopened");
-        if (action is RepairAction.UrgentFence or RepairAction.Fence or RepairAction.Tighten or RepairAction.Stop or RepairAction.Rejoin)
+            Require(
+                server.Mode is ServerMode.Standby || server == Cluster.Leader,
+                $"4: the loser {server.Name} is reopened"
+            );
+        if (
+            action
+            is RepairAction.UrgentFence
+                or RepairAction.Fence
+                or RepairAction.Tighten
+                or RepairAction.Stop
+                or RepairAction.Rejoin
+        )
             CheckLoser(action, server);
     }
 
@@ -101,12 +133,16 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
     void CheckLoser(RepairAction action, SimulatedServer server)
     {
         Require(
-            Cluster.OpenAt.Any(one => one.Key != server && one.Key.Fence is SimulatedFence.None && Now - one.Value < UnseenMilliseconds),
+            Cluster.OpenAt.Any(one =>
+                one.Key != server && one.Key.Fence is SimulatedFence.None && Now - one.Value < UnseenMilliseconds
+            ),
             $"2: {action} on {server.Name}, the last writable primary"
         );
         Require(server != Episode.Incumbent, $"3: {action} on the incumbent {server.Name}");
         Require(
-            server != Episode.Superseded || Cluster.Stack is SimulatedStack.Quorum || server.CountCommitsNotIn(Cluster.Leader) < 3000,
+            server != Episode.Superseded
+                || Cluster.Stack is SimulatedStack.Quorum
+                || server.CountCommitsNotIn(Cluster.Leader) < 3000,
             $"4: {action} on {server.Name}, which has most of the work"
         );
     }
@@ -124,10 +160,7 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
     {
         var routed = routing is { IsKnown: true, Primary: { } primary } ? Cluster[primary.Id] : null;
         if (Episode is { IsUninterrupted: true, Incumbent: { } incumbent })
-            Require(
-                routed == incumbent,
-                $"3: the incumbent has lost its route to {routed?.Name ?? "no server"}"
-            );
+            Require(routed == incumbent, $"3: the incumbent has lost its route to {routed?.Name ?? "no server"}");
         if (Cluster.Stack is not SimulatedStack.Quorum && HasClearLoser())
             Require(routed != Episode.Superseded, $"4: clients are sent to the superseded {routed?.Name}");
     }
@@ -137,9 +170,14 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
         if (incident.Kept is not { } name)
             return;
         var (headline, kept) = (IncidentStatus.Of(incident).Headline, Cluster[name]);
-        var lost = Episode.LostCommits + Cluster.Model.Servers.Where(one => one.IsPrimaryOnDisk).Sum(one => one.CountCommitsNotIn(kept));
+        var lost =
+            Episode.LostCommits
+            + Cluster.Model.Servers.Where(one => one.IsPrimaryOnDisk).Sum(one => one.CountCommitsNotIn(kept));
         Require(kept.Fence is SimulatedFence.None, $"7: the split is resolved for the fenced {name}");
-        Require(lost == 0 || !headline.Contains("Nothing was lost", StringComparison.Ordinal), $"8: '{headline}', but {lost} are lost");
+        Require(
+            lost == 0 || !headline.Contains("Nothing was lost", StringComparison.Ordinal),
+            $"8: '{headline}', but {lost} are lost"
+        );
         if (Loss().Match(headline) is { Success: true, Groups: var parts })
         {
             var stated = int.Parse(parts["count"].Value, NumberStyles.AllowThousands, CultureInfo.InvariantCulture);

@@ -47,7 +47,7 @@ sealed class ProtectionHistory : ISimulationResult
         }
     }
 
-    public void Trace(string text) => _trace.Add($"{Scheduler.NowMilliseconds,8} {text}");
+    public void Trace(string text) => _trace.Add($"{Scheduler.NowMilliseconds, 8} {text}");
 
     void Schedule()
     {
@@ -56,7 +56,11 @@ sealed class ProtectionHistory : ISimulationResult
         Services.Add(new(this, "first", clusters));
         if (Scheduler.Chance(0.3))
             Services.Add(new(this, "second", clusters) { IsLeader = Scheduler.Chance(0.4) });
-        for (var start = 0L; start < Episodes * ClusterEpisodes.LengthMilliseconds; start += ClusterEpisodes.LengthMilliseconds)
+        for (
+            var start = 0L;
+            start < Episodes * ClusterEpisodes.LengthMilliseconds;
+            start += ClusterEpisodes.LengthMilliseconds
+        )
         {
             foreach (var cluster in clusters)
                 Scheduler.After(start, new ClusterEpisodes(this, cluster).Begin);

@@ -63,7 +63,11 @@ sealed class SimulatedWorker : IWatchObserver
             Possible,
             [
                 new("sql", FenceEffect.BlocksWrites, Possible),
-                new("command", FenceEffect.EndsServer, Cluster.HasStopCommand ? Possible : ActionAvailability.NotApplicable),
+                new(
+                    "command",
+                    FenceEffect.EndsServer,
+                    Cluster.HasStopCommand ? Possible : ActionAvailability.NotApplicable
+                ),
             ]
         )
         {
@@ -197,7 +201,8 @@ sealed class SimulatedWorker : IWatchObserver
         return true;
     }
 
-    void EndPlan(bool hasFailed) => (_running, LastRun) = (null, LastRun is { } run ? run with { HasFailed = hasFailed } : null);
+    void EndPlan(bool hasFailed) =>
+        (_running, LastRun) = (null, LastRun is { } run ? run with { HasFailed = hasFailed } : null);
 
     void Later(long millisecondsMax, Action action)
     {
