@@ -75,7 +75,7 @@ internal static class ClusterStateMachine
             Fences = ObservedFence.Update(state.Fences, view),
         };
         var assessment = StandingRecommendation.Apply(Analyzer.Analyze(view, policy.Analysis), state.Incidents, view);
-        return new(next, view, ObservedFence.Apply(assessment, next.Fences, now), [], [], EvidenceRequests.Of(view));
+        return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view));
     }
 
     static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)

@@ -62,6 +62,9 @@ internal sealed record SplitSide
     /// <summary>True if clients commit there in spite of its fence.</summary>
     public bool IsLeaking { get; init; }
 
+    /// <summary>True if it has a fence, and its count lacks the last moments before that.</summary>
+    public bool IsCountBehind { get; init; }
+
     public bool AcceptsWrites => !IsFenced || IsLeaking;
 
     /// <summary>True if discarding this side is proven to lose no client transactions.</summary>

@@ -106,7 +106,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
         var names = HumanReadable.List(lost.Select(side => side.Instance));
         var count = lost.Sum(side => side.ClientCommits ?? 0);
-        var isFinal = lost.All(side => side is { AcceptsWrites: false, ClientCommits: not null });
+        var isFinal = lost.All(side => side is { AcceptsWrites: false, IsCountBehind: false, ClientCommits: not null });
         var isLossless = incident.Kept is not null && lost.All(side => side.NothingLost || side.ClientCommits == 0);
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."

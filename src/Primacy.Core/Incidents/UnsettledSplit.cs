@@ -23,7 +23,7 @@ internal static class UnsettledSplit
         )
             return assessment;
         var awaitsKept =
-            split.Split?.Sides.Any(side => side.IsFenced) is true
+            (view.Primaries.Count > 0 || split.Split?.Sides.Any(side => side.IsFenced) is true)
             && view.Primaries.All(one => one.State is { IsFenced: true });
         var expected = view.Members.FirstOrDefault(one =>
             one is { State: null, LastKnown: { } known }

@@ -12,6 +12,8 @@ internal sealed record ObservedFence(RepairTarget Server, bool IsClosed, FenceLe
     /// <summary>A fence holds again after this time without a client commit.</summary>
     static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(15);
 
+    static readonly TimeSpan CountAgeMax = TimeSpan.FromSeconds(5);
+
     /// <summary>Returns the fences after a poll. That of a member which has missed a probe is kept.</summary>
     public static EquatableArray<ObservedFence> Update(EquatableArray<ObservedFence> known, ClusterView view)
     {
@@ -30,16 +32,26 @@ internal sealed record ObservedFence(RepairTarget Server, bool IsClosed, FenceLe
         return [.. next];
     }
 
-    /// <summary>Marks the sides of a split whose fences leak.</summary>
-    public static Assessment Apply(Assessment assessment, EquatableArray<ObservedFence> fences, DateTimeOffset now)
+    /// <summary>Adds the effects of the fences to the sides of a split.</summary>
+    public static Assessment Apply(Assessment assessment, EquatableArray<ObservedFence> fences, ClusterView view)
     {
-        if (fences.Count == 0 || assessment.Split is not { } split)
+        if (fences.Count == 0 || assessment.Split is not { Split.Sides: var sides } split)
             return assessment;
-        var leaking = fences
-            .Where(one => (now - one.LeakedAt)?.Duration() < QuietTime)
-            .Select(one => one.Server.Instance);
-        return leaking.ToArray() is [_, ..] names
-            ? assessment.WithSplit(MultiplePrimaries.WithLeaks(split, names))
-            : assessment;
+        var marked = sides.Select(side =>
+            fences.FirstOrDefault(one => one.Server.Instance == side.Instance)?.Mark(side, view) ?? side
+        );
+        return assessment.WithSplit(MultiplePrimaries.WithSides(split, [.. marked]));
+    }
+
+    /// <summary>A fenced server still writes some WAL by itself, which a recent count need not have reached.</summary>
+    SplitSide Mark(SplitSide side, ClusterView view)
+    {
+        var isCounted =
+            view[side.Instance] is { } member
+            && view.Primaries.Any(other =>
+                view.WalComparisonOf(member, other) is { OneWrote: { } counts } comparison
+                && (counts.To >= side.Lsn || (Leak.Baseline is not null && view.At - comparison.At < CountAgeMax))
+            );
+        return side with { IsLeaking = (view.At - LeakedAt)?.Duration() < QuietTime, IsCountBehind = !isCounted };
     }
 }

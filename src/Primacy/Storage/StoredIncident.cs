@@ -70,7 +70,8 @@ internal sealed record StoredSplitSide(
     string? PromotedAt,
     bool NothingLost,
     [property: JsonPropertyName("fenced"), JsonIgnore(Condition = WhenWritingNull)] bool? IsFenced = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLeaking = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLeaking = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsCountBehind = false
 );
 
 internal sealed record StoredSplit(

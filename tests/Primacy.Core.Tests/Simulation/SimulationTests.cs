@@ -48,6 +48,9 @@ public sealed class SimulationTests
     /// bug also has a scenario of its own.
     /// </summary>
     [Theory]
+    [InlineData("protect", 103)]
+    [InlineData("protect", 123)]
+    [InlineData("protect", 328)]
     [InlineData("quiet", 195148)]
     [InlineData("quiet", 261042)]
     [InlineData("quiet", 320702)]

@@ -120,13 +120,10 @@ internal static class MultiplePrimaries
             Summary = Summarize(split.Situation!, recommendation),
         };
 
-    internal static Verdict WithLeaks(Verdict split, InstanceId[] leaking)
+    internal static Verdict WithSides(Verdict split, EquatableArray<SplitSide> sides)
     {
         if (split is not { Split: { } details, Recommendation: { } recommendation })
             return split;
-        var sides = details
-            .Sides.Select(side => side with { IsLeaking = leaking.Contains(side.Instance) })
-            .ToEquatableArray();
         var situation = DescribeSituation(sides, split.Divergences);
         return With(split with { Split = details with { Sides = sides }, Situation = situation }, recommendation);
     }

@@ -97,7 +97,7 @@ sealed class ProtectedCluster : ISimulatedManager
     /// <summary>Overwrites a server. Like a rejoin that keeps the configuration, it leaves a fence by settings.</summary>
     public void Rebuild(SimulatedServer server, SimulatedServer source)
     {
-        Episode.LostCommits += server.CountCommitsNotIn(source);
+        Episode.LostCommits += server.IsPrimaryOnDisk ? server.CountCommitsNotIn(source) : 0;
         server.CloneFrom(source);
         server.Fence = server.Fence is SimulatedFence.None ? SimulatedFence.None : SimulatedFence.Settings;
         server.HasDelaySetting = false;

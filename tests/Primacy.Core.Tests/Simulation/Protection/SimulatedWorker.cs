@@ -191,7 +191,8 @@ sealed class SimulatedWorker : IWatchObserver
             return true;
         }
         var lost = loser.CountCommitsNotIn(keep);
-        if (keep.Mode is not ServerMode.Primary || lost > plan.LossLimit || Scheduler.Chance(0.3))
+        // Its fence step fails while WAL advances.
+        if (Cluster.LeakingSince is not null || keep.Mode is not ServerMode.Primary || lost > plan.LossLimit || Scheduler.Chance(0.3))
             return false;
         if (lost > 0 && !Export(loser, keep) && plan.NeedsRows)
             return false;
