@@ -220,12 +220,13 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         _directory.Dispose();
     }
 
-    async Task StopAsync()
+    public async Task StopAsync()
     {
         if (_host is null)
             return;
         await _host.StopAsync();
         await _host.DisposeAsync();
+        _host = null;
     }
 
     async Task UntilAsync(string text, Func<Task<string>> read)
