@@ -21,6 +21,9 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>Making the router send writes to the primary to keep.</summary>
     public ActionAvailability Router { get; init; } = ActionAvailability.NotApplicable;
 
+    /// <inheritdoc cref="RepairOptions.MovesSequences"/>
+    public bool MovesSequences { get; init; }
+
     /// <summary>The reason why a restart is not offered again; null if none has failed.</summary>
     public ActionAvailability.Impossible? LastFailure { get; private init; }
 

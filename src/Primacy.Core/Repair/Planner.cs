@@ -115,7 +115,12 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
                 move.Description,
                 $"pgpool sends writes to {keep}."
             );
-        yield return CountRows(loser, isBlocked: blocking.Length > 0);
+        var count = CountRows(loser, isBlocked: blocking.Length > 0);
+        var sequences = actions.MovesSequences ? $"Moves the sequences of {keep} beyond those of {loser}." : "";
+        yield return count with
+        {
+            Action = Sentences(count.Action, sequences),
+        };
         foreach (var fence in fences.Skip(blocking.Length))
             yield return Fence(fence);
         yield return new(

@@ -91,6 +91,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         {
             Rejoins = [.. await rejoining],
             Router = await routing,
+            MovesSequences = tools.Lookup?.OptionsOf(loser.Cluster).MovesSequences is true,
         };
 
         ValueTask<ActionAvailability>? CheckRecorder(CancellationToken stop) =>

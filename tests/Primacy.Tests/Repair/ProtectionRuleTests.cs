@@ -19,7 +19,9 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _lab = await LabCluster.StartAsync(new LabOptions { Name = $"rules-{Guid.NewGuid().ToString("N")[..12]}", Instances = 2 });
+        _lab = await LabCluster.StartAsync(
+            new LabOptions { Name = $"rules-{Guid.NewGuid().ToString("N")[..12]}", Instances = 2 }
+        );
         await _lab.CreateShopAsync(1, Cancellation);
         await RunAsync(1, "CREATE TABLE sold (mark text PRIMARY KEY)");
         await _lab.ExecuteAsync(1, "CREATE TABLE notes (note text); GRANT ALL ON notes TO shop", Cancellation);
@@ -41,7 +43,11 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         if (isPrimacyDown)
             await service.StopAsync();
         await FailOverAsync();
-        var segment = await _lab.QueryScalarAsync<string>(2, "SELECT pg_walfile_name(pg_current_wal_lsn())", Cancellation);
+        var segment = await _lab.QueryScalarAsync<string>(
+            2,
+            "SELECT pg_walfile_name(pg_current_wal_lsn())",
+            Cancellation
+        );
         await LabPolling.UntilAsync(async () =>
         {
             await _lab.ExecuteAsync(2, "SELECT pg_switch_wal()", Cancellation);
@@ -112,7 +118,13 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
     public async Task Fence_ThatLeaks_ShowsInTheState_AndItsServerIsStoppedUnlessVetoed()
     {
         const string Insist = "SET synchronous_commit = local; BEGIN READ WRITE; INSERT INTO notes VALUES (''); COMMIT";
-        string[] stop = ["sh", "-c", "kill -INT $(head -n 1 \"$0\")", Path.Combine(_lab.Directory, "{instance}/postmaster.pid")];
+        string[] stop =
+        [
+            "sh",
+            "-c",
+            "kill -INT $(head -n 1 \"$0\")",
+            Path.Combine(_lab.Directory, "{instance}/postmaster.pid"),
+        ];
         var command = $"stopCommand: {JsonSerializer.Serialize(stop)}";
         await using var service = await StartAsync($"vetoTime: 1h, {command}");
         await FailOverAsync();
@@ -142,10 +154,16 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
     static bool IsNotified(ConfiguredRepairService service, string text) =>
         service.Receiver.Bodies.Any(body => body.Contains(text, StringComparison.Ordinal));
 
-    string Settings(string more) => $"mode: protect, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(_lab)}, {more}";
+    string Settings(string more) =>
+        $"mode: protect, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(_lab)}, {more}";
 
     Task<ConfiguredRepairService> StartAsync(string settings) =>
-        ConfiguredRepairService.StartAsync(_lab.Instances.Select(one => one.Port), _lab.Password, Settings(settings), None);
+        ConfiguredRepairService.StartAsync(
+            _lab.Instances.Select(one => one.Port),
+            _lab.Password,
+            Settings(settings),
+            None
+        );
 
     /// <summary>Lets node-1 fail with a commit that its standby lacks, and a client use that standby.</summary>
     async Task FailOverAsync()
@@ -162,7 +180,9 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     async Task RunAsync(int number, string sql, string database = LabCluster.ShopDatabase)
     {
-        await using var client = new NpgsqlConnection(_lab.ConnectionString(number, LabCluster.ShopRole, database) + ";Pooling=false");
+        await using var client = new NpgsqlConnection(
+            _lab.ConnectionString(number, LabCluster.ShopRole, database) + ";Pooling=false"
+        );
         await client.OpenAsync(Cancellation);
         await WalEvidenceLab.RunAsync(client, sql);
     }

@@ -192,7 +192,12 @@ sealed class SimulatedWorker : IWatchObserver
         }
         var lost = loser.CountCommitsNotIn(keep);
         // Its fence step fails while WAL advances.
-        if (Cluster.LeakingSince is not null || keep.Mode is not ServerMode.Primary || lost > plan.LossLimit || Scheduler.Chance(0.3))
+        if (
+            Cluster.LeakingSince is not null
+            || keep.Mode is not ServerMode.Primary
+            || lost > plan.LossLimit
+            || Scheduler.Chance(0.3)
+        )
             return false;
         if (lost > 0 && !Export(loser, keep) && plan.NeedsRows)
             return false;
