@@ -84,7 +84,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
         report($"Wrote {path}");
     }
 
-    /// <summary>Returns the line with the checks of a login that have no keys of their own; empty without any.</summary>
+    /// <summary>Returns the line with the checks of a login that have no keys of their own, if any.</summary>
     static string Protections(ConnectionSettings login)
     {
         string[] parameters =
