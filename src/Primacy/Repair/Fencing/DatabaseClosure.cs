@@ -12,7 +12,7 @@ internal static class DatabaseClosure
 
     const string ClosedSql = $"""
         SELECT datname::text, oid IN ({DatabaseQueries.Marked}), datconnlimit = 0,
-               oid IN ({DatabaseQueries.FormerlyMarked}) AND pg_has_role(datdba, 'USAGE')
+               oid IN ({DatabaseQueries.FormerlyMarked}), pg_has_role(datdba, 'USAGE')
         FROM pg_database
         WHERE NOT pg_is_in_recovery() AND ({DatabaseQueries.IsClosed} OR oid IN ({DatabaseQueries.Marked}))
         """;
@@ -45,11 +45,12 @@ internal static class DatabaseClosure
         List<string> statements = [];
         foreach (var row in closed[closed.Contains(true) || !opensAll])
         {
-            var name = row[0] ?? "";
+            var (name, isMarked, isOwned) = (row[0] ?? "", row[1] is "t", row[4] is "t");
             statements.Add(AllowConnections(access, name, "true"));
-            if (opensAll && row[2] is "t")
+            // A limit that only its owner can remove must not keep the fence in place.
+            if (opensAll && row[2] is "t" && (isOwned || !isMarked))
                 statements.Add($"ALTER DATABASE {SqlText.QuoteIdentifier(name)} CONNECTION LIMIT -1");
-            if (row[3] is "t")
+            if (row[3] is "t" && isOwned)
                 statements.Add($"ALTER DATABASE {SqlText.QuoteIdentifier(name)} RESET application_name");
         }
         return await CommitAsync(session, statements, objection, () => ClientSessions.EndWritersAsync(session, access));

@@ -76,8 +76,8 @@ internal sealed class FenceAttempt(
         _isReadOnly = true;
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
-        await ClientSessions.EndAllAsync(session, access);
         _hasEndedSessions = true;
+        await ClientSessions.EndAllAsync(session, access);
         if (access.Bypass is null || !access.Open.Any())
         {
             var result = await VerifyAsync($"{loser.Instance} is read-only, the sessions of clients were terminated");

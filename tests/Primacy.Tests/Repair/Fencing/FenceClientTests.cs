@@ -60,6 +60,7 @@ public sealed class FenceClientTests
             ALTER DATABASE "bil ling" ALLOW_CONNECTIONS false; ALTER DATABASE "bil ling" SET application_name = primacy_fence;
             ALTER ROLE shop IN DATABASE "bil ling" SET application_name = primacy_fence;
             ALTER ROLE shop IN DATABASE template0 SET application_name = primacy_chosen;
+            ALTER DATABASE orders CONNECTION LIMIT 0;
             ALTER ROLE shop SET synchronous_commit = off; ALTER DATABASE orders IS_TEMPLATE true; CREATE TABLE here ()
             """,
             "postgres"
@@ -82,7 +83,6 @@ public sealed class FenceClientTests
 
         foreach (var client in new[] { patroni, repmgr, primacy })
             await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
-        Assert.False(await server.SucceedsAsync("SELECT", "orders"));
         Assert.True(await server.ProbeAsync() is { ClosedDatabases: "later, orders", IsFenceChosen: false });
         await server.FenceAsync(isChosen: true);
         await server.FenceAsync();

@@ -101,7 +101,7 @@ internal sealed class InitializedServer : IAsyncDisposable
     /// <summary>Lifts the fence, and checks that the application commits and no trace is left.</summary>
     public async Task LiftAsync()
     {
-        Assert.Null(await Fence.LiftAsync(Target, opensAll: false, () => null, Cancellation));
+        Assert.Null(await Fence.LiftAsync(Target, opensAll: true, () => null, Cancellation));
         Assert.True(await SucceedsAsync("INSERT INTO sold VALUES (1)"));
         Assert.True(await ProbeAsync() is { IsFenced: false, HasMarkedDatabases: false, IsFenceChosen: false });
     }

@@ -1,4 +1,5 @@
 using Npgsql;
+using Primacy.Evidence;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -89,12 +90,36 @@ public sealed class SmartShutdownTests
         );
     }
 
+    [Fact]
+    public async Task Shutdown_WithASessionThroughPgpool_Ends()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        await using var fixture = await FenceLab.StartAsync();
+        await using var pgpool = await PgpoolServer.StartAsync(fixture.Servers.Lab, Cancellation);
+        await using var client = new PgpoolClient(
+            fixture.Settings with
+            {
+                Port = pgpool.Port,
+            },
+            ProbeExtensions.GenerousTimeout,
+            TimeProvider.System
+        );
+        await Eventually.Holds(async () => (await client.GetReportAsync(Cancellation)).Error is null, "pgpool answers");
+        await using var probe = ProbeExtensions.Of(fixture.Settings);
+        await probe.ObserveStateAsync();
+
+        fixture.Servers.Lab.BeginSmartShutdown(1);
+
+        await Eventually.Holds(async () => (await probe.ObserveAsync()).State is null, "the probe has left");
+        await HasEndedAsync(fixture);
+    }
+
     static Task HasKeptSessionAsync(FenceLab fixture) =>
         Eventually.Holds(
             async () =>
                 await fixture.Servers.QueryAsync(
                     1,
-                    "SELECT count(*)::text FROM pg_stat_activity WHERE usename = 'primacy_repair' AND query ~ 'idle_session_timeout'"
+                    "SELECT count(*)::text FROM pg_stat_activity WHERE usename = 'primacy_repair' AND state = 'idle' AND state_change < now() - interval '0.5 s'"
                 ) != "0",
             "the role for repairs keeps a session"
         );
