@@ -118,33 +118,16 @@ internal sealed partial class LabCluster : IAsyncDisposable
         await command.ExecuteNonQueryAsync(cancellationToken);
     }
 
-    /// <summary>
-    /// Creates a database for clients, and grants the monitoring role what it needs to stop a primary by SQL. It must
-    /// not be the database to which Primacy connects, which stays open.
-    /// </summary>
+    /// <summary>Creates a database for clients, and its owner.</summary>
     public async Task CreateShopAsync(int primary, CancellationToken cancellationToken)
     {
         await ExecuteAsync(
             primary,
-            $"CREATE ROLE {ShopRole} LOGIN PASSWORD '{Password}'; GRANT {ShopRole}, pg_signal_backend TO {MonitorRole}",
+            $"CREATE ROLE {ShopRole} LOGIN PASSWORD '{Password}'",
             cancellationToken
         );
         await ExecuteAsync(primary, $"CREATE DATABASE {ShopDatabase} OWNER {ShopRole}", cancellationToken);
     }
-
-    /// <summary>Grants the monitoring role the fence by settings. Before PostgreSQL 15 it does nothing.</summary>
-    public Task AllowFenceBySettingsAsync(int primary, CancellationToken cancellationToken) =>
-        PostgresMajor < 15
-            ? Task.CompletedTask
-            : ExecuteAsync(
-                primary,
-                $"""
-                GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {MonitorRole};
-                GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {MonitorRole};
-                GRANT pg_signal_backend TO {MonitorRole}
-                """,
-                cancellationToken
-            );
 
     /// <summary>
     /// Returns the first column of the first row, as superuser and without the proxy; default when it is missing or

@@ -22,6 +22,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     {
         await _servers.InitializeAsync();
         await Lab.CreateShopAsync(1, Cancellation);
+        await Lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
         await _servers.CaughtUpAsync(2);
     }
 
@@ -192,7 +193,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     public async Task Readiness_PrivilegesMissing_NamesRemedyEverywhere()
     {
         const string Remedy = "Run on the primary: GRANT ALTER SYSTEM ON PARAMETER";
-        await Lab.ExecuteAsync(1, "REVOKE shop FROM primacy; ALTER ROLE primacy NOREPLICATION", Cancellation);
+        await Lab.ExecuteAsync(1, "DROP OWNED BY primacy; ALTER ROLE primacy NOREPLICATION", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(
             Lab,
             "mode: propose, checkCommand: [echo, '{instance} has room']"

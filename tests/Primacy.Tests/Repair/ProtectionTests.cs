@@ -23,6 +23,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     {
         await _servers.InitializeAsync();
         await Lab.CreateShopAsync(1, Cancellation);
+        await Lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
         await RunAsync(
             1,
             "CREATE TABLE sold (mark text); CREATE TABLE beat (id serial); CREATE SCHEMA repmgr; CREATE TABLE repmgr.events (event text)"
@@ -37,8 +38,8 @@ public sealed class ProtectionTests : IAsyncLifetime
     [InlineData(false)]
     public async Task ReturnedPrimary_IsFencedWithItsRowsSaved_AndReopenedWhenAllFollowIt(bool bySettings)
     {
-        if (bySettings)
-            await Lab.AllowFenceBySettingsAsync(1, Cancellation);
+        if (!bySettings)
+            await Lab.ExecuteAsync(1, "REVOKE ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names FROM primacy", Cancellation);
         await using var service = await ReturnAsync();
 
         await service.NotifiedAsync("node-1 stays fenced");
@@ -133,7 +134,6 @@ public sealed class ProtectionTests : IAsyncLifetime
     {
         const string Insist =
             "SET synchronous_commit = local; BEGIN READ WRITE; INSERT INTO sold VALUES ('insisted'); COMMIT";
-        await Lab.AllowFenceBySettingsAsync(1, Cancellation);
         await using var service = await ReturnAsync();
         await service.NotifiedAsync("Primacy has fenced node-1.");
 

@@ -22,6 +22,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     {
         _lab = await LabCluster.StartAsync(new LabOptions { Name = $"ready-{Guid.NewGuid().ToString("N")[..12]}" });
         await _lab.CreateShopAsync(1, Cancellation);
+        await _lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
     }
 
     public ValueTask DisposeAsync() => _lab.DisposeAsync();

@@ -19,6 +19,8 @@ public sealed class RowsAfterFenceTests
         await using var servers = await WalEvidenceLab.StartAsync(instances: 3);
         await servers.RunAsync(1, "DROP TABLE t");
         await servers.Lab.CreateShopAsync(1, Cancellation);
+        // With only these rights, the fence closes the database whose rows are counted.
+        await servers.RunAsync(1, "GRANT shop, pg_signal_backend TO primacy");
         await SellAsync(1, "CREATE TABLE sold (x int, id serial)");
         await servers.CatchUpAsync(1, 2, 3);
         await using var service = await RepairTestService.StartAsync(servers.Lab, state.Path, Cancellation);

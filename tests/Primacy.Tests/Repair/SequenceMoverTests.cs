@@ -67,7 +67,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     {
         _servers = await WalEvidenceLab.StartAsync(instances: 2);
         await Lab.CreateShopAsync(1, Cancellation);
-        await _servers.RunAsync(1, "REVOKE shop FROM primacy; REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
+        await _servers.RunAsync(1, "REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
         await RunAsync(1, "CREATE TABLE orders (id serial PRIMARY KEY); SELECT setval('orders_id_seq', 1)");
         _cluster = new ClusterOptions
         {
