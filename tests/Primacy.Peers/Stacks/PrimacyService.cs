@@ -72,7 +72,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         await Hosts.StartAsync(StackHosts.Router, "haproxy-primacy", "haproxy -db -f primacy.cfg");
     }
 
-    /// <summary>Starts the service, and waits for its first observation.</summary>
+    /// <summary>Starts the service, and waits until it has observed a primary.</summary>
     public Task LaunchAsync()
     {
         var process = Run("watch", "--config", $"{Home}/primacy.yaml");
@@ -80,8 +80,8 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             async () =>
                 process.HasExited
                     ? throw new Lab.LabException($"Primacy exited with {process.ExitCode}.")
-                    : await GetJsonAsync(Cluster) is not null,
-            "Primacy has observed the cluster"
+                    : Items((await GetJsonAsync(Cluster))?["primaries"]).Any(),
+            "Primacy has observed a primary"
         );
     }
 
