@@ -143,7 +143,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         await Lab.PromoteAsync(2, Cancellation);
         await WriteAsync(1);
 
-        await service.NotifiedAsync("node-2 is fenced. Connections to shop are rejected");
+        await service.NotifiedAsync("node-2 is fenced. node-2 is read-only");
 
         Assert.Equal(
             ["keep-branch", "fence (sql)", "count-rows", "complete-branch", "verify"],
@@ -192,7 +192,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     [Fact]
     public async Task Readiness_PrivilegesMissing_NamesRemedyEverywhere()
     {
-        const string Remedy = "Run on the primary: GRANT ALTER SYSTEM ON PARAMETER";
+        const string Remedy = "Run on the primary, in the database postgres: GRANT ALTER SYSTEM ON PARAMETER";
         await Lab.ExecuteAsync(1, "DROP OWNED BY primacy; ALTER ROLE primacy NOREPLICATION", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(
             Lab,

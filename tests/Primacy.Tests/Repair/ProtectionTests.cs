@@ -185,7 +185,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await LabPolling.UntilAsync(async () =>
         {
             await SellAsync(1, "more");
-            return await Record.ExceptionAsync(() => RunAsync(2, "SELECT")) is PostgresException;
+            return await Record.ExceptionAsync(() => RunAsync(2, "INSERT INTO beat DEFAULT VALUES")) is PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction };
         });
     }
 
