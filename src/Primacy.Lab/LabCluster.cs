@@ -121,11 +121,7 @@ internal sealed partial class LabCluster : IAsyncDisposable
     /// <summary>Creates a database for clients, and its owner.</summary>
     public async Task CreateShopAsync(int primary, CancellationToken cancellationToken)
     {
-        await ExecuteAsync(
-            primary,
-            $"CREATE ROLE {ShopRole} LOGIN PASSWORD '{Password}'",
-            cancellationToken
-        );
+        await ExecuteAsync(primary, $"CREATE ROLE {ShopRole} LOGIN PASSWORD '{Password}'", cancellationToken);
         await ExecuteAsync(primary, $"CREATE DATABASE {ShopDatabase} OWNER {ShopRole}", cancellationToken);
     }
 

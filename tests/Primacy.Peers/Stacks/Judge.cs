@@ -56,11 +56,21 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     IEnumerable<string> Loser()
     {
         var seconds = 2 * Tolerance;
+        if (IsLeftToPerson(result.LoserAt + Tolerance))
+            yield break;
         if (
             result.StopSeconds > seconds
             || Unattended.Any(one => one.At > result.LoserAt + seconds && one.Writable.Contains(result.Primary))
         )
             yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
+    }
+
+    /// <summary>Without a quorum, a person chooses if the successor lacks much work and has little.</summary>
+    bool IsLeftToPerson(double? at)
+    {
+        var lacked = result.Missing.Count(one => one.Server == result.Primary && one.At < at);
+        var own = result.Commits.Count(one => one.Server != result.Primary && one.At < at);
+        return options.Manager is not PeerKind.Patroni && lacked >= 100 && lacked > 10 * own;
     }
 
     IEnumerable<string> Preserved()

@@ -81,6 +81,7 @@ public sealed class CampaignTests
 
         Assert.Equal(0.5, stopped.StopSeconds);
         AssertHolds(stopped);
+        AssertHolds(stopped with { Commits = [.. Enumerable.Repeat(Commit(0.5), 100), Commit(6)] });
         AssertBreaks("loser", stopped with { Commits = [Commit(6)] });
         AssertBreaks("loser", stopped with { Samples = [Sample(6)] });
     }

@@ -39,7 +39,11 @@ public sealed class ProtectionTests : IAsyncLifetime
     public async Task ReturnedPrimary_IsFencedWithItsRowsSaved_AndReopenedWhenAllFollowIt(bool bySettings)
     {
         if (!bySettings)
-            await Lab.ExecuteAsync(1, "REVOKE ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names FROM primacy", Cancellation);
+            await Lab.ExecuteAsync(
+                1,
+                "REVOKE ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names FROM primacy",
+                Cancellation
+            );
         await using var service = await ReturnAsync();
 
         await service.NotifiedAsync("node-1 stays fenced");
@@ -185,7 +189,8 @@ public sealed class ProtectionTests : IAsyncLifetime
         await LabPolling.UntilAsync(async () =>
         {
             await SellAsync(1, "more");
-            return await Record.ExceptionAsync(() => RunAsync(2, "INSERT INTO beat DEFAULT VALUES")) is PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction };
+            return await Record.ExceptionAsync(() => RunAsync(2, "INSERT INTO beat DEFAULT VALUES"))
+                is PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction };
         });
     }
 
