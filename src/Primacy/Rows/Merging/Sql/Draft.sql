@@ -57,6 +57,7 @@ END $$;
 CREATE FUNCTION named_parents(c merge_columns, kind_value text) RETURNS SETOF merge_parents LANGUAGE sql AS $$
     SELECT p.* FROM merge_parents AS p, coalesce(singular(kind_value), stem_of(c.name)) AS stem, LATERAL (
            SELECT CASE WHEN p.root = c.root AND stem ~ '(^|_)(parent|root)$' THEN 2
+                       WHEN p.singular ~ '(^|_)user$' AND stem ~ '^(author|creator|poster|assignee|assigned_to)$' THEN 1
                        ELSE name_score(stem, p.singular) END) AS s (score)
      WHERE score > 0 AND (p.root, p.col) <> (c.root, c.name) AND NOT is_named_as_sum(c.name)
        AND (is_named_as_key(c.name) OR kind_value IS NOT NULL OR c.form = 'integer' AND c.name !~ 's$' AND score > 1)
