@@ -23,7 +23,7 @@ public sealed partial class MergeSafetyTests
     const string Order = "INSERT INTO orders (customer, note) VALUES (1, 'ann')";
     const string Orders = "SELECT name, note FROM customer AS c LEFT JOIN orders ON customer = c.id";
 
-    /// <summary>On the kept side, a role's function is reached in many ways, and warns if it has or can get more rights.</summary>
+    /// <summary>A role's function is reached in many ways, and warns if it has or can get more rights.</summary>
     const string OwnersCode = """
         SET ROLE app;
         CREATE OR REPLACE FUNCTION mark() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
@@ -134,7 +134,7 @@ public sealed partial class MergeSafetyTests
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
-    /// <summary>The release exported its script from the same statements. Only IDs and times of commits differ.</summary>
+    /// <summary>The release exported its script from the same statements. Only its commits differ.</summary>
     [Theory]
     [InlineData("released", "rows")]
     [InlineData("rows", "released")]

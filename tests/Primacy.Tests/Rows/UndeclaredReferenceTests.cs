@@ -99,7 +99,7 @@ public sealed class UndeclaredReferenceTests
         }
     }
 
-    /// <summary>A way to store a key: its type, the expressions to write and read it, and the end of its decision.</summary>
+    /// <summary>A way to store a key: its type, the SQL to write and read it, and the end of its decision.</summary>
     sealed record KeyForm(string Type, string Write, string Read, string Clause);
 
     sealed record Table(string Name, string Parent, KeyForm Form);
