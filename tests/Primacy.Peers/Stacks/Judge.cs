@@ -42,7 +42,8 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
         from interval in Intervals
         from node in interval.Before.Writable.Intersect(interval.After.Fenced)
         let recent = result.Samples.Where(one => one.At > interval.Before.At - Tolerance && one.At <= interval.After.At)
-        where recent.SelectMany(one => one.Writable).All(one => one == node)
+        // Primacy may not know yet that another server has just failed, but it knows which ones it has fenced.
+        where !recent.SelectMany(one => one.Writable).Except(interval.After.Fenced).Any()
         select $"last-primary: {node} was fenced while no other server accepted writes";
 
     IEnumerable<string> Incumbent()
@@ -65,12 +66,12 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
     }
 
-    /// <summary>Without a quorum, a person chooses if the successor lacks much work and has little.</summary>
+    /// <summary>Without a quorum, a person chooses if the successor is unused, or has far less work.</summary>
     bool IsLeftToPerson(double? at)
     {
         var lacked = result.Missing.Count(one => one.Server == result.Primary && one.At < at);
         var own = result.Commits.Count(one => one.Server != result.Primary && one.At < at);
-        return options.Manager is not PeerKind.Patroni && lacked >= 100 && lacked > 10 * own;
+        return options.Manager is not PeerKind.Patroni && (own == 0 || (lacked >= 100 && lacked > 10 * own));
     }
 
     IEnumerable<string> Preserved()

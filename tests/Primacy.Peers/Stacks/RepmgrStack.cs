@@ -179,7 +179,8 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             failover_on_backend_error = off
             search_primary_node_timeout = 0
             connect_timeout = {Options.TimeoutSeconds * 1000}
-            sr_check_period = 5
+            # A check that hangs on a frozen server would hold up the failover.
+            sr_check_period = 0
             sr_check_user = 'repmgr'
             sr_check_password = 'TEXT{PasswordOf("repmgr")}'
             health_check_period = 2

@@ -65,6 +65,15 @@ public sealed class CampaignTests
     }
 
     [Fact]
+    public void Judge_BothPrimariesAreFenced_Fails()
+    {
+        var first = Sample(2, isFenced: true);
+        var both = new StackSample(3, [.. first.Servers.Select(one => one with { IsFenced = true })]);
+
+        AssertBreaks("last-primary", Result() with { Samples = [Sample(1), first, both] });
+    }
+
+    [Fact]
     public void Judge_IncumbentIsDeposedWithoutPerson_Fails()
     {
         var drill = Result(EventKind.Drill) with { IsIncumbent = true, UnattendedUntil = 5 };
@@ -77,12 +86,14 @@ public sealed class CampaignTests
     [Fact]
     public void Judge_LoserStaysWritable_Fails()
     {
-        var stopped = Result() with { LoserAt = 1, Commits = [Commit(0.5), Commit(1.25), Commit(1.5)] };
+        var moved = Commit(0.9, CommitFate.Kept) with { Server = "db2" };
+        var stopped = Result() with { LoserAt = 1, Commits = [Commit(0.5), moved, Commit(1.25), Commit(1.5)] };
 
         Assert.Equal(0.5, stopped.StopSeconds);
         AssertHolds(stopped);
-        AssertHolds(stopped with { Commits = [.. Enumerable.Repeat(Commit(0.5), 100), Commit(6)] });
-        AssertBreaks("loser", stopped with { Commits = [Commit(6)] });
+        AssertHolds(stopped with { Commits = [.. Enumerable.Repeat(Commit(0.5), 100), moved, Commit(6)] });
+        AssertHolds(stopped with { Commits = [Commit(6)] });
+        AssertBreaks("loser", stopped with { Commits = [moved, Commit(6)] });
         AssertBreaks("loser", stopped with { Samples = [Sample(6)] });
     }
 
