@@ -46,8 +46,8 @@ internal static class LabInit
         var result = await ExternalProgram
             .Command("env", ["-i", .. environment, .. program, .. arguments])
             .ExecuteBufferedAsync(cancellation);
-        // The exit code is also 1 if the checklist only lacks a way to rejoin, which is not an error.
-        if (!result.IsSuccess && result.StandardError is not "")
+        // The checklist follows the grants. Its open points, such as a slow answer, also give the exit code 1.
+        if (!result.IsSuccess && !result.StandardOutput.Contains("servers answer", StringComparison.Ordinal))
             throw new LabException($"'primacy init' failed: {result.StandardError.Trim()}");
     }
 }
