@@ -163,7 +163,8 @@ internal static class DivergenceCommand
             ApiJson.Readable.RowComparisonReport,
             (screen, _) => DivergenceOutput.Write(screen, report, source)
         );
-        if (!report.Complete)
+        var lacksCurrent = call.GetValue(Export) is { } target && ExportDirectory.FindGap(Path.Combine(target, SavedData.Current)) is { };
+        if (!report.Complete || lacksCurrent)
             return ExitCodes.Incomplete;
         return report.Sides.Count + fetched.Length == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;
     }
@@ -198,7 +199,7 @@ internal static class DivergenceCommand
         var snapshot = await call.Services.Check(cluster, call.Time, call.Cancellation);
         var reader = new DivergenceReader(call.Time, ServerTimeout)
         {
-            FindRecording = new SplitStore(options.StateDirectory, options.Splits).Find,
+            FindRecording = new SplitStore(options.StateDirectory, options.Splits, call.Time).Find,
             Added = [.. (call.GetValue(Add) ?? []).SelectMany(columns => columns.Split(','))],
         };
         var servers = await FindServersAsync(cluster, snapshot.View, reader, call.Cancellation);

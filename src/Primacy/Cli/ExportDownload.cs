@@ -1,3 +1,4 @@
+using Primacy.Rows.Exporting;
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
@@ -36,7 +37,11 @@ internal static class ExportDownload
             }
             Directory.Move(partial, target);
             foreach (var name in fetched)
-                call.Report(ConsoleOutput.Sanitize($"fetched {Path.Combine(target, name)}"));
+            {
+                var directory = Path.Combine(target, name);
+                var lack = ExportDirectory.FindGap(directory) is { } gap ? $", which is incomplete: {gap}" : "";
+                call.Report(ConsoleOutput.Sanitize($"fetched {directory}{lack}"));
+            }
             PointToMerge(call.Error, target);
             return fetched;
         }

@@ -12,9 +12,6 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
 {
     const int PieceBytes = 256 << 10;
 
-    /// <summary>The end of the last segment; null without any.</summary>
-    public Lsn? End => segments.Count == 0 ? null : new Lsn(segments.Keys.Max(start => start.Value) + segmentBytes);
-
     /// <summary>Supplies the next data to a reader, up to an end position; false if it is not recorded.</summary>
     public bool TryReadInto(WalReader reader, Lsn end)
     {

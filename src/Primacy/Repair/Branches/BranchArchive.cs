@@ -161,8 +161,7 @@ internal static class BranchDirectory
     }
 
     /// <summary>Updates the manifests of recordings that were in progress when the last process ended.</summary>
-    /// <param name="closed">Gets the directory of each.</param>
-    public static void CloseInterrupted(string root, DateTimeOffset now, Action<string>? closed = null)
+    public static void CloseInterrupted(string root, DateTimeOffset now)
     {
         if (!Directory.Exists(root))
             return;
@@ -175,7 +174,6 @@ internal static class BranchDirectory
                     continue;
                 var why = "Primacy was stopped during the recording. The files may contain more than is stated here.";
                 WriteManifest(directory, manifest with { WrittenAt = now, State = "incomplete", Why = why });
-                closed?.Invoke(directory);
             }
             // The recording itself is intact, and a broken manifest must not prevent the start.
             catch (Exception fault) when (fault is IOException or UnauthorizedAccessException) { }
@@ -256,4 +254,8 @@ internal sealed record BranchManifest
 
     /// <summary>The reason for the state, as a sentence.</summary>
     public required string Why { get; init; }
+
+    /// <summary>True if this is not the only copy: the server was kept, or all of its rows were exported.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Spare { get; init; }
 }

@@ -35,6 +35,16 @@ internal sealed partial class RecordedRowExport(
     /// <summary>Adds the directory of a recording that has ended.</summary>
     public void Add(string directory) => _waiting[directory] = (0, time.GetTimestamp());
 
+    /// <summary>Adds the recordings that an earlier process has not decoded.</summary>
+    public void AddUnfinished()
+    {
+        foreach (var directory in store.Entries.Where(one => !Directory.Exists(Path.Combine(one, DirectoryName))))
+        {
+            LoserRowExport.TryDelete(Path.Combine(directory, $"{DirectoryName}.partial"));
+            Add(directory);
+        }
+    }
+
     /// <summary>Exports until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -67,23 +77,27 @@ internal sealed partial class RecordedRowExport(
         }
     }
 
-    /// <summary>Returns false if it has to wait for a primary that answers.</summary>
+    /// <summary>Returns false if it has to wait for a primary that answers, or for the end of the split.</summary>
     async Task<bool> TryExportAsync(string directory, CancellationToken cancellation)
     {
-        if (BranchDirectory.ReadManifest(directory) is not { } manifest)
+        if (BranchDirectory.ReadManifest(directory) is not { Spare: false } manifest)
             return true;
-        if (feed.Newest.GetValueOrDefault(manifest.Cluster)?.View is not { Primaries: [_, ..] } view)
+        if (feed.Newest.GetValueOrDefault(manifest.Cluster) is not { View: { Primaries: [_, ..] } view } snapshot)
             return false;
         var instance = new InstanceId(manifest.Instance);
         var own = view.Primaries.FirstOrDefault(one =>
             one.Id == instance && one.State!.StartedAt == manifest.ServerStartedAt
         );
-        // The view may not show yet that the server has shut down.
-        if (own is not null && manifest.Why == BranchManifest.CompleteReason)
-            return false;
+        if (own is not null)
+        {
+            // The view may not show yet that the server has shut down.
+            if (manifest.Why == BranchManifest.CompleteReason || view.Primaries.Count > 1 || snapshot.FindSplit() is { })
+                return false;
+            BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
+            return true;
+        }
         if (
-            own is not null
-            || !rows.IsEnabled(manifest.Cluster)
+!rows.IsEnabled(manifest.Cluster)
             || view.Primaries[0].State!.System.ToString() != manifest.SystemIdentifier
             || lookup.FindInstance(manifest.Cluster, view.Primaries[0].Id) is not { } primary
         )

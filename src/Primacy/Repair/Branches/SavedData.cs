@@ -1,3 +1,5 @@
+using System.Text;
+using Primacy.Rows.Exporting;
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Monitoring;
@@ -7,15 +9,22 @@ using Primacy.Rows;
 namespace Primacy.Repair.Branches;
 
 /// <summary>The rows and WAL in the state directory, as users fetch them.</summary>
-internal sealed class SavedData(string stateDirectory, ServerLookup lookup, DivergenceReader reader, TimeProvider time)
+internal sealed class SavedData(string stateDirectory, SplitStore store, ServerLookup lookup, DivergenceReader reader, TimeProvider time)
 {
+    /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
+    public const string Current = "current";
+
     static readonly string[] Kinds = ["rows", "branches", "splits"];
 
-    /// <summary>Returns a warning if they take more space than is left; otherwise null.</summary>
+    /// <summary>Returns a warning if they take more space than is left on the disk or for splits; otherwise null.</summary>
     public string? FindShortage()
     {
         try
         {
+            var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
+            if (limit > 0 && taken > limit - taken)
+                return $"Earlier splits take {taken >> 20} of the {limit >> 20} MiB in {store.Root}. Fetch them with "
+                    + "'primacy divergence CLUSTER --export DIR' and delete them there, or raise 'maxMiB' of 'splits'.";
             var used = Kinds.Sum(kind => SplitStore.Measure(Path.Combine(stateDirectory, kind)));
             var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
             return used <= free
@@ -32,15 +41,14 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
 
     /// <summary>
     /// Writes all that is saved of a cluster as a compressed tar archive. If servers are diverged, their rows are
-    /// exported for it, as the directory "current".
+    /// exported for it, as the directory "current". If they do not fit, that has only the reason.
     /// </summary>
-    /// <exception cref="BranchStorageException">That export does not fit. Nothing was written.</exception>
     public async Task WriteAsync(ClusterSnapshot snapshot, Stream output, CancellationToken cancellation)
     {
         var current = Path.Combine(stateDirectory, "splits", $".download-{Guid.NewGuid():N}", "rows");
         try
         {
-            var hasCurrent = await ExportAsync(snapshot, current, cancellation);
+            var failure = await TryExportAsync(snapshot, current, cancellation);
             await using var compressed = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
             // Not disposed after an error, so that a part of the archive does not look like the whole.
             var archive = new TarWriter(compressed, leaveOpen: true);
@@ -49,8 +57,10 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
                 new PaxGlobalExtendedAttributesTarEntry([new("comment", snapshot.Cluster)]),
                 cancellation
             );
-            if (hasCurrent)
-                await AddAsync(archive, current, "current", cancellation);
+            if (failure is { })
+                await AddGapAsync(archive, failure, cancellation);
+            else if (Directory.Exists(current))
+                await AddAsync(archive, current, Current, cancellation);
             var cluster = BranchDirectory.Sanitize(snapshot.Cluster);
             foreach (var kind in Kinds)
             {
@@ -66,7 +76,15 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
         }
     }
 
-    async Task<bool> ExportAsync(ClusterSnapshot snapshot, string path, CancellationToken cancellation)
+    static async Task AddGapAsync(TarWriter archive, string gap, CancellationToken cancellation)
+    {
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{gap}\n"));
+        var entry = new PaxTarEntry(TarEntryType.RegularFile, $"{Current}/{ExportDirectory.GapsFile}") { DataStream = content, Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite };
+        await archive.WriteEntryAsync(entry, cancellation);
+    }
+
+    /// <summary>Returns why the rows could not be written; null if they were, or if no servers are diverged.</summary>
+    async Task<string?> TryExportAsync(ClusterSnapshot snapshot, string path, CancellationToken cancellation)
     {
         var sides = (
             from name in DivergedServers.Of(snapshot.View)
@@ -75,7 +93,8 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
             select (name, server.Connection)
         ).ToArray();
         if (sides.Length < 2)
-            return false;
+            return null;
+        try {
         await SplitRowExport.WriteAsync(
             path,
             async (files, stop) => (await reader.ReadAsync(sides, files, stop)).WithGapsOf(snapshot.View),
@@ -83,7 +102,12 @@ internal sealed class SavedData(string stateDirectory, ServerLookup lookup, Dive
             time,
             cancellation
         );
-        return true;
+        return null;
+        }
+        catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)
+        {
+            return $"The current rows were not exported. {fault.Message}";
+        }
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -16,6 +17,7 @@ internal sealed partial class SplitRecorder(
     SplitStore store,
     SplitRowExport rows,
     RecordedRowExport recordedRows,
+    RepairNotifier notifier,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
@@ -31,10 +33,17 @@ internal sealed partial class SplitRecorder(
     readonly Dictionary<(string Incident, RepairTarget Target), (Task Run, CancellationTokenSource Stop)> _recordings =
     [];
 
+    /// <summary>The reasons of stopped recordings that are not notified yet.</summary>
+    readonly ConcurrentDictionary<RepairTarget, string> _stopped = new();
+
+    /// <summary>The split that was recorded last, and has taken the space of older data.</summary>
+    Incident? _latest;
+
     /// <summary>Records until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow(), recordedRows.Add));
+        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
+        CleanUp(recordedRows.AddUnfinished);
         using var timer = new PeriodicTimer(PollInterval, time);
         await using var stopped = stoppingToken.Register(timer.Dispose);
         var expiredAt = time.GetTimestamp();
@@ -46,10 +55,12 @@ internal sealed partial class SplitRecorder(
             await StopAllButAsync([.. recorded.Select(split => split.Incident.Key)]);
             foreach (var (view, incident) in recorded.Where(split => !split.Incident.IsBeingCompared(split.View.At)))
                 Start(view, incident);
+            ReportStopped();
+            ReportDisplaced();
             if (time.GetElapsedTime(expiredAt) < ExpiryInterval)
                 continue;
             expiredAt = time.GetTimestamp();
-            CleanUp(() => store.DeleteExpired(time.GetUtcNow(), splits.Select(split => split.View.Cluster)));
+            CleanUp(store.DeleteExpired);
         }
         await StopAllButAsync([]);
     }
@@ -64,6 +75,7 @@ internal sealed partial class SplitRecorder(
 
     void Start(ClusterView view, Incident incident)
     {
+        _latest = incident;
         var pairs = incident.Verdict.Divergences;
         if (view.Primaries.Count < 2 || (pairs.Any(pair => !pair.IsExact) && view.At - incident.Since < ForkTimeout))
             return;
@@ -108,6 +120,7 @@ internal sealed partial class SplitRecorder(
         {
             why = fault.Message;
             LogEnded(target.Cluster, target.Instance, why);
+            _stopped[target] = why;
         }
         CleanUp(() => recording.End(state, why));
         if (recording.Directory is { } directory)
@@ -117,6 +130,7 @@ internal sealed partial class SplitRecorder(
     /// <summary>Returns true at the server's shutdown, and false if it was restarted before that was seen.</summary>
     async Task<bool> RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
     {
+        var isNotified = false;
         for (long? failedAt = null; ; await Task.Delay(PollInterval, time, stop))
         {
             var view = feed.Newest.GetValueOrDefault(target.Cluster)?.View;
@@ -144,10 +158,41 @@ internal sealed partial class SplitRecorder(
                 stop.ThrowIfCancellationRequested();
                 if (failedAt is null)
                     LogInterrupted(target.Cluster, target.Instance, ConnectionErrors.Describe(fault));
+                if (fault is BranchStorageException && !isNotified)
+                    isNotified = _stopped.TryAdd(target, fault.Message);
                 failedAt = time.GetTimestamp();
             }
         }
     }
+
+    /// <summary>A split has receivers only once it fires.</summary>
+    void ReportStopped()
+    {
+        foreach (var (target, why) in _stopped)
+        {
+            var split = feed.Newest.GetValueOrDefault(target.Cluster)?.FindSplit();
+            if (split is { IsFiringSplit: false })
+                continue;
+            _stopped.TryRemove(target, out _);
+            if (split is { })
+                Notify(split, $"The WAL of {target.Instance} is not recorded, so a rewind would lose its rows: {why}");
+        }
+    }
+
+    void ReportDisplaced()
+    {
+        var deleted = new List<string>();
+        while (store.Displaced.TryDequeue(out var directory))
+        {
+            LogDisplaced(directory);
+            deleted.Add(directory);
+        }
+        if (deleted.Count > 0 && _latest is { } split)
+            Notify(split, $"Old data of earlier splits was deleted for space: {string.Join(", ", deleted)}.");
+    }
+
+    void Notify(Incident split, string text) =>
+        notifier.Notify(split.Cluster, split.Key, new(text, $"Save the rows: primacy divergence {split.Cluster} --export DIR"));
 
     void CleanUp(Action act)
     {
@@ -175,6 +220,9 @@ internal sealed partial class SplitRecorder(
         Message = "{Cluster}: the WAL of {Instance} is no longer recorded: {Reason}"
     )]
     partial void LogEnded(string cluster, InstanceId instance, string reason);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Directory} was deleted, because a newer split needs its space")]
+    partial void LogDisplaced(string directory);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Updating {Directory} failed: {Reason}")]
     partial void LogNotUpdated(string directory, string reason);

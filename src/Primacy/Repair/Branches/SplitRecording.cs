@@ -83,7 +83,7 @@ internal sealed class SplitRecording(RepairTarget target, Lsn? fork, long bytesM
         var ofFork = Math.Min(source.GetSegmentStart(fork ?? newest).Value, newest.Value);
         var first = ofFork - Math.Min(ofFork, Math.Min(SegmentsBeforeFork, (ulong)bytesMax / segment / 4) * segment);
         // After a restart of Primacy, or in a second split.
-        if (store.Find(target.Instance, source.Server).End is { } end && end.Value > first)
+        if (store.FindEnd(target.Instance, source.Server) is { } end && end.Value > first)
             yield return end;
         for (var start = Math.Max(first, segment); start <= ofFork; start += segment)
             yield return new Lsn(start);

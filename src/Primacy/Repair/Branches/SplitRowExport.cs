@@ -1,3 +1,5 @@
+using Primacy.Analysis;
+using Primacy.Rows.Merging;
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Incidents;
@@ -55,7 +57,7 @@ internal sealed partial class SplitRowExport(
         try
         {
             store.EnsureSpace(1);
-            var result = await WriteAsync(path, export, () => store.EnsureSpace(0), time, cancellation);
+            var result = await WriteAsync(path, ExportAsync, () => store.EnsureSpace(0), time, cancellation);
             _latest[cluster] = (incident, result, path);
             LogExported(hasFormer ? LogLevel.Debug : LogLevel.Information, cluster, path);
             if (hasFormer && Covers(result, former.Result) && Directory.Exists(former.Path))
@@ -68,6 +70,16 @@ internal sealed partial class SplitRowExport(
         catch (OperationCanceledException)
         {
             LogFailed(cluster, "the export was not finished in time");
+        }
+
+        async Task<DataDivergence> ExportAsync(ExportDirectory directory, CancellationToken stop)
+        {
+            var at = HumanReadable.Utc(time.GetUtcNow());
+            var note = $"\\echo 'This script was exported during the split. It may lack what was committed after {at}.'";
+            var written = await export(directory, stop);
+            foreach (var script in MergeScript.FindAll(new(directory.Path)))
+                await File.AppendAllLinesAsync(script.FullName, [note], stop);
+            return written;
         }
     }
 

@@ -9,6 +9,9 @@ namespace Primacy.Rows.Exporting;
 /// </summary>
 internal sealed class ExportDirectory
 {
+    public const string GapsFile = $"{GapsName}.txt";
+
+    const string GapsName = "not-covered";
     const int NameBytesMax = 180;
 
     readonly HashSet<string> _names = new(StringComparer.OrdinalIgnoreCase);
@@ -52,10 +55,14 @@ internal sealed class ExportDirectory
         }
     }
 
+    /// <summary>Returns the first thing that an export in or below a directory lacks; null if there is none.</summary>
+    public static string? FindGap(string path) =>
+        Directory.Exists(path) ? Directory.EnumerateFiles(path, GapsFile, SearchOption.AllDirectories).SelectMany(File.ReadLines).FirstOrDefault() : null;
+
     /// <summary>Lists what an export lacks, if anything.</summary>
     void WriteGaps(DataDivergence result)
     {
-        using var file = new ExportFile(this, "not-covered", "txt");
+        using var file = new ExportFile(this, GapsName, "txt");
         foreach (var gap in result.Gaps)
             file.WriteLine(HiddenCharacters.ReplaceWithSpaces(gap));
     }

@@ -98,7 +98,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
     [Fact]
     public async Task SavedData_LargerThanTheFreeSpace_IsReported()
     {
-        var saved = new Primacy.Repair.Branches.SavedData(_directory["state"], null!, null!, TimeProvider.System);
+        var saved = new Primacy.Repair.Branches.SavedData(_directory["state"], new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System), null!, null!, TimeProvider.System);
         Assert.Null(saved.FindShortage());
 
         Write("state/branches/orders/db1-1/sparse", "");
@@ -106,6 +106,9 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             file.SetLength(2 * new DriveInfo(_directory.Path).TotalSize);
 
         Assert.Contains("primacy divergence CLUSTER --export DIR", saved.FindShortage(), StringComparison.Ordinal);
+
+        Write("state/splits/orders/db1-1/segment", "6 of 10");
+        Assert.Contains("raise 'maxMiB'", saved.FindShortage(), StringComparison.Ordinal);
     }
 
     Task<CliRun> DownloadAsync(string token) =>

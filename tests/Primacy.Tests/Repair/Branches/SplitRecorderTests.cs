@@ -52,7 +52,7 @@ public sealed class SplitRecorderTests : IDisposable
 
         var result = await new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout)
         {
-            FindRecording = new SplitStore(_state.Path, new SplitOptions()).Find,
+            FindRecording = new SplitStore(_state.Path, new SplitOptions(), TimeProvider.System).Find,
         }.ReadAsync(sides, null, Cancellation);
 
         Assert.Equal([], result.Gaps);
@@ -79,6 +79,8 @@ public sealed class SplitRecorderTests : IDisposable
 
         await WaitForStateAsync(1, "incomplete");
         await LabPolling.UntilAsync(async () => await servers.QueryAsync(1, $"SELECT count(*)::text {Readers}") == "0");
+        await WaitAsync(1, directory => BranchDirectory.ReadManifest(directory) is { Spare: true });
+        Assert.False(BranchDirectory.ReadManifest(Find("node-2-*")!)!.Spare);
     }
 
     [Fact]
@@ -152,6 +154,8 @@ public sealed class SplitRecorderTests : IDisposable
 
         foreach (var side in (int[])[1, 2])
         {
+            var script = Path.Combine(Find("rows-*Z")!, "postgres", $"merge.node-{side}.sql");
+            Assert.Contains("may lack what was committed after", File.ReadLines(script).Last(), StringComparison.Ordinal);
             var file = Path.Combine(Find("rows-*Z")!, "postgres", $"public.t.node-{side}.jsonl");
             Assert.Contains(
                 $"\"x\":{side}00",
@@ -159,6 +163,43 @@ public sealed class SplitRecorderTests : IDisposable
                 StringComparison.Ordinal
             );
         }
+    }
+
+    [Fact]
+    public async Task Split_StoreCannotBeWritten_IsNotifiedAndSavedRowsAreFetched()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: observe");
+        var state = Path.Combine(Path.GetDirectoryName(service.ConfigFile)!, "state");
+        await File.WriteAllTextAsync($"{state}/splits", "not a directory", Cancellation);
+        Directory.CreateDirectory($"{state}/rows/orders/earlier");
+        await File.WriteAllTextAsync($"{state}/rows/orders/earlier/t.jsonl", "saved", Cancellation);
+
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await service.NotifiedAsync("The WAL of node-1 is not recorded");
+        var run = await service.CommandAsync("divergence", "--export", _state["export"]);
+
+        Assert.True(run.Exit == 3, run.ToString());
+        Assert.Contains("The current rows were not exported", run.Error, StringComparison.Ordinal);
+        Assert.Equal("saved", await File.ReadAllTextAsync(_state["export/rows/earlier/t.jsonl"], Cancellation));
+    }
+
+    [Fact]
+    public async Task Restart_RecordingWasNotDecoded_DecodesIt()
+    {
+        await using var servers = await SplitAsync();
+        await using (await WatchAsync(servers, new SplitOptions()))
+        {
+            await WaitUntilRecordedAsync(2, await WriteSegmentsAsync(servers, 2, 1));
+            await servers.Lab.StopAsync(2, Cancellation);
+            await WaitForStateAsync(2, "complete");
+        }
+        var rows = Path.Combine(Find("node-2-*")!, "rows");
+        Directory.CreateDirectory($"{rows}.partial");
+
+        await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
+
+        await WaitAsync(2, _ => File.Exists($"{rows}/postgres/public.t.node-2.jsonl"));
     }
 
     static async Task<WalEvidenceLab> SplitAsync(int? major = null)

@@ -12,13 +12,13 @@ namespace Primacy.Tests.Repair.Branches;
 public sealed class SplitStoreTests : IDisposable
 {
     readonly TemporaryDirectory _state = new();
-    readonly FakeTimeProvider _time = new();
+    readonly FakeTimeProvider _time = new(TimeProvider.System.GetUtcNow());
     readonly SplitStore _store;
     readonly SplitRowExport _export;
 
     public SplitStoreTests()
     {
-        _store = new SplitStore(_state.Path, new SplitOptions { BytesMax = 100, ExportsRows = true });
+        _store = new SplitStore(_state.Path, new SplitOptions { BytesMax = 10_000, ExportsRows = true }, _time);
         _export = new SplitRowExport(
             _store,
             new RepairPolicy(new ServerLookup(() => [])),
@@ -53,22 +53,50 @@ public sealed class SplitStoreTests : IDisposable
     public async Task Export_OverTheLimit_KeepsOnlyTheFormerRows()
     {
         await ExportAsync(1, "first");
-        await ExportAsync(2, new string('x', 100));
+        await ExportAsync(2, new string('x', 10_000));
 
         Assert.Equal(["first"], SavedRows);
     }
 
     [Theory]
-    [InlineData(6, "stock", 1)]
-    [InlineData(8, "orders", 1)]
-    [InlineData(8, "stock", 0)]
-    public async Task DeleteExpired_KeepsRecentDataAndThatOfSplitClusters(int days, string split, int kept)
+    [InlineData(6, true)]
+    [InlineData(8, false)]
+    public async Task DeleteExpired_DeletesOnlyOldSpareWal(int days, bool isSpareKept)
     {
         await ExportAsync(1, "rows");
+        var (loser, winner) = (Record("loser", isSpare: false), Record("winner", isSpare: true));
+        _time.Advance(TimeSpan.FromDays(days));
 
-        _store.DeleteExpired(TimeProvider.System.GetUtcNow().AddDays(days), [split]);
+        _store.DeleteExpired();
 
-        Assert.Equal(kept, SavedRows.Count());
+        Assert.Equal(["rows"], SavedRows);
+        Assert.Equal((true, isSpareKept), (Directory.Exists(loser), Directory.Exists(winner)));
+    }
+
+    [Fact]
+    public void EnsureSpace_StoreIsFull_DeletesSpareWalAndThenOldData()
+    {
+        var (loser, decoded) = (Record("loser", isSpare: false), Record("decoded", isSpare: true));
+        File.WriteAllText(Path.Combine(Directory.CreateDirectory($"{decoded}/rows").FullName, "t.jsonl"), "rows");
+        Directory.SetLastWriteTimeUtc(loser, _time.GetUtcNow().UtcDateTime.AddDays(-2));
+
+        _store.EnsureSpace(5_000);
+        Assert.Empty(Directory.GetFiles(decoded));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000));
+        Assert.Empty(_store.Displaced);
+
+        _time.Advance(TimeSpan.FromDays(6));
+        _store.EnsureSpace(9_000);
+        Assert.Equal([loser], _store.Displaced);
+        Assert.Equal(["rows"], SavedRows);
+    }
+
+    string Record(string instance, bool isSpare)
+    {
+        var directory = Directory.CreateDirectory(Path.Combine(_store.GetDirectory("orders"), instance)).FullName;
+        File.WriteAllBytes(Path.Combine(directory, "000000010000000000000001"), new byte[4_000]);
+        BranchDirectory.WriteManifest(directory, new BranchManifest { Cluster = "orders", Instance = instance, SystemIdentifier = "1", ServerStartedAt = default, Timeline = 1, Fork = "0/0", From = "0/0", HeldUpTo = "0/0", SegmentBytes = 4_000, BeganAt = default, WrittenAt = default, State = "incomplete", Why = "", Spare = isSpare });
+        return directory;
     }
 
     Task ExportAsync(int commits, string rows, params string[] gaps)
