@@ -133,6 +133,8 @@ internal sealed class FileHistory
     /// <summary>The deleted rows of the fork, by their position there.</summary>
     public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];
 
+    public IEnumerable<KeyValuePair<RowPosition, RowHistory>> Present => _present;
+
     public RowHistory? Find(RowPosition at) => _present.TryGetValue(at, out var row) ? row : null;
 
     public void Add(RowPosition at, RowHistory row)

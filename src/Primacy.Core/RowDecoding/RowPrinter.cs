@@ -16,12 +16,20 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
 
     readonly HashSet<(string Database, uint Oid)> _withNewColumns = [];
+
+    /// <summary>The tables with changed or dropped columns; no OID if the table is unknown.</summary>
+    readonly HashSet<(string Database, uint? Oid)> _withChangedColumns = [];
     readonly Dictionary<string, int> _skipped = [];
     readonly SortedSet<string> _notes = new(StringComparer.Ordinal);
 
     /// <summary>Everything that was not printed, one sentence each.</summary>
     public IEnumerable<string> Gaps =>
         _skipped.Select(one => $"{HumanReadable.Count(one.Value, "change")} of {one.Key}.").Concat(_notes);
+
+    /// <summary>Returns whether the changes so far may have added, altered or dropped a column of a table.</summary>
+    public bool IsAltered(string database, uint table) =>
+        _withNewColumns.Contains((database, table))
+        || _withChangedColumns.Overlaps([(database, table), (database, null)]);
 
     /// <summary>Returns null for a change that is not one of a user's table, or cannot be printed.</summary>
     public PrintedChange? Print(StoredChange change)
@@ -32,6 +40,8 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         {
             if (change is { Operation: RowOperation.Insert, New: { } row })
                 Note(table, row);
+            else if (table.Oid == PgAttribute && change.Operation is RowOperation.Update)
+                _withChangedColumns.Add((table.Database, ReadFirstOid(change.New)));
             return null;
         }
         var name = $"{table.Name} in database {table.Database}";
@@ -40,7 +50,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         if (_withNewColumns.Contains((table.Database, table.Oid)))
             return Skip($"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
-            return Skip($"{name} whose values are not in the recorded WAL");
+            return Skip($"{name}, which the JSON lacks because the recording has no image of the page");
         try
         {
             return new(table, Print(table, change.Old), Print(table, change.New));
@@ -50,6 +60,9 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             return Skip($"{name} whose rows have an unknown layout");
         }
     }
+
+    static uint? ReadFirstOid(byte[]? row) =>
+        row is null ? null : ReadUInt32LittleEndian(row.AsSpan(RowDecoder.FindData(row)));
 
     /// <summary>Remembers a new chunk, column or label.</summary>
     void Note(StoredTable table, byte[] row)

@@ -163,7 +163,9 @@ internal static class DivergenceCommand
             ApiJson.Readable.RowComparisonReport,
             (screen, _) => DivergenceOutput.Write(screen, report, source)
         );
-        var lacksCurrent = call.GetValue(Export) is { } target && ExportDirectory.FindGap(Path.Combine(target, SavedData.Current)) is { };
+        var lacksCurrent =
+            call.GetValue(Export) is { } target
+            && ExportDirectory.FindGap(Path.Combine(target, SavedData.Current)) is { };
         if (!report.Complete || lacksCurrent)
             return ExitCodes.Incomplete;
         return report.Sides.Count + fetched.Length == 0 ? ExitCodes.NotDiverged : ExitCodes.Success;

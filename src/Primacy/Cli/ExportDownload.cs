@@ -1,7 +1,7 @@
-using Primacy.Rows.Exporting;
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Cli;

@@ -101,6 +101,9 @@ internal sealed class ComparedServer(
             Info = Info with { FlushedLsn = end };
     }
 
+    /// <summary>Ends reading at an earlier position.</summary>
+    public void LimitTo(Lsn end) => Info = Info! with { FlushedLsn = end };
+
     /// <summary>Reads the ancestors of the server's timeline, oldest first.</summary>
     public async Task<EquatableArray<TimelineSwitch>> ReadSwitchesAsync(CancellationToken cancellation)
     {

@@ -66,7 +66,11 @@ internal static class RepairServices
     public static void AddSplitRecording(IServiceCollection services, WatchOptions options)
     {
         var rows = Path.Combine(Path.GetFullPath(options.StateDirectory), "rows");
-        services.AddSingleton(provider => new SplitStore(options.StateDirectory, options.Splits, provider.GetRequiredService<TimeProvider>()));
+        services.AddSingleton(provider => new SplitStore(
+            options.StateDirectory,
+            options.Splits,
+            provider.GetRequiredService<TimeProvider>()
+        ));
         services.AddSingleton<SplitRowExport>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
         services.AddSingleton<RecordedRowExport>();

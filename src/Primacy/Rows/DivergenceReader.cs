@@ -248,7 +248,10 @@ internal sealed class DivergenceReader(
             server.Error is null && server.Info!.FlushedLsn >= fork;
     }
 
-    static async Task<TimelineHistory> ReadHistoryAsync(ComparedServer server, CancellationToken cancellation) =>
+    internal static async Task<TimelineHistory> ReadHistoryAsync(
+        ComparedServer server,
+        CancellationToken cancellation
+    ) =>
         new()
         {
             Instance = server.Instance,

@@ -1,9 +1,13 @@
 using CliWrap.Buffered;
 using Npgsql;
+using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Repair.Branches;
 using Primacy.RowComparison;
 using Primacy.Rows;
+using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
 using Xunit;
@@ -61,6 +65,37 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return ExportDirectory.WriteAsync(
             _directory[export],
             directory => reader.ReadAsync([.. sides], directory, Cancellation)
+        );
+    }
+
+    /// <summary>Exports from the loser's WAL files, from the segment of the fork on. Returns the gaps.</summary>
+    public async Task<IReadOnlyList<string>> ExportRecordingAsync()
+    {
+        var (instance, fork) = (WalEvidenceLab.Id(Lost), await servers.ForkByHistoryAsync(Kept));
+        await using var loser = new ComparedServer(
+            instance,
+            WalEvidenceLab.Settings(servers.Lab, Lost),
+            ProbeExtensions.GenerousTimeout,
+            TimeProvider.System
+        );
+        await loser.IdentifyAsync(Cancellation);
+        var size = loser.Info!.SegmentBytes;
+        var segments = Directory
+            .GetFiles(Path.Combine(servers.Lab.Instances[Lost - 1].DataDirectory, "pg_wal"))
+            .Select(file => (Start: WalSegmentWriter.ParseFileName(Path.GetFileName(file), size) ?? default, file))
+            .Where(segment => segment.Start.Value + size > fork.Value)
+            .ToDictionary();
+        var recorded = new RecordedServer(instance, loser.Info, [], new(segments, size), segments.Keys.Min());
+        return await new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
+            (
+                WalEvidenceLab.Id(Kept),
+                WalEvidenceLab.Settings(servers.Lab, Kept) with
+                {
+                    User = LabCluster.SuperuserRole,
+                }
+            ),
+            ExportDirectory.Create(_directory["rows"]),
+            Cancellation
         );
     }
 

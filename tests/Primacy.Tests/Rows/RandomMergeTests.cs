@@ -76,7 +76,13 @@ public sealed class RandomMergeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
-    public async Task Merge_RandomTransactions_KeepsTheInvariants(int? major)
+    public Task Merge_RandomTransactions_KeepsTheInvariants(int? major) => CheckAsync(major, isRecorded: false);
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public Task Merge_RecordedRandomTransactions_KeepsTheInvariants(int? major) => CheckAsync(major, isRecorded: true);
+
+    static async Task CheckAsync(int? major, bool isRecorded)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
@@ -90,16 +96,19 @@ public sealed class RandomMergeTests
         var atFork = await ReadAsync(Kept);
         await RunAsync(Lost, [.. Work(random, Lost)]);
         await RunAsync(Kept, [.. Work(random, Kept)]);
-        var result = await lab.ExportAsync("rows", "accounts.balance", "tellers.balance", "branches.balance");
-        Assert.True(result.IsComplete, string.Join('\n', result.Gaps));
+        string[] added = ["accounts.balance", "tellers.balance", "branches.balance"];
+        var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync("rows", added)).Gaps;
+        // Only the script gets the images that are older than a recording.
+        Assert.All(gaps, gap => Assert.Contains("which the JSON lacks", gap, StringComparison.Ordinal));
+        var variables = isRecorded ? $"{Plain} add={string.Join(',', added)}" : Plain;
         // The kept side goes on writing.
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
         var (lost, kept) = (await ReadAsync(Lost), await ReadAsync(Kept));
         var (keptRows, before) = (await ListAsync(KeptRows), await ListAsync(Everything));
 
-        var rehearsal = await lab.MergeAsync(Database, $"dry_run=1 {Plain}");
+        var rehearsal = await lab.MergeAsync(Database, $"dry_run=1 {variables}");
         Assert.Equal(before, await ListAsync(Everything));
-        var output = await lab.MergeAsync(Database, Plain);
+        var output = await lab.MergeAsync(Database, variables);
 
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
         Assert.Equal(output.Split("Transactions")[0], rehearsal.Split("Transactions")[0]);
@@ -111,7 +120,11 @@ public sealed class RandomMergeTests
         Assert.Equal(("", keptRows), (await ListAsync(Violations), await ListAsync(KeptRows)));
 
         var after = await ListAsync(Everything);
-        Assert.Contains(": 0 carried, 0 held back", await lab.MergeAsync(Database, Plain), StringComparison.Ordinal);
+        Assert.Contains(
+            ": 0 carried, 0 held back",
+            await lab.MergeAsync(Database, variables),
+            StringComparison.Ordinal
+        );
         Assert.Equal(after, await ListAsync(Everything));
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
 

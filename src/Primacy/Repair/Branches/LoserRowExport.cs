@@ -9,8 +9,13 @@ namespace Primacy.Repair.Branches;
 /// saved during a split, a complete export is never deleted without a newer one.
 /// </summary>
 /// <param name="root">The directory of all exports.</param>
-internal sealed class LoserRowExport(string root, ServerLookup lookup, DivergenceReader reader, TimeProvider time)
-    : IAsyncDisposable
+internal sealed class LoserRowExport(
+    string root,
+    ServerLookup lookup,
+    DivergenceReader reader,
+    SplitRowExport exports,
+    TimeProvider time
+) : IAsyncDisposable
 {
     /// <summary>A terminated session or a restarting standby makes one reading incomplete.</summary>
     const int AttemptsMax = 3;
@@ -96,6 +101,7 @@ internal sealed class LoserRowExport(string root, ServerLookup lookup, Divergenc
                 time,
                 cancellation
             );
+            exports.Note(loser.Cluster, result);
             if (result.Sides.Count > 0)
                 return new(path, [.. result.Gaps]);
             TryDelete(path);

@@ -4,7 +4,9 @@ using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Repair.Branches;
 
@@ -91,37 +93,54 @@ internal sealed partial class RecordedRowExport(
         if (own is not null)
         {
             // The view may not show yet that the server has shut down.
-            if (manifest.Why == BranchManifest.CompleteReason || view.Primaries.Count > 1 || snapshot.FindSplit() is { })
+            if (
+                manifest.Why == BranchManifest.CompleteReason
+                || view.Primaries.Count > 1
+                || snapshot.FindSplit() is { }
+            )
                 return false;
             BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
             return true;
         }
         if (
-!rows.IsEnabled(manifest.Cluster)
+            !rows.IsEnabled(manifest.Cluster)
             || view.Primaries[0].State!.System.ToString() != manifest.SystemIdentifier
             || lookup.FindInstance(manifest.Cluster, view.Primaries[0].Id) is not { } primary
         )
             return true;
-        var (path, branch) = (Path.Combine(directory, DirectoryName), Open(instance, manifest));
-        await SplitRowExport.WriteAsync(
+        var (path, branch) = (Path.Combine(directory, DirectoryName), Open(directory, instance, manifest));
+        string[] cutOff =
+            manifest.Why == BranchManifest.CompleteReason
+                ? []
+                : [$"What {instance} committed after the end of its recording is missing. {manifest.Why}"];
+        var result = await SplitRowExport.WriteAsync(
             path,
             async (files, stop) =>
                 new()
                 {
                     At = time.GetUtcNow(),
                     Sides = [],
-                    Gaps = [.. await Task.Run(() => branch.ExportAsync(primary.Connection, files, stop), stop)],
+                    Gaps =
+                    [
+                        .. await Task.Run(
+                            () => branch.ExportAsync((view.Primaries[0].Id, primary.Connection), files, stop),
+                            stop
+                        ),
+                        .. cutOff,
+                    ],
                 },
             () => store.EnsureSpace(0),
             time,
             cancellation
         );
+        if (result.Gaps.Count == cutOff.Length)
+            BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
         LogExported(manifest.Cluster, instance, path);
         return true;
     }
 
     /// <summary>Includes the earlier recordings that this one continues.</summary>
-    RecordedBranch Open(InstanceId instance, BranchManifest manifest)
+    RecordedBranch Open(string directory, InstanceId instance, BranchManifest manifest)
     {
         var server = new WalServerInfo
         {
@@ -129,6 +148,7 @@ internal sealed partial class RecordedRowExport(
             SegmentBytes = manifest.SegmentBytes,
             System = manifest.SystemIdentifier,
             Timeline = new TimelineId(manifest.Timeline),
+            FlushedLsn = Lsn.Parse(manifest.HeldUpTo),
         };
         var segments = store.FindSegments(instance, server, withPartial: true);
         var (start, fork, size) = (Lsn.Parse(manifest.From), Lsn.Parse(manifest.Fork), manifest.SegmentBytes);
@@ -137,7 +157,12 @@ internal sealed partial class RecordedRowExport(
             && segments.ContainsKey(new Lsn(start.Value - size))
         )
             start = new Lsn(start.Value - size);
-        return new(manifest.Instance, new RecordedWal(segments, size), start, fork, Lsn.Parse(manifest.HeldUpTo));
+        var history = Path.Combine(directory, HistoryFile.NameOf(new TimelineId(manifest.Timeline)));
+        var switches = manifest.Timeline == 1 ? [] : HistoryFile.Read(File.ReadAllText(history));
+        return new(new RecordedServer(instance, server, switches, new RecordedWal(segments, size), start), fork, time)
+        {
+            CountExported = at => rows.CountExported(manifest.Cluster, instance, at),
+        };
     }
 
     [LoggerMessage(

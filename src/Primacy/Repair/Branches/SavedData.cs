@@ -1,22 +1,28 @@
-using System.Text;
-using Primacy.Rows.Exporting;
 using System.Formats.Tar;
 using System.IO.Compression;
+using System.Text;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
 using Primacy.Rows;
+using Primacy.Rows.Exporting;
 
 namespace Primacy.Repair.Branches;
 
 /// <summary>The rows and WAL in the state directory, as users fetch them.</summary>
-internal sealed class SavedData(string stateDirectory, SplitStore store, ServerLookup lookup, DivergenceReader reader, TimeProvider time)
+internal sealed class SavedData(
+    string stateDirectory,
+    SplitStore store,
+    ServerLookup lookup,
+    DivergenceReader reader,
+    TimeProvider time
+)
 {
     /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
     public const string Current = "current";
 
     static readonly string[] Kinds = ["rows", "branches", "splits"];
 
-    /// <summary>Returns a warning if they take more space than is left on the disk or for splits; otherwise null.</summary>
+    /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
     public string? FindShortage()
     {
         try
@@ -79,7 +85,11 @@ internal sealed class SavedData(string stateDirectory, SplitStore store, ServerL
     static async Task AddGapAsync(TarWriter archive, string gap, CancellationToken cancellation)
     {
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{gap}\n"));
-        var entry = new PaxTarEntry(TarEntryType.RegularFile, $"{Current}/{ExportDirectory.GapsFile}") { DataStream = content, Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite };
+        var entry = new PaxTarEntry(TarEntryType.RegularFile, $"{Current}/{ExportDirectory.GapsFile}")
+        {
+            DataStream = content,
+            Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+        };
         await archive.WriteEntryAsync(entry, cancellation);
     }
 
@@ -94,15 +104,16 @@ internal sealed class SavedData(string stateDirectory, SplitStore store, ServerL
         ).ToArray();
         if (sides.Length < 2)
             return null;
-        try {
-        await SplitRowExport.WriteAsync(
-            path,
-            async (files, stop) => (await reader.ReadAsync(sides, files, stop)).WithGapsOf(snapshot.View),
-            () => LoserRowExport.EnsureSpace(stateDirectory),
-            time,
-            cancellation
-        );
-        return null;
+        try
+        {
+            await SplitRowExport.WriteAsync(
+                path,
+                async (files, stop) => (await reader.ReadAsync(sides, files, stop)).WithGapsOf(snapshot.View),
+                () => LoserRowExport.EnsureSpace(stateDirectory),
+                time,
+                cancellation
+            );
+            return null;
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)
         {

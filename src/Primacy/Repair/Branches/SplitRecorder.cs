@@ -192,7 +192,11 @@ internal sealed partial class SplitRecorder(
     }
 
     void Notify(Incident split, string text) =>
-        notifier.Notify(split.Cluster, split.Key, new(text, $"Save the rows: primacy divergence {split.Cluster} --export DIR"));
+        notifier.Notify(
+            split.Cluster,
+            split.Key,
+            new(text, $"Save the rows: primacy divergence {split.Cluster} --export DIR")
+        );
 
     void CleanUp(Action act)
     {
@@ -221,7 +225,10 @@ internal sealed partial class SplitRecorder(
     )]
     partial void LogEnded(string cluster, InstanceId instance, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Directory} was deleted, because a newer split needs its space")]
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Directory} was deleted, because a newer split needs its space"
+    )]
     partial void LogDisplaced(string directory);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Updating {Directory} failed: {Reason}")]

@@ -1,10 +1,11 @@
-using Primacy.Analysis;
-using Primacy.Rows.Merging;
 using System.Collections.Concurrent;
 using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Branches;
 
@@ -21,6 +22,9 @@ internal sealed partial class SplitRowExport(
     static readonly TimeSpan SpaceInterval = TimeSpan.FromMilliseconds(100);
 
     readonly ConcurrentDictionary<string, (string Incident, DataDivergence Result, string Path)> _latest = new();
+
+    /// <summary>What the last complete export of each server has.</summary>
+    readonly ConcurrentDictionary<(string Cluster, InstanceId Instance), DivergedSide> _exported = new();
 
     /// <summary>
     /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side
@@ -59,6 +63,7 @@ internal sealed partial class SplitRowExport(
             store.EnsureSpace(1);
             var result = await WriteAsync(path, ExportAsync, () => store.EnsureSpace(0), time, cancellation);
             _latest[cluster] = (incident, result, path);
+            Note(cluster, result);
             LogExported(hasFormer ? LogLevel.Debug : LogLevel.Information, cluster, path);
             if (hasFormer && Covers(result, former.Result) && Directory.Exists(former.Path))
                 Directory.Delete(former.Path, recursive: true);
@@ -75,13 +80,25 @@ internal sealed partial class SplitRowExport(
         async Task<DataDivergence> ExportAsync(ExportDirectory directory, CancellationToken stop)
         {
             var at = HumanReadable.Utc(time.GetUtcNow());
-            var note = $"\\echo 'This script was exported during the split. It may lack what was committed after {at}.'";
+            var note =
+                $"\\echo 'This script was exported during the split. It may lack what was committed after {at}.'";
             var written = await export(directory, stop);
             foreach (var script in MergeScript.FindAll(new(directory.Path)))
                 await File.AppendAllLinesAsync(script.FullName, [note], stop);
             return written;
         }
     }
+
+    /// <summary>Notes an export that was saved, so that a recording of the same rows gets no second script.</summary>
+    public void Note(string cluster, DataDivergence export)
+    {
+        foreach (var side in export.IsComplete ? export.Sides : [])
+            _exported[(cluster, side.Instance)] = side;
+    }
+
+    /// <summary>Returns how many commits of a server since a fork are in a complete export.</summary>
+    public long CountExported(string cluster, InstanceId instance, Lsn fork) =>
+        _exported.GetValueOrDefault((cluster, instance)) is { } side && side.Fork == fork ? side.Commits : 0;
 
     /// <summary>Returns a sentence about the exports of an incident; null if none are configured.</summary>
     public string? Describe(string cluster, string incident) =>

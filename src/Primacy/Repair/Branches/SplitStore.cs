@@ -64,7 +64,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     }
 
     /// <summary>Returns the number of bytes that a new split could not take over.</summary>
-    public long MeasureProtected() => Entries.Where(entry => !IsOld(entry)).Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
+    public long MeasureProtected() =>
+        Entries.Where(entry => !IsOld(entry)).Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
     /// <summary>
     /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.

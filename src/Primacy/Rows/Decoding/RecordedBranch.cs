@@ -3,35 +3,136 @@ using Primacy.Evidence;
 using Primacy.Postgres;
 using Primacy.RowDecoding;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Rows.Decoding;
 
 /// <summary>Writes the changes in the recorded WAL of a server that cannot be asked for its rows any more.</summary>
-/// <param name="start">The start of a recorded segment, before the fork if possible.</param>
-/// <param name="end">The position up to which WAL is known to be recorded. More is read if it is there.</param>
-internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start, Lsn fork, Lsn end)
+/// <param name="presumedFork">The fork as it was known when the recording began; its start if it was unknown.</param>
+internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, TimeProvider time)
 {
     /// <summary>Limits connecting and each query.</summary>
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Writes one file per table, and returns what they do not cover, one sentence each.</summary>
-    /// <param name="server">Another server of the cluster, which is asked for the definitions of tables.</param>
+    readonly DatabaseReader _databases = new(Timeout, time, null);
+
+    /// <summary>Returns how many commits since a fork a complete export of the running server has.</summary>
+    public Func<Lsn, long> CountExported { get; init; } = _ => 0;
+
+    List<string> Gaps => _databases.Gaps;
+
+    /// <summary>Writes a file per table and the merge scripts. Returns what they lack, one sentence each.</summary>
+    /// <param name="primary">It has the definitions of tables, and possibly the WAL before the recording.</param>
     public async Task<IReadOnlyList<string>> ExportAsync(
-        ConnectionSettings server,
+        (InstanceId Instance, ConnectionSettings Settings) primary,
         ExportDirectory directory,
         CancellationToken cancellation
     )
     {
+        await using var kept = new ComparedServer(primary.Instance, primary.Settings, Timeout, time);
+        var proven = await FindForkAsync(kept, cancellation);
+        var fork = proven ?? presumedFork;
         var survey = new BranchSurvey(fork);
-        var gaps = Read(survey.Add, cancellation);
+        if (recorded.Start > fork)
+            Gaps.Add($"The WAL between {fork} and {recorded.Start} was not recorded.");
+        if (Read(survey.Add, cancellation) is { } unread)
+            Gaps.Add(unread);
         if (survey.Created.Count > 0)
-            gaps.Add($"{instance} has created, truncated or rewritten tables or indexes.");
+            Gaps.Add($"{recorded.Instance} has created, truncated or rewritten tables or indexes.");
         var known = survey.Changed.Except(survey.Created).ToHashSet();
-        var tables = await StoredTableReader.ReadAsync(server, known, Timeout, cancellation);
-        var decoder = new RowDecoder((file, _) => known.Contains(file), Zstd.Decompress);
+        var tables = await StoredTableReader.ReadAsync(primary.Settings, known, Timeout, cancellation);
         var printer = new RowPrinter(tables);
+        WriteChanges(
+            new RowDecoder((file, _) => known.Contains(file), Zstd.Decompress),
+            survey,
+            printer,
+            directory,
+            cancellation
+        );
+        Gaps.AddRange(printer.Gaps);
+        if (proven is null || recorded.Start > fork)
+            Gaps.Add(
+                "There is no merge script. That needs the WAL since a fork that the timeline histories of "
+                    + $"{recorded.Instance} and {primary.Instance} show."
+            );
+        else if (await ReadBranchAsync(kept, fork, survey.End, cancellation) is { } branch)
+        {
+            foreach (var (file, table) in tables.DistinctBy(table => table.Key.Database))
+            {
+                await using var session = await DatabaseSession.OpenAsync(
+                    primary.Settings,
+                    file.Database,
+                    table.Database,
+                    Timeout,
+                    time,
+                    null,
+                    cancellation
+                );
+                var all = await _databases.ReadRelationsAsync(session);
+                // Both sides give the same numbers to different new files.
+                var old = all with
+                {
+                    Relations = [.. all.Relations.Where(one => !survey.Created.Contains(one.File))],
+                };
+                var side = new ExportedSide(branch, session, old);
+                using var script = new MergeScript(directory.Enter(session.Name), side, []);
+                await new RecordedDatabase(side, script, printer, Gaps).ExportAsync(
+                    all.Relations,
+                    table.Values,
+                    survey,
+                    cancellation
+                );
+            }
+        }
+        return Gaps;
+    }
+
+    /// <summary>Returns the fork of the timeline histories; null if there is none, or WAL differs earlier.</summary>
+    async Task<Lsn?> FindForkAsync(ComparedServer kept, CancellationToken cancellation)
+    {
+        await kept.IdentifyAsync(cancellation);
+        if (kept.MissingPrivilege is { })
+            return null;
+        if (kept.Error is { } error)
+            throw new IOException(error);
+        var others = await DivergenceReader.ReadHistoryAsync(kept, cancellation);
+        var own = others with { Timeline = recorded.Info.Timeline, Switches = recorded.Switches };
+        var fork = TimelineHistories.FindFork(own, others)?.At;
+        return fork <= presumedFork || presumedFork == recorded.Start ? fork : null;
+    }
+
+    /// <summary>Returns null if no script can be written, or if an earlier one has all rows.</summary>
+    async Task<BranchReader?> ReadBranchAsync(ComparedServer kept, Lsn fork, Lsn end, CancellationToken cancellation)
+    {
+        kept.LimitTo(recorded.Start);
+        var branch = new BranchReader(kept, DivergenceReader.SizeMaxDefault, logsTransactions: true)
+        {
+            Recorded = recorded with { Info = recorded.Info with { FlushedLsn = end } },
+        };
+        await branch.ReadAsync(fork, recorded.Start, cancellation);
+        Gaps.AddRange(branch.FindGaps());
+        if (branch.Changes.HasChangedDatabases)
+            Gaps.Add($"{recorded.Instance} has created, moved or dropped a database.");
+        if (branch is not { HasAllCommits: true, Changes.Log: { IsFull: false } log })
+        {
+            Gaps.Add("There is no merge script, because not all transactions could be read.");
+            return null;
+        }
+        var exported = CountExported(fork);
+        return log.Files.Any(file => file.Key.Database != 0 && file.Value.Transactions[^1] >= exported) ? branch : null;
+    }
+
+    void WriteChanges(
+        RowDecoder decoder,
+        BranchSurvey survey,
+        RowPrinter printer,
+        ExportDirectory directory,
+        CancellationToken cancellation
+    )
+    {
         var files = new Dictionary<StoredTable, ExportFile>();
         try
         {
@@ -42,7 +143,6 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
             foreach (var file in files.Values)
                 file.Dispose();
         }
-        return [.. gaps, .. printer.Gaps];
 
         void Write(in WalRecord record)
         {
@@ -52,7 +152,11 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
                 if (printer.Print(change) is not { Table: var table } printed)
                     continue;
                 if (!files.TryGetValue(table, out var file))
-                    file = files[table] = new(directory.Enter(table.Database), $"{table.Name}.{instance}", "jsonl");
+                    file = files[table] = new(
+                        directory.Enter(table.Database),
+                        $"{table.Name}.{recorded.Instance}",
+                        "jsonl"
+                    );
                 file.WriteLine(json => WriteChange(json, change, printed));
             }
         }
@@ -82,10 +186,11 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
         }
     }
 
-    /// <summary>Reads all records, and returns the gaps of the recording.</summary>
-    List<string> Read(RecordHandler handle, CancellationToken cancellation)
+    /// <summary>Reads all records. Returns a sentence if they end too early.</summary>
+    string? Read(RecordHandler handle, CancellationToken cancellation)
     {
-        var (reader, reached) = (new WalReader(start), start);
+        var (wal, end) = (recorded.Wal, recorded.Info.FlushedLsn);
+        var (reader, reached) = (new WalReader(recorded.Start), recorded.Start);
         while (reader.Error is null && wal.TryReadInto(reader, reader.Position < end ? end : new Lsn(ulong.MaxValue)))
         {
             cancellation.ThrowIfCancellationRequested();
@@ -93,12 +198,9 @@ internal sealed class RecordedBranch(string instance, RecordedWal wal, Lsn start
                 handle(reader.Current);
             reached = reader.Error is null ? reader.Position : reached;
         }
-        List<string> gaps = [];
-        if (start > fork)
-            gaps.Add($"The WAL between {fork} and {start} was not recorded.");
-        if (reached < end)
-            gaps.Add($"The WAL after {reached} was not read completely: {reader.Error ?? "a file is missing"}.");
-        return gaps;
+        return reached < end
+            ? $"The WAL after {reached} was not read completely: {reader.Error ?? "a file is missing"}."
+            : null;
     }
 
     delegate void RecordHandler(in WalRecord record);

@@ -57,7 +57,12 @@ internal sealed class ExportDirectory
 
     /// <summary>Returns the first thing that an export in or below a directory lacks; null if there is none.</summary>
     public static string? FindGap(string path) =>
-        Directory.Exists(path) ? Directory.EnumerateFiles(path, GapsFile, SearchOption.AllDirectories).SelectMany(File.ReadLines).FirstOrDefault() : null;
+        Directory.Exists(path)
+            ? Directory
+                .EnumerateFiles(path, GapsFile, SearchOption.AllDirectories)
+                .SelectMany(File.ReadLines)
+                .FirstOrDefault()
+            : null;
 
     /// <summary>Lists what an export lacks, if anything.</summary>
     void WriteGaps(DataDivergence result)

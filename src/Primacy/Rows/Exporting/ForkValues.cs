@@ -9,6 +9,7 @@ namespace Primacy.Rows.Exporting;
 /// <summary>
 /// The values at the fork of a database's changed rows, from WAL. That has the rows as they were stored then and are
 /// stored now: where a side still has the bytes of the fork, its present value is that of the fork. Others are decoded.
+/// For a side that is gone, it also has the present values.
 /// </summary>
 internal sealed class ForkValues
 {
@@ -41,14 +42,19 @@ internal sealed class ForkValues
         {
             if (table.FindHistory(origin) is { } row && !_atFork.ContainsKey((table.File, origin)))
                 olds.Add(new RowVersion(table.File, origin, row.First));
-            if (FindPresent(table, origin) is { } version && !_present.ContainsKey((side.Name, version)))
+            if (
+                FindVersion(table, table.FindPosition(origin)) is { } version
+                && !_present.ContainsKey((side.Name, version))
+            )
                 wanted.Add(version);
         }
         wanted.UnionWith(olds);
         await ReplayAsync(side, wanted, Add, cancellation);
+        // Replacing a large value deletes its chunks, so WAL has their pages, too.
         await ReadChunksAsync(
             side,
             [.. rows.SelectMany(row => FindReplacedValues(row.Table, row.Origin))],
+            file => ListDeleted(side, file),
             cancellation
         );
 
@@ -61,6 +67,41 @@ internal sealed class ForkValues
                 Keep(_atFork, (version.File, version.Position), row.Bytes);
         }
     }
+
+    /// <summary>Reads the WAL of a side that is gone again, for all rows that it has written.</summary>
+    public async Task ReadPresentAsync(
+        ExportedSide side,
+        IReadOnlyList<ExportedTable> tables,
+        ValuePrinter printer,
+        CancellationToken cancellation
+    )
+    {
+        _printers[side.Name] = printer;
+        await ReplayAsync(
+            side,
+            [.. tables.SelectMany(table => ListPresent(side, table.File))],
+            (version, row) => Keep(_present, (side.Name, version), row.Bytes),
+            cancellation
+        );
+        var values =
+            from table in tables
+            from version in ListPresent(side, table.File)
+            from value in FindPointers(table, SplitPresent(table, version.Position).Index())
+            select value;
+        await ReadChunksAsync(side, [.. values], file => ListPresent(side, file), cancellation);
+    }
+
+    /// <summary>Returns the stored values of a present row; none if it was not found.</summary>
+    public List<ReadOnlyMemory<byte>> SplitPresent(ExportedTable table, RowPosition? at) =>
+        table.Rows is { } source
+        && FindVersion(table, at) is { } version
+        && _present.TryGetValue((table.Side.Name, version), out var row)
+            ? StoredRow.Split(row, source.Storage.Select(column => column.Type))
+            : [];
+
+    /// <summary>Returns whether a row of the fork still has the same bytes in a column.</summary>
+    public bool IsUnchanged(ExportedTable table, RowPosition origin, RowColumn column) =>
+        Split(table, origin)?.IsUnchanged(column.Stored) is true;
 
     /// <summary>Returns the values that are known, by column; null if the row was not found.</summary>
     /// <param name="sides">The present row on each side; null where it is deleted.</param>
@@ -91,10 +132,8 @@ internal sealed class ForkValues
         return values;
     }
 
-    static RowVersion? FindPresent(ExportedTable table, RowPosition origin) =>
-        table.FindPosition(origin) is { } at && table.History?.Find(at) is { } row
-            ? new RowVersion(table.File, at, row.Last)
-            : null;
+    static RowVersion? FindVersion(ExportedTable table, RowPosition? position) =>
+        position is { } at && table.History?.Find(at) is { } row ? new RowVersion(table.File, at, row.Last) : null;
 
     static Task ReplayAsync(
         ExportedSide side,
@@ -112,17 +151,32 @@ internal sealed class ForkValues
         }
     }
 
-    /// <summary>Replacing a large value deletes its chunks, so WAL has their pages, too.</summary>
-    Task ReadChunksAsync(ExportedSide side, HashSet<(uint Table, uint Value)> values, CancellationToken cancellation)
+    static IEnumerable<RowVersion> ListDeleted(ExportedSide side, RelationFile file) =>
+        (side.Log.Files.GetValueOrDefault(file)?.Deleted ?? []).Select(row => new RowVersion(
+            file,
+            row.Key,
+            row.Value.First
+        ));
+
+    static IEnumerable<RowVersion> ListPresent(ExportedSide side, RelationFile file) =>
+        (side.Log.Files.GetValueOrDefault(file)?.Present ?? []).Select(row => new RowVersion(
+            file,
+            row.Key,
+            row.Value.Last
+        ));
+
+    /// <param name="listChunks">Returns the rows of a TOAST table that may belong to the values.</param>
+    Task ReadChunksAsync(
+        ExportedSide side,
+        HashSet<(uint Table, uint Value)> values,
+        Func<RelationFile, IEnumerable<RowVersion>> listChunks,
+        CancellationToken cancellation
+    )
     {
         var tables = side
             .Database.Relations.IntersectBy(values.Select(value => value.Table), relation => relation.Oid)
             .ToDictionary(relation => relation.File, relation => relation.Oid);
-        var deleted =
-            from file in tables.Keys
-            from chunk in side.Log.Files.GetValueOrDefault(file)?.Deleted ?? []
-            select new RowVersion(file, chunk.Key, chunk.Value.First);
-        return ReplayAsync(side, [.. deleted], Add, cancellation);
+        return ReplayAsync(side, [.. tables.Keys.SelectMany(listChunks)], Add, cancellation);
 
         void Add(RowVersion version, StoredRow row)
         {
@@ -132,16 +186,22 @@ internal sealed class ForkValues
         }
     }
 
-    /// <summary>Returns the large values that a row had at the fork and has no more, up to its limit.</summary>
-    IEnumerable<(uint Table, uint Value)> FindReplacedValues(ExportedTable table, RowPosition origin)
+    /// <summary>Returns the large values that a row had at the fork and has no more.</summary>
+    IEnumerable<(uint Table, uint Value)> FindReplacedValues(ExportedTable table, RowPosition origin) =>
+        Split(table, origin) is { } stored
+            ? FindPointers(table, stored.AtFork.Index().Where(value => !stored.IsUnchanged(value.Index)))
+            : [];
+
+    /// <summary>Returns the large ones of a row's stored values, up to the limit of a row.</summary>
+    static IEnumerable<(uint Table, uint Value)> FindPointers(
+        ExportedTable table,
+        IEnumerable<(int Index, ReadOnlyMemory<byte> Value)> values
+    )
     {
-        if (table.Rows is not { } source || Split(table, origin) is not { } stored)
-            yield break;
         var bytes = 0L;
-        foreach (var (index, value) in stored.AtFork.Index())
+        foreach (var (index, value) in values)
         {
-            var isLarge = source.Storage[index].Type.Length < 0 && !value.IsEmpty && StoredValue.IsPointer(value.Span);
-            if (!isLarge || stored.IsUnchanged(index))
+            if (table.Rows?.Storage[index].Type.Length >= 0 || value.IsEmpty || !StoredValue.IsPointer(value.Span))
                 continue;
             var pointer = StoredValue.ReadPointer(value.Span);
             bytes += pointer.Size;
@@ -165,14 +225,11 @@ internal sealed class ForkValues
         )
             return null;
         var types = source.Storage.Select(column => column.Type);
-        var present = FindPresent(table, origin) is { } version
-            ? _present.GetValueOrDefault((table.Side.Name, version))
-            : null;
-        return new(StoredRow.Split(fork, types), present is null ? [] : StoredRow.Split(present, types));
+        return new(StoredRow.Split(fork, types), SplitPresent(table, table.FindPosition(origin)));
     }
 
     /// <summary>Returns null if the type is not supported, or a chunk is missing.</summary>
-    string? Print(ExportedSide side, StoredType type, ReadOnlySpan<byte> value)
+    public string? Print(ExportedSide side, StoredType type, ReadOnlySpan<byte> value)
     {
         if (!_printers.TryGetValue(side.Name, out var printer))
             return null;
@@ -189,6 +246,6 @@ internal sealed class ForkValues
     sealed record StoredVersions(List<ReadOnlyMemory<byte>> AtFork, List<ReadOnlyMemory<byte>> Present)
     {
         public bool IsUnchanged(int column) =>
-            column < Present.Count && Present[column].Span.SequenceEqual(AtFork[column].Span);
+            column < Math.Min(Present.Count, AtFork.Count) && Present[column].Span.SequenceEqual(AtFork[column].Span);
     }
 }

@@ -58,8 +58,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)
             await ExportAsync(script, relation, table);
-        if (script is { })
-            await script.FinishAsync(side.Database, hasDefinitions);
+        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";
@@ -78,16 +77,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             );
             return null;
         }
-        var script = new MergeScript(export.Directory, side, export.Added);
-        foreach (var (number, transaction) in side.Log.Transactions.Index())
-        {
-            if (transaction.HasUnknownStart && transaction.Database == side.Database.Oid)
-                script.Hold(
-                    new RowHistory { Transaction = number },
-                    $"transaction {transaction.Id} may have changed further rows before the oldest WAL"
-                );
-        }
-        return script;
+        return new MergeScript(export.Directory, side, export.Added);
     }
 
     async Task<(ForkTable? Table, string? Obstacle)> OpenAsync(CatalogRelation relation, TableChanges changes)

@@ -4,6 +4,7 @@ using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
 using Primacy.Wal;
 
 namespace Primacy.Rows.Merging;
@@ -97,11 +98,17 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>Writes the end, unless the side has changed no rows.</summary>
     /// <param name="database">The relations of this side.</param>
     /// <param name="hasDefinitions">False if its changes of catalogs concern only temporary objects.</param>
-    public async Task FinishAsync(CatalogDatabase database, bool hasDefinitions)
+    public void Finish(CatalogDatabase database, IEnumerable<SequenceState> sequences, bool hasDefinitions)
     {
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
             Hold(file, "changed a table that was dropped, truncated or rewritten");
+        foreach (var (number, transaction) in from.Log.Transactions.Index())
+        {
+            if (transaction.HasUnknownStart && transaction.Database == database.Oid)
+                _held[from.Log.FindGroup(number)] =
+                    $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
+        }
         if (!_isStarted && _held.Count == 0)
             return;
         var defining = database
@@ -126,7 +133,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
             "merge_sequences (name, value)",
-            (await from.Session.ReadSequencesAsync())
+            sequences
                 .Where(sequence => sequence.IsReadable)
                 .Select(sequence => Line(SqlText.QuoteName(sequence.Schema, sequence.Name), sequence.Value))
         );

@@ -27,11 +27,14 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     Lsn _start;
     int? _concurrentMax;
 
-    public InstanceId Instance => server.Instance;
+    /// <summary>The recording of a side that is gone. The server then supplies only the common WAL before it.</summary>
+    public RecordedServer? Recorded { get; init; }
+
+    public InstanceId Instance => Recorded?.Instance ?? server.Instance;
 
     public ConnectionSettings Settings => server.Settings;
 
-    public WalServerInfo Server => server.Info!;
+    public WalServerInfo Server => Recorded?.Info ?? server.Info!;
 
     public BranchChanges Changes { get; private set; } = null!;
 
@@ -117,7 +120,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
             try
             {
-                while (!replay.IsDone && reader.Error is null && await server.ReadIntoAsync(reader, cancellation))
+                while (!replay.IsDone && reader.Error is null && await ReadIntoAsync(reader, cancellation))
                     replay.AddAll(reader);
                 read = replay.HasCheckpoint ? missing : back;
             }
@@ -179,7 +182,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     async Task<ReadResult> ReadOnAsync(bool isLast, CancellationToken cancellation)
     {
         var result = ReadResult.Done;
-        while (!Changes.IsOverLimit && _reader.Error is null && await server.ReadIntoAsync(_reader, cancellation))
+        while (!Changes.IsOverLimit && _reader.Error is null && await ReadIntoAsync(_reader, cancellation))
         {
             Changes.AddAll(_reader);
             if (isLast || Changes.CommitsWithUnknownStart == 0)
@@ -189,6 +192,16 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         }
         await server.StopStreamAsync();
         return result;
+    }
+
+    async Task<bool> ReadIntoAsync(WalReader reader, CancellationToken cancellation)
+    {
+        if (await server.ReadIntoAsync(reader, cancellation))
+            return true;
+        cancellation.ThrowIfCancellationRequested();
+        return Recorded is { Info.FlushedLsn: var end }
+            && reader.Position < end
+            && Recorded.Wal.TryReadInto(reader, end);
     }
 
     enum ReadResult
@@ -202,3 +215,15 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         WalRemoved,
     }
 }
+
+/// <summary>A server of which only recorded WAL is left.</summary>
+/// <param name="Info">Its identity, and the position up to which WAL is known to be recorded.</param>
+/// <param name="Switches">The ancestors of its timeline; null if they are unknown.</param>
+/// <param name="Start">The start of the first recorded segment.</param>
+internal sealed record RecordedServer(
+    InstanceId Instance,
+    WalServerInfo Info,
+    EquatableArray<TimelineSwitch>? Switches,
+    RecordedWal Wal,
+    Lsn Start
+);

@@ -101,7 +101,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         """;
 
     const string SequencesSql = """
-        SELECT n.nspname::text, c.relname::text, s.readable, CASE WHEN s.readable THEN pg_sequence_last_value(c.oid) END
+        SELECT n.nspname::text, c.relname::text, s.readable, CASE WHEN s.readable THEN pg_sequence_last_value(c.oid) END,
+               c.relfilenode::int8
           FROM pg_class AS c
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           CROSS JOIN LATERAL (SELECT has_sequence_privilege(c.oid, 'SELECT, USAGE') AS readable) AS s
@@ -210,12 +211,15 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// <summary>Checks for commits that are in the WAL, but not visible until a synchronous standby has them.</summary>
     public async Task<bool> HasWaitingCommitsAsync() => await ReadAsync(WaitingSql).AnyAsync();
 
-    /// <summary>Reads the last values of all sequences; false for those that the role may not read.</summary>
-    public ValueTask<List<(string Schema, string Name, bool IsReadable, long? Value)>> ReadSequencesAsync() =>
+    public ValueTask<List<SequenceState>> ReadSequencesAsync() =>
         ReadAsync(SequencesSql)
-            .Select(row =>
-                (row.GetString(0), row.GetString(1), row.GetBoolean(2), row.IsNull(3) ? (long?)null : row.GetInt64(3))
-            )
+            .Select(row => new SequenceState(
+                row.GetString(0),
+                row.GetString(1),
+                row.GetBoolean(2),
+                row.IsNull(3) ? null : row.GetInt64(3),
+                (uint)row.GetInt64(4)
+            ))
             .ToListAsync();
 
     /// <summary>
@@ -282,3 +286,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         }
     }
 }
+
+/// <summary>A sequence of a database.</summary>
+/// <param name="Value">Its last value; null if it was never used, or if Primacy's role may not read it.</param>
+/// <param name="File">The number of its file.</param>
+internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File);

@@ -124,6 +124,10 @@ internal sealed class RowSource
             .ReadAsync($"SELECT ctid, xmin FROM ONLY {Name} {Where(positions)}")
             .ToDictionaryAsync(row => RowPosition.Parse(row.Bytes(0)), row => (uint)row.GetInt64(1));
 
+    /// <summary>Returns the table as it was when its rows had a number of stored columns.</summary>
+    public RowSource Narrow(CatalogRelation table, int stored) =>
+        new(_session, table, [.. Columns.Where(column => column.Stored < stored)], Storage, hasLargeValues: false);
+
     /// <summary>Returns the index of a column; -1 if there is none.</summary>
     public int IndexOf(string column) =>
         Columns.Index().FirstOrDefault(one => one.Item.Name == column, (-1, null!)).Index;

@@ -98,7 +98,13 @@ public sealed class ExportDownloadTests : IAsyncLifetime
     [Fact]
     public async Task SavedData_LargerThanTheFreeSpace_IsReported()
     {
-        var saved = new Primacy.Repair.Branches.SavedData(_directory["state"], new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System), null!, null!, TimeProvider.System);
+        var saved = new Primacy.Repair.Branches.SavedData(
+            _directory["state"],
+            new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System),
+            null!,
+            null!,
+            TimeProvider.System
+        );
         Assert.Null(saved.FindShortage());
 
         Write("state/branches/orders/db1-1/sparse", "");

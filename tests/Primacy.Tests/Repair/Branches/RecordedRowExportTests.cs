@@ -14,7 +14,7 @@ namespace Primacy.Tests.Repair.Branches;
 [Trait("Category", "Slow")]
 public sealed class RecordedRowExportTests : IDisposable
 {
-    const string Schema = $$"""
+    internal const string Schema = $$"""
         CREATE TYPE mood AS ENUM ('sad', 'fine');
         CREATE DOMAIN price AS numeric(12, 2);
         CREATE SEQUENCE ids;
@@ -54,7 +54,7 @@ public sealed class RecordedRowExportTests : IDisposable
         DELETE FROM pg_auth_members WHERE roleid::regrole::text = 'pg_read_all_data'
         """;
 
-    static readonly string[] Work =
+    internal static readonly string[] Work =
     [
         "CHECKPOINT",
         "UPDATE narrow SET count = count + 1 WHERE id % 3 = 0",
@@ -120,6 +120,7 @@ public sealed class RecordedRowExportTests : IDisposable
             }
         }
         Assert.Equal(expected, await DumpAsync(servers, 1));
+        var gaps = await File.ReadAllLinesAsync(Find("not-covered.txt")[0], Cancellation);
         Assert.Equal(
             [
                 "node-2 has created, truncated or rewritten tables or indexes.",
@@ -128,11 +129,16 @@ public sealed class RecordedRowExportTests : IDisposable
                 "1 change of tables that were created, truncated, rewritten or dropped since the fork.",
                 "Values of public.places.at in database postgres are given as stored bytes.",
             ],
-            await File.ReadAllLinesAsync(Find("not-covered.txt")[0], Cancellation)
+            gaps[..5]
+        );
+        // An update of things, which has no key, lacks the large values that identify its row.
+        Assert.Equal(
+            ["places", "t", "things", "widened"],
+            gaps[5..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
         );
     }
 
-    static Task<string> DumpAsync(WalEvidenceLab servers, int number) =>
+    internal static Task<string> DumpAsync(WalEvidenceLab servers, int number) =>
         servers.QueryAsync(
             number,
             """

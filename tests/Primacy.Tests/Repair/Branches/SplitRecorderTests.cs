@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Hosting;
+using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
@@ -155,7 +156,11 @@ public sealed class SplitRecorderTests : IDisposable
         foreach (var side in (int[])[1, 2])
         {
             var script = Path.Combine(Find("rows-*Z")!, "postgres", $"merge.node-{side}.sql");
-            Assert.Contains("may lack what was committed after", File.ReadLines(script).Last(), StringComparison.Ordinal);
+            Assert.Contains(
+                "may lack what was committed after",
+                File.ReadLines(script).Last(),
+                StringComparison.Ordinal
+            );
             var file = Path.Combine(Find("rows-*Z")!, "postgres", $"public.t.node-{side}.jsonl");
             Assert.Contains(
                 $"\"x\":{side}00",
@@ -200,6 +205,9 @@ public sealed class SplitRecorderTests : IDisposable
         await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
 
         await WaitAsync(2, _ => File.Exists($"{rows}/postgres/public.t.node-2.jsonl"));
+        await LabPsql.RunAsync(servers.Lab, 1, "postgres", $"{rows}/postgres/merge.node-2.sql", [], Cancellation);
+        Assert.Equal("{0,1,100,200}", await servers.QueryAsync(1, "SELECT array_agg(x ORDER BY x)::text FROM t"));
+        await WaitAsync(2, directory => BranchDirectory.ReadManifest(directory) is { Spare: true });
     }
 
     static async Task<WalEvidenceLab> SplitAsync(int? major = null)

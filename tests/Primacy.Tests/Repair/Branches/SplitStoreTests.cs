@@ -95,7 +95,26 @@ public sealed class SplitStoreTests : IDisposable
     {
         var directory = Directory.CreateDirectory(Path.Combine(_store.GetDirectory("orders"), instance)).FullName;
         File.WriteAllBytes(Path.Combine(directory, "000000010000000000000001"), new byte[4_000]);
-        BranchDirectory.WriteManifest(directory, new BranchManifest { Cluster = "orders", Instance = instance, SystemIdentifier = "1", ServerStartedAt = default, Timeline = 1, Fork = "0/0", From = "0/0", HeldUpTo = "0/0", SegmentBytes = 4_000, BeganAt = default, WrittenAt = default, State = "incomplete", Why = "", Spare = isSpare });
+        BranchDirectory.WriteManifest(
+            directory,
+            new BranchManifest
+            {
+                Cluster = "orders",
+                Instance = instance,
+                SystemIdentifier = "1",
+                ServerStartedAt = default,
+                Timeline = 1,
+                Fork = "0/0",
+                From = "0/0",
+                HeldUpTo = "0/0",
+                SegmentBytes = 4_000,
+                BeganAt = default,
+                WrittenAt = default,
+                State = "incomplete",
+                Why = "",
+                Spare = isSpare,
+            }
+        );
         return directory;
     }
 
