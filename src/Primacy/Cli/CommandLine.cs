@@ -34,7 +34,7 @@ internal static class CommandLine
     [
         ("to set up", ["init", "config", "notify", "discover"]),
         ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
-        ("to repair", ["plan", "divergence", "rejoin", "guard"]),
+        ("to repair", ["plan", "divergence", "rescue", "rejoin", "guard"]),
         ("to mute alerts", ["ack", "silence", "maintenance"]),
         ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
@@ -51,6 +51,7 @@ internal static class CommandLine
             IncidentsCommand.Create(services),
             DivergenceCommand.Create(services),
             PlanCommand.Create(services),
+            RescueCommand.Create(services),
             RejoinCommand.Create(services),
             GuardCommand.Create(services),
             AckCommand.Create(services),

@@ -30,7 +30,7 @@ internal static class ExitCodes
     /// <summary><c>divergence</c>: there are no diverged servers.</summary>
     public const int NotDiverged = 2;
 
-    /// <summary><c>divergence</c>: something could not be read or compared.</summary>
+    /// <summary><c>divergence</c> and <c>rescue</c>: something could not be read or compared.</summary>
     public const int Incomplete = 3;
 
     /// <summary><c>guard</c>: the server would be a second primary.</summary>

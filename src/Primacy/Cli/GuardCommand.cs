@@ -10,6 +10,7 @@ namespace Primacy.Cli;
 internal static class GuardCommand
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+    static readonly TimeSpan ComparisonInterval = TimeSpan.FromSeconds(2);
 
     static readonly Argument<string> Members = new("CONNINFO")
     {
@@ -18,7 +19,7 @@ internal static class GuardCommand
 
     static readonly Option<bool> Rejoin = new("--rejoin")
     {
-        Description = "Make the server a standby of its successor, like 'primacy rejoin --no-copy', and let it start.",
+        Description = "Make the server a standby of its successor, unless it may be the better copy, and let it start.",
     };
 
     static readonly Option<string?> Wait = new("--wait")
@@ -103,16 +104,13 @@ internal static class GuardCommand
         try
         {
             var local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
-            if (StandbyConfiguration.IsStandby(local.DataDirectory) || local.IsRunning)
+            // PostgreSQL obeys its configuration, even if an old copy is left in the directory that was named.
+            options = options with
             {
-                call.Output.WriteLine(local.IsRunning ? "The server runs already." : "The server is a standby.");
-                return ExitCodes.Success;
-            }
-            var answers = await AskAsync(call, local, cluster);
-            if (!call.GetValue(Rejoin) || SuccessorSearch.FindUndisputed(answers) is not { } successor)
-                return Decide(call, local, answers);
-            call.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
-            return await RejoinCommand.RunAsync(call, options, successor.Connection);
+                DataDirectory = await local.ReadConfiguredDirectoryAsync(call.Cancellation),
+            };
+            local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
+            return await GuardAsync(call, local, cluster, options);
         }
         catch (Exception fault) when (fault is RejoinException or UnauthorizedAccessException)
         {
@@ -120,54 +118,114 @@ internal static class GuardCommand
         }
     }
 
+    static async Task<int> GuardAsync(
+        CommandCall call,
+        LocalServer local,
+        ClusterOptions cluster,
+        RejoinOptions options
+    )
+    {
+        var (isStandby, rejoins) = (StandbyConfiguration.IsStandby(local.DataDirectory), call.GetValue(Rejoin));
+        if (local.IsRunning || (isStandby && (!rejoins || local.IsNewCopy)))
+        {
+            call.Output.WriteLine(local.IsRunning ? "The server runs already." : "The server is a standby.");
+            return ExitCodes.Success;
+        }
+        // An interrupted rejoin may have moved the control file and the WAL.
+        var work = isStandby ? null : RejoinWorkspace.FindOpen(local.DataDirectory);
+        var former = work is { IsReversible: true, Old: var old } && Directory.Exists(old) ? old : null;
+        var control = await local.ReadControlDataAsync(call.Cancellation, former);
+        var wait = isStandby ? TimeSpan.Zero : DurationSyntax.Parse(call.GetValue(Wait) ?? "0").GetValueOrDefault();
+        var (answers, succession) = await AskAsync(call, local, control, cluster, wait);
+        if (former is not null && succession is not null && work?.IsFor(succession.Successor) is true)
+            succession = new(succession.Successor, null);
+        if (isStandby && succession is not { Objection: null, Pair.OlderBytes: > 0 })
+            return AdmitStandby(call, succession);
+        var stored = new StoredRefusal(local.DataDirectory, control);
+        var silent = stored.Update(answers, call.Report);
+        if (!rejoins || succession is not { Objection: null, Successor: var successor })
+        {
+            var refusal = FindRefusal(local, answers, succession) ?? DescribeEarlier(silent, stored);
+            return Decide(call, local, answers, refusal, succession?.Work);
+        }
+        call.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
+        return await RejoinCommand.RunAsync(call, options, successor.Connection);
+    }
+
     /// <summary>Asks the members until one of them is a primary, or the time is over.</summary>
-    static async Task<MemberAnswer[]> AskAsync(CommandCall call, LocalServer local, ClusterOptions cluster)
+    static async Task<(MemberAnswer[] Answers, Succession? Succession)> AskAsync(
+        CommandCall call,
+        LocalServer local,
+        ControlData control,
+        ClusterOptions cluster,
+        TimeSpan wait
+    )
     {
         var (time, cancellation) = (call.Time, call.Cancellation);
-        var (started, wait) = (time.GetTimestamp(), DurationSyntax.Parse(call.GetValue(Wait) ?? "0")!.Value);
-        // An interrupted rejoin may have replaced the control file.
-        var former = RejoinWorkspace.FindOpen(local.DataDirectory) is { IsReversible: true, Old: var old } ? old : null;
-        var control = await local.ReadControlDataAsync(cancellation, Directory.Exists(former) ? former : null);
-        var port = await local.ReadSettingAsync("port", cancellation);
-        var search = new SuccessorSearch(control, port, cluster.Timeout, time);
-        var members = cluster.Instances.Select(one => (one.Instance.Id.Name, one.Connection));
+        var started = time.GetTimestamp();
+        var search = new SuccessorSearch(control, await local.ReadSettingAsync("port", cancellation), cluster, time);
+        var comparison = new SuccessorComparison(local, control, cluster.Timeout, time);
         using var output = new StepOutput(call.Output, time);
         for (var isFirst = true; ; isFirst = false)
         {
             // The last round begins after the time, so that its answers are fresh at the start.
             var isLast = time.GetElapsedTime(started) >= wait;
-            var answers = await search.AskAsync(members, cancellation);
-            // A rejoin also waits for the standbys, which change sides after the promotion.
+            var answers = await search.AskAsync(cancellation);
+            var succession = SuccessorSearch.FindUndisputed(answers) is { } successor
+                ? await comparison.CompareAsync(successor, answers, cancellation)
+                : null;
+            // A rejoin also waits for the standbys and the clients, which change sides after the promotion.
             var hasSuccessor = call.GetValue(Rejoin)
-                ? SuccessorSearch.FindUndisputed(answers) is not null
+                ? succession is { Objection: null }
                 : answers.Any(one => one.Role is MemberRole.Successor);
             if (isLast || answers is [] || hasSuccessor || answers.Any(one => one.Role is MemberRole.OtherPrimary))
-                return answers;
+                return (answers, succession);
             if (isFirst)
                 output.Write($"Waiting up to {DurationSyntax.Format(wait)} for the outcome of a failover.");
-            await Task.Delay(PollInterval, time, cancellation);
+            await Task.Delay(succession is null ? PollInterval : ComparisonInterval, time, cancellation);
         }
     }
 
-    static int Decide(CommandCall call, LocalServer local, MemberAnswer[] answers)
+    static int AdmitStandby(CommandCall call, Succession? succession)
+    {
+        call.Output.WriteLine("The server is a standby.");
+        if (succession is { Objection: { } objection } and not { Pair.OlderBytes: 0 })
+            call.Report(ConsoleOutput.Sanitize($"it is not rejoined, because {objection}"));
+        return ExitCodes.Success;
+    }
+
+    /// <summary>Returns why the server must not start, and what to do; null if no answer shows a reason.</summary>
+    static string? FindRefusal(LocalServer local, MemberAnswer[] answers, Succession? succession)
+    {
+        if (succession is { Objection: null })
+            return "the server has a successor and must not start as a primary. Make it a standby: primacy rejoin "
+                + $"--no-copy -D {local.DataDirectory} --primary CONNINFO";
+        var reason = answers switch
+        {
+            _ when succession is not null => $"but {succession.Objection}",
+            _ when Has(MemberRole.Successor) => "but not all members support its successor",
+            _ when Has(MemberRole.FollowsSuccessor) => "and its successor does not answer",
+            _ when Has(MemberRole.OtherPrimary) => "and the other one is not its successor",
+            _ when Has(MemberRole.Foreign) => "and it or the other members were initialized again",
+            _ => null,
+        };
+        return reason is null ? null : $"the server would be a second primary, {reason}. Decide which one to keep";
+
+        bool Has(MemberRole role) => answers.Any(one => one.Role == role);
+    }
+
+    static string? DescribeEarlier(MemberAnswer[] silent, StoredRefusal stored) =>
+        silent is [var member, ..]
+            ? $"an earlier start was refused because of {member.Id}, which does not answer now. If this server is the "
+                + $"one to keep, delete {stored.FilePath}"
+            : null;
+
+    static int Decide(CommandCall call, LocalServer local, MemberAnswer[] answers, string? refusal, string? work)
     {
         var isAlone = answers.All(one => one.Role is MemberRole.Unknown);
         var (code, result) = answers switch
         {
-            _ when answers.Any(one => one.Role is MemberRole.Successor)
-                    && SuccessorSearch.FindUndisputed(answers) is null => (
-                ExitCodes.Superseded,
-                "the server would be a second primary, but not all members support its successor. Decide which one to keep"
-            ),
-            _ when answers.Any(one => one.Role is MemberRole.Successor or MemberRole.FollowsSuccessor) => (
-                ExitCodes.Superseded,
-                "the server has a successor and must not start as a primary. Make it a standby: primacy rejoin --no-copy "
-                    + $"-D {local.DataDirectory} --primary CONNINFO"
-            ),
-            _ when answers.Any(one => one.Role is MemberRole.OtherPrimary) => (
-                ExitCodes.Superseded,
-                "the server would be a second primary, and the other one is not its successor. Decide which one to keep"
-            ),
+            _ when refusal is not null => (ExitCodes.Superseded, refusal),
             _ when StartGuard.IsSet(local.DataDirectory) => (
                 ExitCodes.Failed,
                 "a rejoin of the server is unfinished. Run 'primacy rejoin' again, or with --undo"
@@ -184,9 +242,11 @@ internal static class GuardCommand
             _ => (ExitCodes.Success, null),
         };
         var output = result is null ? call.Output : call.Error;
-        output.WriteLine(result is null ? "The server has no successor." : $"primacy: {result}");
-        foreach (var answer in answers)
-            output.WriteLine($"  {ConsoleOutput.Sanitize(answer.Text)}");
+        output.WriteLine(
+            result is null ? "The server has no successor." : ConsoleOutput.Sanitize($"primacy: {result}")
+        );
+        foreach (var line in answers.Select(one => one.Text).Append(work).OfType<string>())
+            output.WriteLine($"  {ConsoleOutput.Sanitize(line)}");
         return code;
     }
 }

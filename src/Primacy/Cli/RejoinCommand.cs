@@ -47,6 +47,11 @@ internal static class RejoinCommand
         Description = "Start even if the free space seems too small.",
     };
 
+    static readonly Option<bool> AcceptLoss = new("--accept-loss")
+    {
+        Description = "With --no-copy, rewind even if the server's rows cannot be exported.",
+    };
+
     public static readonly Option<string?> Programs = new("--bin")
     {
         Description = "The directory of PostgreSQL's programs. Default: that of the last start.",
@@ -104,6 +109,7 @@ internal static class RejoinCommand
                 Undo,
                 NewCopy,
                 IgnoreRoom,
+                AcceptLoss,
                 Programs,
                 ConfigFile,
                 Stop,
@@ -150,7 +156,7 @@ internal static class RejoinCommand
     static async Task<int> RunAsync(CommandCall call)
     {
         ConnectionSettings? primary = null;
-        if (!call.GetValue(Undo) && (primary = ReadPrimary(call)) is null)
+        if (!call.GetValue(Undo) && (primary = ReadPrimary(call, call.GetValue(Primary) ?? "")) is null)
             return ExitCodes.Failed;
         var options = new RejoinOptions
         {
@@ -159,6 +165,7 @@ internal static class RejoinCommand
             IsNewCopy = call.GetValue(NewCopy),
             IsNoCopy = call.GetValue(NoCopy),
             IsRoomIgnored = call.GetValue(IgnoreRoom),
+            AcceptedLoss = call.GetValue(AcceptLoss) ? RowLoss.All : RowLoss.Gaps,
             ProgramDirectory = call.GetValue(Programs),
             ConfigFile = call.GetValue(ConfigFile),
             StopCommand = call.GetValue(Stop),
@@ -168,9 +175,9 @@ internal static class RejoinCommand
     }
 
     /// <summary>Returns the settings of the only server in the connection string; null after printing errors.</summary>
-    static ConnectionSettings? ReadPrimary(CommandCall call)
+    public static ConnectionSettings? ReadPrimary(CommandCall call, string conninfo)
     {
-        if (call.Load(new() { Connections = [call.GetValue(Primary) ?? ""] }) is not { } options)
+        if (call.Load(new() { Connections = [conninfo] }) is not { } options)
             return null;
         if (options.Clusters is [{ Instances: [var primary] }])
             return primary.Connection;

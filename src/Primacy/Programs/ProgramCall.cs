@@ -22,6 +22,9 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
 
     public string WorkingDirectory { get; init; } = "";
 
+    /// <summary>The user as which root runs the program; null for the own one.</summary>
+    public string? User { get; init; }
+
     /// <summary>The standard input; null to inherit it.</summary>
     public byte[]? Input { get; init; }
 
@@ -75,7 +78,9 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
         );
     }
 
-    Process Start()
+    /// <summary>Starts the program, and leaves its input, its output and its end to the caller.</summary>
+    /// <exception cref="ProgramStartException">The program cannot be started.</exception>
+    public Process Start()
     {
         var start =
             KillsChildren && Setsid is not null
@@ -83,6 +88,7 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
                 : new ProcessStartInfo(program, arguments);
         (start.RedirectStandardOutput, start.RedirectStandardError) = (true, true);
         (start.RedirectStandardInput, start.WorkingDirectory) = (Input is not null, WorkingDirectory);
+        start.UserName = User;
         foreach (var name in start.Environment.Keys.Where(name => !Inherits(name)).ToArray())
             start.Environment.Remove(name);
         foreach (var (name, value) in Variables)

@@ -19,6 +19,7 @@ public sealed class HelpTests
     [InlineData("incidents show")]
     [InlineData("divergence")]
     [InlineData("plan")]
+    [InlineData("rescue")]
     [InlineData("rejoin")]
     [InlineData("guard")]
     [InlineData("ack")]

@@ -65,10 +65,7 @@ internal sealed class KeptData(LocalServer local, RejoinWorkspace work, Action<s
             : work.Journal.KeptWal is null && Directory.Exists(work.Old) ? work.Old
             : null;
         if (whole is not null)
-            report(
-                $"Kept: the old directory, as {whole}. To read its rows, start it on another port without archiving, and run "
-                    + "'primacy divergence --export' on it and the primary."
-            );
+            report($"Kept: the old directory, as {whole}. 'primacy rescue' exports its rows.");
         else if (Directory.Exists(work.Old))
             report(
                 $"Kept: the WAL since the last common checkpoint, overwritten blocks and unlogged tables, in {work.Root}. "

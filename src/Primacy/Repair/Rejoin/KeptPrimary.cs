@@ -59,6 +59,9 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
     /// <summary>The connection string for PostgreSQL's programs, without the password.</summary>
     public required string Conninfo { get; init; }
 
+    /// <summary>The major version of the cluster.</summary>
+    public required int Major { get; init; }
+
     public string System { get; private set; } = "";
 
     public TimelineId Timeline { get; private set; }
@@ -79,8 +82,11 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
         settings with
         {
             Database = "replication",
-            Options = $"{settings.Options} -c default_transaction_read_only=off",
+            Options = $"{settings.Options} -c default_transaction_read_only=off{IdleOption}",
         };
+
+    /// <summary>The session that owns the slot is idle, and cannot run SET.</summary>
+    string IdleOption => Major >= 14 ? " -c idle_session_timeout=0" : "";
 
     /// <summary>Checks that it is a primary that admits this host as a standby, and reads its identity.</summary>
     /// <param name="local">The server on this host, which must be another one.</param>

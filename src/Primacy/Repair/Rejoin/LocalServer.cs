@@ -30,8 +30,13 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     /// <summary>
     /// The lines of the lock file: process, directory, time, port, socket, address, memory and state.
     /// </summary>
-    public string[] LockFile =>
-        ReadText(Path.Combine(DataDirectory, "postmaster.pid")).Split('\n', StringSplitOptions.TrimEntries);
+    public string[] LockFile => ReadLines(LockPath);
+
+    string LockPath => Path.Combine(DataDirectory, "postmaster.pid");
+
+    /// <summary>Whether a <see cref="LinkedProcess"/> or a server in single-user mode holds the lock file.</summary>
+    public bool IsLockedBySingleUser =>
+        LockFile[0] is ['-', .. var id] && new FileInfo($"/proc/{id}/cwd").LinkTarget == DataDirectory;
 
     public bool IsRunning => FindProcess() is not null;
 
@@ -44,10 +49,71 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     /// <summary>
     /// Whether any process of PostgreSQL works in a directory. Sessions may outlive a postmaster that was killed.
     /// </summary>
-    public static bool HasProcessesIn(string directory) =>
+    static bool HasProcessesIn(string directory) =>
         Directory
             .EnumerateDirectories("/proc")
             .Any(process => IsPostgres(process) && new FileInfo($"{process}/cwd").LinkTarget == directory);
+
+    /// <summary>Returns whether a lock file is that of a server which accepts connections.</summary>
+    public static bool IsReady(string lockFile) => ReadLines(lockFile) is [.., "ready", ""];
+
+    /// <exception cref="RejoinException">This process runs as root, whose files the server could not use.</exception>
+    public static void RefuseRoot()
+    {
+        if (Environment.IsPrivilegedProcess)
+            throw new RejoinException("run it as the owner of the data directory, such as postgres, and not as root");
+    }
+
+    /// <summary>Waits until no server works in the directory. A start that is refused takes a moment, too.</summary>
+    public async Task<bool> IsUnusedAsync(TimeProvider time, CancellationToken cancellation)
+    {
+        var started = time.GetTimestamp();
+        while (HasProcessesIn(DataDirectory) || IsRunning || IsLockedBySingleUser)
+        {
+            if (time.GetElapsedTime(started) > ServerStop.ProcessTimeout)
+                return false;
+            await Task.Delay(TimeSpan.FromMilliseconds(50), time, cancellation);
+        }
+        return true;
+    }
+
+    /// <summary>Deletes the lock file of a crashed server, whose process ID may be another's by now.</summary>
+    /// <exception cref="RejoinException">The data directory is in use.</exception>
+    public async Task RemoveStaleLockAsync(TimeProvider time, CancellationToken cancellation)
+    {
+        if (!await IsUnusedAsync(time, cancellation))
+            throw new RejoinException(
+                $"processes of the server still run after it was stopped: 'fuser -v {DataDirectory}' lists them. "
+                    + "End them, and run this command again"
+            );
+        File.Delete(LockPath);
+    }
+
+    /// <summary>Returns the HA manager that the server is set up for, if that runs on this host; else null.</summary>
+    public async Task<string?> FindManagerAsync(CancellationToken cancellation)
+    {
+        var names = Directory.GetDirectories("/proc").Select(process => ReadText($"{process}/comm").Trim()).ToHashSet();
+        if (names.Contains("patroni") && File.Exists(Path.Combine(DataDirectory, "patroni.dynamic.json")))
+            return "Patroni";
+        if (!names.Contains("repmgrd"))
+            return null;
+        var libraries = await ReadSettingAsync("shared_preload_libraries", cancellation);
+        return libraries.Contains("repmgr", StringComparison.Ordinal) ? "repmgrd" : null;
+    }
+
+    /// <summary>Returns the file or setting that keeps the server in the past on purpose; else null.</summary>
+    public async Task<string?> FindReplayLimitAsync(CancellationToken cancellation)
+    {
+        if (File.Exists(Path.Combine(DataDirectory, StandbyConfiguration.RecoveryFile)))
+            return StandbyConfiguration.RecoveryFile;
+        string[] names = ["recovery_min_apply_delay", .. StandbyConfiguration.RecoveryTargets];
+        var values = await Task.WhenAll(names.Select(name => ReadSettingAsync(name, cancellation)));
+        return names.Where((_, at) => values[at] is not ("" or "0")).FirstOrDefault();
+    }
+
+    /// <summary>Returns the directory that PostgreSQL would use: data_directory overrides its option -D.</summary>
+    public async Task<string> ReadConfiguredDirectoryAsync(CancellationToken cancellation) =>
+        RejoinDirectories.ResolveLinks(await ReadSettingAsync("data_directory", cancellation));
 
     /// <summary>Whether a process of this host belongs to the server.</summary>
     public bool IsOwnProcess(int id) => FindProcess() is { } server && ParentOf($"/proc/{id}") == server;
@@ -102,6 +168,8 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
             return "";
         }
     }
+
+    static string[] ReadLines(string path) => ReadText(path).Split('\n', StringSplitOptions.TrimEntries);
 
     static bool IsProcessGone(Exception e, string path) =>
         e is IOException or UnauthorizedAccessException && path.StartsWith("/proc/", StringComparison.Ordinal);
@@ -158,7 +226,6 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     /// <summary>Returns the value of a setting as the server would read it from its files.</summary>
     public async Task<string> ReadSettingAsync(string name, CancellationToken cancellation)
     {
-        // With -C first, root may run it.
         var result = await Programs.RunAsync("postgres", ["-C", name, "-D", DataDirectory, .. Options], cancellation);
         return result.Check().Output.Trim();
     }
@@ -257,7 +324,16 @@ internal sealed record ControlData(
     /// </summary>
     public Lsn ReplayEnd { get; init; }
 
+    /// <summary>Whether a server that does not run needs a crash recovery as a primary.</summary>
+    public bool IsCrashedPrimary => !IsShutDown && !IsInRecovery;
+
+    /// <summary>The position at which a recovery begins.</summary>
+    public Lsn Redo { get; init; }
+
     public int BlockBytes { get; init; }
+
+    /// <summary>The least settings with which it starts as a standby, each as NAME=VALUE.</summary>
+    public EquatableArray<string> Limits { get; init; }
 
     public static ControlData Parse(string output)
     {
@@ -278,6 +354,15 @@ internal sealed record ControlData(
         )
         {
             ReplayEnd = Lsn.Parse(values["Minimum recovery ending location"]),
+            Redo = Lsn.Parse(values["Latest checkpoint's REDO location"]),
+            Limits =
+            [
+                $"max_connections={Number("max_connections setting")}",
+                $"max_worker_processes={Number("max_worker_processes setting")}",
+                $"max_wal_senders={Number("max_wal_senders setting")}",
+                $"max_prepared_transactions={Number("max_prepared_xacts setting")}",
+                $"max_locks_per_transaction={Number("max_locks_per_xact setting")}",
+            ],
             BlockBytes = (int)Number("Database block size"),
         };
 

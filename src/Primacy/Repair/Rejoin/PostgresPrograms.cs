@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.RegularExpressions;
 using Primacy.Programs;
 
@@ -11,11 +12,13 @@ internal sealed class PostgresPrograms(string directory, string dataDirectory)
     /// <summary>A server that a program has started goes on, and may hold the output open.</summary>
     static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(2);
 
+    public string PathOf(string name) => Path.Combine(directory, name);
+
     /// <param name="name">The program, such as pg_rewind.</param>
     /// <param name="cancellation">Ends the program.</param>
     /// <param name="password">The password of a program that connects. A server must not inherit one.</param>
     /// <param name="report">Receives each line of the standard error.</param>
-    public Task<ProgramResult> RunAsync(
+    public async Task<ProgramResult> RunAsync(
         string name,
         IReadOnlyList<string> arguments,
         CancellationToken cancellation,
@@ -23,9 +26,10 @@ internal sealed class PostgresPrograms(string directory, string dataDirectory)
         Action<string>? report = null
     )
     {
-        var call = new ProgramCall(Path.Combine(directory, name), arguments)
+        var call = new ProgramCall(PathOf(name), arguments)
         {
-            Inherits = variable => variable is not ("PGPASSWORD" or "PG_COLOR"),
+            User = Environment.IsPrivilegedProcess ? await FindOwnerAsync(cancellation) : null,
+            Inherits = IsInherited,
             Variables = { ["LC_ALL"] = "C" },
             WorkingDirectory = dataDirectory,
             Input = [],
@@ -35,8 +39,19 @@ internal sealed class PostgresPrograms(string directory, string dataDirectory)
         // Other users can read a command line, but not the environment.
         if (password is not null)
             call.Variables["PGPASSWORD"] = password;
-        return RunAsync(call, cancellation);
+        return await RunAsync(call, cancellation);
     }
+
+    /// <summary>Starts a shell in a process group of its own, which signals for the caller's do not reach.</summary>
+    public Process StartShell(IReadOnlyList<string> arguments) =>
+        new ProgramCall("/bin/sh", arguments)
+        {
+            Inherits = IsInherited,
+            Variables = { ["LC_ALL"] = "C" },
+            WorkingDirectory = dataDirectory,
+            Input = [],
+            KillsChildren = true,
+        }.Start();
 
     /// <summary>Runs a command of the user.</summary>
     public static Task<ProgramResult> RunShellAsync(
@@ -48,6 +63,17 @@ internal sealed class PostgresPrograms(string directory, string dataDirectory)
             new ProgramCall("/bin/sh", ["-c", command]) { OutputTimeout = OutputTimeout, WorkingDirectory = directory },
             cancellation
         );
+
+    static bool IsInherited(string variable) => variable is not ("PGPASSWORD" or "PG_COLOR");
+
+    /// <summary>The owner of the data directory can choose the programs, so they must not run as root.</summary>
+    async Task<string> FindOwnerAsync(CancellationToken cancellation)
+    {
+        var result = await RunAsync(new ProgramCall("/bin/stat", ["-c", "%u %U", dataDirectory]), cancellation);
+        return result.Check().Output.Trim().Split(' ', 2) is [not "0", var name and not "UNKNOWN"]
+            ? name
+            : throw new RejoinException($"{dataDirectory} must belong to a user with a name, and not to root");
+    }
 
     static async Task<ProgramResult> RunAsync(ProgramCall call, CancellationToken cancellation)
     {

@@ -52,7 +52,7 @@ internal sealed class RejoinMethodChooser(LocalServer local, ControlData control
         if (isWriting && end.Value == ulong.MaxValue)
             return Twin($"Both servers write on timeline {shared}.");
         var ownEnd = FindOwnEnd();
-        var hasOwnWal = isWriting || end < ownEnd;
+        var hasOwnWal = isWriting || HasPassed(end, cancellation);
         // The comparison includes the last record of the server, unless that is past the fork.
         var to = hasOwnWal ? end : ownEnd;
         if (to > primary.FlushedLsn)
@@ -71,6 +71,19 @@ internal sealed class RejoinMethodChooser(LocalServer local, ControlData control
             : new(RejoinKind.Follow, "It has no WAL that the primary does not have.");
         return method with { Fork = to };
     }
+
+    /// <summary>Returns whether the histories show that the server cannot follow the primary.</summary>
+    public bool HasDiverged(CancellationToken cancellation) =>
+        !local.IsNewCopy && HasPassed(FindCommonEnd().End, cancellation);
+
+    /// <summary>The control data of a standby shows how far it has replayed only after a clean shutdown.</summary>
+    bool HasPassed(Lsn end, CancellationToken cancellation) =>
+        end < FindOwnEnd()
+        || (
+            !control.IsShutDown
+            && end.Value != ulong.MaxValue
+            && new LocalWal(local, control).FindLastRecord(cancellation) >= end
+        );
 
     /// <summary>Returns whether the WAL before a position is the same; null if a server lacks it.</summary>
     /// <param name="usesArchive">False if the archive may have the server's own WAL under the primary's name.</param>

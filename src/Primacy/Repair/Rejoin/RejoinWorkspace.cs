@@ -1,7 +1,9 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Primacy.Files;
+using Primacy.Postgres;
 using Primacy.Repair.Branches;
 
 namespace Primacy.Repair.Rejoin;
@@ -67,7 +69,21 @@ internal sealed class RejoinWorkspace(string data, string suffix)
         return open;
     }
 
+    /// <summary>Returns the value of <see cref="RejoinJournal.Source"/> for a primary.</summary>
+    public static string SourceOf(ConnectionSettings primary, uint timeline) =>
+        $"{primary.Host}:{primary.Port} on timeline {timeline}";
+
+    /// <summary>Returns whether this rejoin has already chosen a primary, and fetched its files.</summary>
+    public bool IsFor(MemberAnswer primary) => Journal.Source == SourceOf(primary.Connection, primary.Timeline);
+
     public void Open() => Write(new());
+
+    /// <summary>Returns the path for an export, which no earlier run has used.</summary>
+    public string NameRows(DateTimeOffset at)
+    {
+        var name = at.ToString("'rows-'HHmmss", CultureInfo.InvariantCulture);
+        return Directory.GetDirectories(Root, $"{name}*") is [] ? Path.Combine(Root, name) : NameRows(at.AddSeconds(1));
+    }
 
     /// <summary>Returns the directories of the workspace on all volumes.</summary>
     public IEnumerable<string> ListDirectories() =>

@@ -36,12 +36,12 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
 
     KeptData Kept => new(_local, _work, report);
 
-    string Source => $"{_primary.Settings.Host}:{_primary.Settings.Port} on timeline {_primary.Timeline}";
+    string Source => RejoinWorkspace.SourceOf(_primary.Settings, _primary.Timeline.Value);
 
     /// <exception cref="RejoinException">It is not possible, or not finished yet.</exception>
     public async Task RunAsync(ConnectionSettings primary, CancellationToken cancellation)
     {
-        Open();
+        await OpenAsync(cancellation);
         if (_work.IsExchanging)
         {
             report(
@@ -57,7 +57,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         await IdentifyAsync(primary, cancellation);
         if (await ResumeAsync(cancellation))
             return;
-        _stop.Check();
+        await _stop.CheckAsync(cancellation);
         var method = await ChooseMethodAsync(null, cancellation);
         var settings = await _start.ChooseSettingsAsync(method.IsTwin, cancellation);
         if (options.IsDryRun)
@@ -68,11 +68,20 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         // Before the stop, because a supervisor or a restart of the host may start the server at any time.
         StartGuard.Set(Data);
         _hasChanged = true;
-        var rows = Path.Combine(_work.Root, $"rows{_directories.Suffix[^7..]}");
-        await _stop.StopAsync(method.Kind is RejoinKind.Follow ? null : _primary.Login, rows, cancellation);
+        await _stop.StopAsync(cancellation);
+        var loss = await RescueAsync(method, cancellation);
         // A long time may have passed, in which the primary may have become a standby.
         await _primary.IdentifyAsync(_local, cancellation);
-        await ReplaceAsync(await ChooseMethodAsync(method, cancellation), cancellation);
+        var final = await ChooseMethodAsync(method, cancellation);
+        if (method.Kind is RejoinKind.Copy && final.Kind is not RejoinKind.Copy)
+            await _primary.HoldWalAsync(final.Fork, cancellation);
+        // In every other case, the server's data is kept as a whole.
+        if (loss > options.AcceptedLoss && final.Kind is RejoinKind.Rewind && options.IsNoCopy)
+            throw new RejoinException(
+                "the rewind would overwrite rows that are not exported. Run 'primacy rejoin' without --no-copy to keep "
+                    + "the whole directory, or with --accept-loss to keep only its WAL"
+            );
+        await ReplaceAsync(final, cancellation);
         await StartAsync(settings, cancellation);
     }
 
@@ -80,7 +89,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     /// <exception cref="RejoinException">The standby has started.</exception>
     public async Task UndoAsync(CancellationToken cancellation)
     {
-        Open();
+        await OpenAsync(cancellation);
         if (_work.IsReversible)
             await ReverseAsync(cancellation);
         else if (_work.IsInstalled || !StartGuard.IsSet(Data))
@@ -108,10 +117,9 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         _directories.Dispose();
     }
 
-    void Open()
+    async Task OpenAsync(CancellationToken cancellation)
     {
-        if (Environment.IsPrivilegedProcess)
-            throw new RejoinException("run it as the owner of the data directory, such as postgres, and not as root");
+        LocalServer.RefuseRoot();
         if (!options.IsDryRun)
             _directories.Lock();
         _local = LocalServer.Open(Data, options.ProgramDirectory, options.ConfigFile);
@@ -121,6 +129,9 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             return;
         RejoinDirectories.EndProcesses(_work.New);
         RejoinDirectories.EndProcesses(_work.Recovery);
+        // The recovery or the private server of a run that was killed may not have ended yet.
+        if (_local.IsLockedBySingleUser)
+            await _local.RemoveStaleLockAsync(time, cancellation);
     }
 
     /// <summary>Ends an earlier rejoin if the server could run since then.</summary>
@@ -138,6 +149,8 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     /// <summary>Checks that both servers have the same origin, and that the other one is a primary.</summary>
     async Task IdentifyAsync(ConnectionSettings primary, CancellationToken cancellation)
     {
+        if (await _local.ReadConfiguredDirectoryAsync(cancellation) is var configured && configured != Data)
+            throw new RejoinException($"the server's configuration has the data_directory {configured}, not {Data}");
         var control = await _local.ReadControlDataAsync(cancellation);
         primary = primary with { ApplicationName = await FindApplicationNameAsync(primary, cancellation) };
         var forLibpq = _local.Major >= 16 ? primary : primary with { RequireAuth = AuthenticationMethods.All };
@@ -145,7 +158,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             report(
                 $"PostgreSQL {_local.Major} has no require_auth: its programs and the standby accept every login method."
             );
-        _primary = new(primary, report, time) { Conninfo = Conninfo.Write(forLibpq) };
+        _primary = new(primary, report, time) { Conninfo = Conninfo.Write(forLibpq), Major = _local.Major };
         _start = new(_local, _primary, report, time);
         await _primary.IdentifyAsync(_local, cancellation);
         if (_primary.System != control.System)
@@ -182,7 +195,8 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             && StandbyConfiguration.Names(
                 await _local.ReadSettingAsync("primary_conninfo", cancellation),
                 _primary.Settings
-            );
+            )
+            && !new RejoinMethodChooser(_local, control, _primary).HasDiverged(cancellation);
         if (isNamed && _local.IsRunning)
         {
             var failure = await _start.WaitAsync(cancellation);
@@ -298,6 +312,33 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             RejoinDirectories.CheckRoom(needed, advice);
     }
 
+    /// <summary>Exports the rows that only the stopped server has, and returns how many are not saved.</summary>
+    async Task<RowLoss> RescueAsync(RejoinMethod method, CancellationToken cancellation)
+    {
+        var wal = new LocalWal(_local, await _local.ReadControlDataAsync(cancellation));
+        // Twins may have diverged before their histories did.
+        var fork = method is { IsTwin: true, Fork.Value: 0 }
+            ? null
+            : wal.FindFork(_primary.Timeline, _primary.Switches);
+        var hasOwnRows =
+            method.IsTwin || (fork is { At: var at } && wal.Count(at, null, cancellation)?.ClientCommits != 0);
+        if (!hasOwnRows || _local.IsNewCopy)
+            return RowLoss.None;
+        try
+        {
+            await _stop.RecoverAsync(_work, cancellation);
+            var rescue = new RowRescue(_local, report, time);
+            var result = await rescue.RunAsync(_primary.Login, fork, _work.NameRows(time.GetUtcNow()), cancellation);
+            return result.Gaps.Count == 0 ? RowLoss.None : RowLoss.Gaps;
+        }
+        catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            report($"The rows are not exported: {fault.Message.TrimEnd('.')}.");
+            return RowLoss.All;
+        }
+    }
+
     /// <summary>Gives a stopped server the files of a standby.</summary>
     async Task ReplaceAsync(RejoinMethod method, CancellationToken cancellation)
     {
@@ -326,8 +367,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             // A new copy replaces every file, so that the old ones are a whole copy by themselves.
             if (!options.IsNoCopy)
                 await _directories.CopyAsync(_work.Suffix, _local.Programs, cancellation);
-            if (!(await _local.ReadControlDataAsync(cancellation)).IsShutDown)
-                await _stop.RecoverAsync(_work, cancellation);
+            await _stop.RecoverAsync(_work, cancellation);
             await _primary.WriteCheckpointAsync(cancellation);
             var control = await _local.ReadControlDataAsync(cancellation);
             if (await Files.RewindAsync(control, method.Fork, cancellation) is { } journal)
@@ -366,6 +406,16 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     }
 }
 
+/// <summary>The part of a server's own rows that no export has.</summary>
+internal enum RowLoss
+{
+    None,
+
+    /// <summary>Those that the export lists as not covered.</summary>
+    Gaps,
+    All,
+}
+
 internal sealed record RejoinOptions
 {
     public required string DataDirectory { get; init; }
@@ -378,6 +428,9 @@ internal sealed record RejoinOptions
 
     /// <summary>Keeps only the changes of the server, and no whole copy.</summary>
     public bool IsNoCopy { get; init; }
+
+    /// <summary>The rows that a rewind may overwrite without a copy.</summary>
+    public RowLoss AcceptedLoss { get; init; }
 
     /// <summary>Leaves the start of the standby to the caller.</summary>
     public bool IsStartSkipped { get; init; }

@@ -10,9 +10,9 @@ internal static class StandbyConfiguration
 {
     const string AutomaticFile = "postgresql.auto.conf";
 
-    const string SignalFile = "standby.signal";
+    public const string SignalFile = "standby.signal";
 
-    const string RecoveryFile = "recovery.signal";
+    public const string RecoveryFile = "recovery.signal";
 
     /// <summary>A value of wal_keep_size with which no WAL is recycled. It also marks the settings of a stop.</summary>
     public const string AllWal = "2000000031";
@@ -20,7 +20,7 @@ internal static class StandbyConfiguration
     static readonly string[] Files = [AutomaticFile, SignalFile, RecoveryFile];
 
     /// <summary>A target would end the recovery, and a setting of these overrides one in any other file.</summary>
-    static readonly string[] RecoveryTargets =
+    public static readonly string[] RecoveryTargets =
     [
         "recovery_target",
         "recovery_target_lsn",

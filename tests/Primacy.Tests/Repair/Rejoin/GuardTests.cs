@@ -1,3 +1,4 @@
+using Primacy.Programs;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Tidy;
@@ -120,10 +121,19 @@ public sealed class GuardTests
             .Single(one => one.StartsWith("ExecStartPre=", StringComparison.Ordinal));
 
         var run = await CliRun.Of(
-            line.Split("primacy ")[1].Replace("$PRIMACY_GUARD_OPTIONS", "").Replace("${PRIMACY_MEMBERS}", "host=db1")
+            line.Split("primacy ")[^1].Replace("$PRIMACY_GUARD_OPTIONS", "").Replace("${PRIMACY_MEMBERS}", "host=db1")
         );
 
         Assert.Contains($"{directory} is not the data directory", run.Error, StringComparison.Ordinal);
+        // systemd reads $$ as $. The guard's exit code counts only while Primacy is installed.
+        string[] shell = ["-c", line.Split('\'')[1].Replace("$$", "$"), "sh", "/bin/false"];
+        Assert.Equal(1, await RunShellAsync(AppContext.BaseDirectory));
+        Assert.Equal(0, await RunShellAsync("/nowhere"));
+
+        async Task<int> RunShellAsync(string path) =>
+            (
+                await new ProgramCall("/bin/sh", shell) { Variables = { ["PATH"] = path } }.RunAsync(Cancellation)
+            ).ExitCode;
     }
 
     [Theory]

@@ -1,6 +1,9 @@
+using CliWrap.Buffered;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
+using Primacy.Peers;
 using Primacy.Repair.Rejoin;
+using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Xunit;
 
@@ -155,6 +158,25 @@ public sealed class RejoinTests
         );
         await server.AssertFollowsAsync(2, 1);
         Assert.Empty(server.ListCopies(2));
+    }
+
+    [Fact]
+    public async Task Rejoin_RepmgrdMonitorsTheServer_IsRefused()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Repmgr);
+        await using var repmgr = await RepmgrCluster.StartAsync(Cancellation);
+        await repmgr.PromoteWithoutManagerAsync(2, Cancellation);
+        var data =
+            await PeerEnvironment.ScalarAsync<string>(repmgr.Ports[0], "SHOW data_directory", Cancellation) ?? "";
+        var primary = $"host=127.0.0.1 port={repmgr.Ports[1]} user=repmgr";
+
+        var result = await ServerAccount
+            .Choose()
+            .Command(TestedProgram.Path, ["rejoin", "--dry-run", "-D", data, "--primary", primary], data)
+            .ExecuteBufferedAsync(Cancellation);
+
+        Assert.Contains("repmgrd manages the server", result.StandardError, StringComparison.Ordinal);
+        Assert.Equal(1, result.ExitCode);
     }
 
     [Fact]

@@ -1,0 +1,86 @@
+using System.CommandLine;
+using Primacy.Postgres;
+using Primacy.Repair.Rejoin;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy rescue</c> writes the merge scripts of a stopped server, before it is rewound.</summary>
+internal static class RescueCommand
+{
+    static readonly Option<string> Primary = new("--primary")
+    {
+        Description = "A libpq connection string of the current primary.",
+        HelpName = "CONNINFO",
+        Required = true,
+    };
+
+    static readonly Option<string> Export = new("--export")
+    {
+        Description = "Write the rows and merge scripts to this new directory.",
+        HelpName = "OUT",
+        Required = true,
+    };
+
+    const string Examples = """
+        primacy rescue -D /var/lib/postgresql/17/main --primary 'host=db2 user=postgres' --export ~/lost
+            Export the commits that the stopped server has and db2 lacks. Run it as the owner of the directory.
+        """;
+
+    static readonly HelpSection Exits = new(
+        "Exit codes",
+        """
+        0  the rows are exported, or the server has none that the primary lacks
+        1  nothing was exported, or the command line is invalid
+        3  the export is incomplete
+        """
+    );
+
+    public static Command Create(CliServices services) =>
+        new CliCommand("rescue", "Export the commits that only a stopped server has.", Examples, Exits)
+        {
+            Options =
+            {
+                RejoinCommand.DataDirectory,
+                Primary,
+                Export,
+                RejoinCommand.Programs,
+                RejoinCommand.ConfigFile,
+            },
+            Action = new CommandAction(RunAsync, services),
+        };
+
+    static async Task<int> RunAsync(CommandCall call)
+    {
+        if (RejoinCommand.ReadPrimary(call, call.GetRequiredValue(Primary)) is not { } primary)
+            return ExitCodes.Failed;
+        if (call.GetRequiredValue(Export) is "" || call.GetRequiredValue(RejoinCommand.DataDirectory) is "")
+            return call.Fail("-D and --export must not be empty");
+        var data = RejoinDirectories.ResolveLinks(Path.GetFullPath(call.GetRequiredValue(RejoinCommand.DataDirectory)));
+        var path = RejoinDirectories.ResolveLinks(Path.GetFullPath(call.GetRequiredValue(Export)));
+        if (path.StartsWith($"{data}/", StringComparison.Ordinal))
+            return call.Fail($"--export must be outside of {data}, where pg_rewind would delete it");
+        using var output = new StepOutput(call.Output, call.Time);
+        try
+        {
+            LocalServer.RefuseRoot();
+            var programs = call.GetValue(RejoinCommand.Programs);
+            var local = LocalServer.Open(data, programs, call.GetValue(RejoinCommand.ConfigFile));
+            var fork = await PrimaryFork.FindAsync(local, primary, call.Cancellation);
+            var result = await new RowRescue(local, output.Write, call.Time).RunAsync(
+                primary,
+                fork,
+                path,
+                call.Cancellation
+            );
+            if (!result.IsEmpty)
+                ExportDownload.PointToMerge(call.Error, path);
+            return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
+        }
+        catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
+        {
+            return call.Cancellation.IsCancellationRequested
+                ? call.Fail("interrupted, and nothing was exported", ExitCodes.Interrupted)
+                : call.Fail(ConsoleOutput.Sanitize(fault.Message));
+        }
+    }
+}
