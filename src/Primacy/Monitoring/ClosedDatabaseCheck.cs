@@ -9,7 +9,7 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
 {
     const string AnySql = $"""
         SELECT (SELECT min(datname::text) FROM pg_database WHERE {DatabaseQueries.IsClosed}),
-               EXISTS (SELECT FROM pg_db_role_setting WHERE {DatabaseQueries.IsClosingMark}), {IsChosen}
+               EXISTS (SELECT FROM pg_db_role_setting WHERE {DatabaseQueries.IsClosingMark} OR {DatabaseQueries.IsLockout}), {IsChosen}
         """;
 
     /// <summary>
@@ -18,7 +18,8 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
     /// </summary>
     const string ClosedSql = $"""
         WITH marked AS (SELECT oid, {DatabaseQueries.RefusesClients} AS is_closed
-                        FROM pg_database WHERE oid IN ({DatabaseQueries.Marked})),
+                        FROM pg_database WHERE oid IN ({DatabaseQueries.Marked})
+                        UNION SELECT setdatabase, true FROM ({DatabaseQueries.Locked}) AS locked),
              closed AS (SELECT oid, datname, datallowconn FROM pg_database
                         WHERE oid IN (SELECT oid FROM marked) AND (SELECT bool_and(is_closed) FROM marked)
                               OR {DatabaseQueries.IsClosed} AND {DatabaseQueries.AreAllClosed})

@@ -14,6 +14,11 @@ internal static class DatabaseQueries
 
     public const string IsChoiceMark = $"('application_name={ChoiceMark}' = ANY (setconfig) AND {IsOfFencingRole})";
 
+    /// <summary>The condition for a row of pg_db_role_setting that keeps a role out of an open database.</summary>
+    public const string IsLockout = $"'session_preload_libraries={FenceSettings.Mark}' = ANY (setconfig)";
+
+    public const string Locked = $"SELECT setdatabase FROM pg_db_role_setting WHERE {IsLockout}";
+
     /// <summary>The OIDs of the databases with the mark of earlier releases, which their owners can set, too.</summary>
     public const string FormerlyMarked = $"""
         SELECT setdatabase FROM pg_db_role_setting

@@ -88,6 +88,8 @@ internal sealed record DatabaseAccess
     /// <summary>The databases that stay open, because Primacy or an HA manager connects to them.</summary>
     public required EquatableArray<DatabaseInfo> Spared { get; init; }
 
+    public bool MayLockOut => HasFunctions || IsSuperuser;
+
     public bool MaySet => SettingsGrants is { Count: 0 };
 
     /// <summary>The open databases that the role can close.</summary>

@@ -22,6 +22,7 @@ internal static class DatabaseClosure
     public static Task<string?> CloseAsync(
         PostgresConnection session,
         DatabaseAccess access,
+        IEnumerable<string> lockouts,
         ObjectionCheck objection,
         Func<Task> unblock
     )
@@ -29,7 +30,7 @@ internal static class DatabaseClosure
         var statements = access.Open.Select(database =>
             $"{AllowConnections(access, database.Name, "false")}; {FenceMarks.MarkClosed(database)}"
         );
-        return CommitAsync(session, statements, objection, unblock);
+        return CommitAsync(session, statements.Concat(lockouts), objection, unblock);
     }
 
     /// <summary>Opens the marked databases of a primary. Returns why nothing was changed, or null.</summary>
@@ -42,8 +43,9 @@ internal static class DatabaseClosure
     )
     {
         var closed = (await session.QueryAsync(ClosedSql)).Rows.ToLookup(row => row[1] is "t");
-        List<string> statements = [];
-        foreach (var row in closed[closed.Contains(true) || !opensAll])
+        var isLocked = await ClientLockout.IsSetOnPrimaryAsync(session);
+        List<string> statements = isLocked ? [ClientLockout.UnlockAll(access)] : [];
+        foreach (var row in closed[closed.Contains(true) || isLocked || !opensAll])
         {
             var (name, isMarked, isOwned) = (row[0] ?? "", row[1] is "t", row[4] is "t");
             statements.Add(AllowConnections(access, name, "true"));

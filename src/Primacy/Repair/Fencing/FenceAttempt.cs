@@ -18,6 +18,9 @@ internal sealed class FenceAttempt(
     const string SessionsStay = "Its sessions were not terminated, because pgpool would start a failover.";
 
     StepResult? _move;
+
+    /// <summary>The databases that stay open, and out of which this attempt locks the ordinary roles.</summary>
+    DatabaseInfo[] _toLock = [];
     bool _isReadOnly;
     bool _hasEndedSessions;
     bool _isStillWritten;
@@ -50,10 +53,13 @@ internal sealed class FenceAttempt(
     public async Task<FenceResult> TightenAsync()
     {
         _isReadOnly = await SettingsFence.ReadAsync(session) is not null;
-        if (access.Open.Any() || await MayCloseAllAsync(countsAllTables: true))
+        if (await FindMoreToCloseAsync() || await MayCloseAllAsync(countsAllTables: true))
         {
             var result = await CloseAsync();
-            if (!_isStillWritten)
+            // Without ordinary roles a lockout changes nothing, and the writers are privileged.
+            var isIneffective =
+                result is FenceResult.Fenced && _toLock is not [] && !await ClientLockout.IsSetOnPrimaryAsync(session);
+            if (!_isStillWritten && !isIneffective)
                 return result;
         }
         await ClientSessions.EndWritersAsync(session, access);
@@ -78,10 +84,10 @@ internal sealed class FenceAttempt(
             return Unknown(SessionsStay);
         _hasEndedSessions = true;
         await ClientSessions.EndAllAsync(session, access);
-        if (access.Bypass is null || !access.Open.Any())
+        if (access.Bypass is null || !await FindMoreToCloseAsync())
         {
             var result = await VerifyAsync($"{loser.Instance} is read-only, the sessions of clients were terminated");
-            if (result is FenceResult.Fenced || !access.Open.Any())
+            if (result is FenceResult.Fenced || !await FindMoreToCloseAsync())
                 return result;
         }
         var closed = await CloseAsync();
@@ -110,19 +116,39 @@ internal sealed class FenceAttempt(
         if (_isReadOnly)
             await EndWritersAsync();
         var terminator = new SessionTerminator(access, time) { Spared = await ReserveAsync() };
-        if (await DatabaseClosure.CloseAsync(session, access, objection, EndWritersAsync) is { } refusal)
+        var lockouts = _toLock.Select(one => ClientLockout.Lock(access, one, (Readers?.Login ?? access.Login).User));
+        if (await DatabaseClosure.CloseAsync(session, access, lockouts, objection, EndWritersAsync) is { } refusal)
             return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
         if (access.Open.Any() && !_isReadOnly)
             _undo += $", or: {access.ReopenScript}";
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
         _hasEndedSessions = true;
+        if (_toLock is not [])
+            await ClientSessions.EndAllAsync(session, access);
         var leak =
             await terminator.TerminateAsync(session, objection, cancellation)
             ?? await terminator.VerifyClosedAsync(cancellation);
+        // A login that was admitted just before the lockout is visible by now.
+        if (_toLock is not [])
+            await ClientSessions.EndAllAsync(session, access);
+        var names = _toLock.Select(one => $"{one.Quoted} (for ordinary roles)").Prepend(access.Names).Except([""]);
         return leak is null
-            ? await VerifyAsync($"Connections to {access.Names} are rejected, no sessions are left")
+            ? await VerifyAsync($"Connections to {string.Join(", ", names)} are rejected, no sessions are left")
             : Unknown(leak);
+    }
+
+    /// <summary>Selects the databases to lock, and returns whether any database is left to close or to lock.</summary>
+    async Task<bool> FindMoreToCloseAsync()
+    {
+        if (
+            _isReadOnly
+            && access.MayLockOut
+            && !await ClientLockout.IsSetOnPrimaryAsync(session)
+            && await access.FindUsedSparedAsync(session, countsAll: true, cancellation) is not null
+        )
+            _toLock = [.. access.Spared];
+        return access.Open.Any() || _toLock is not [];
     }
 
     async Task<int[]> ReserveAsync()

@@ -83,7 +83,9 @@ public sealed class FenceClientTests
 
         foreach (var client in new[] { patroni, repmgr, primacy })
             await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
-        Assert.True(await server.ProbeAsync() is { ClosedDatabases: "later, orders", IsFenceChosen: false });
+        var fenced = await server.ProbeAsync();
+        Assert.Equal(server.HasSettingsFence ? "later, orders, postgres" : "later, orders", fenced.ClosedDatabases);
+        Assert.False(fenced.IsFenceChosen);
         await server.FenceAsync(isChosen: true);
         await server.FenceAsync();
         Assert.True((await server.ProbeAsync()).IsFenceChosen);
@@ -192,6 +194,33 @@ public sealed class FenceClientTests
             Assert.False(await server.SucceedsAsync("INSERT INTO sold VALUES (1)"));
             return new(isDone, "");
         }
+    }
+
+    [Theory]
+    [InlineData("SELECT")]
+    [InlineData("DROP SCHEMA primacy_fence CASCADE; ALTER ROLE primacy_repair SUPERUSER")]
+    public async Task Tighten_ApplicationInTheDatabaseOfPrimacy_LocksItOutUntilTheLift(string setup)
+    {
+        const string Settings = "SELECT string_agg(s::text, ' ' ORDER BY s::text) FROM pg_db_role_setting AS s";
+        await using var server = await InitializedServer.StartAsync();
+        await server.AdministerAsync(
+            setup,
+            "CREATE TABLE sold (x int); GRANT ALL ON sold TO shop",
+            "ALTER ROLE shop IN DATABASE postgres SET work_mem = '5MB'"
+        );
+        var before = await server.Fixture.Servers.QueryAsync(1, Settings);
+        await server.FenceAsync();
+        await using var client = await server.ConnectAsync(WriteUnwaited, "postgres");
+
+        Assert.IsType<FenceResult.Fenced>(await server.Fence.TightenAsync(server.Target, () => null, Cancellation));
+
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
+        await server.RestartWithAsync("work_mem = '6MB'");
+        Assert.False(await server.SucceedsAsync(WriteUnwaited, "postgres"));
+        Assert.EndsWith("postgres", (await server.ProbeAsync()).ClosedDatabases, StringComparison.Ordinal);
+        await server.LiftAsync();
+        Assert.True(await server.SucceedsAsync("INSERT INTO sold VALUES (1)", "postgres"));
+        Assert.Equal(before, await server.Fixture.Servers.QueryAsync(1, Settings));
     }
 
     [Fact]
