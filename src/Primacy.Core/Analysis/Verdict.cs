@@ -35,6 +35,9 @@ internal sealed record Verdict
     /// <summary>Impact on each side and votes; null if there is no split.</summary>
     public SplitDetails? Split { get; init; }
 
+    /// <summary>Checks whether clients commit on a primary in spite of its fence.</summary>
+    public bool IsLeaking(InstanceId primary) => Split?.Sides.Any(side => side.Instance == primary && side.IsLeaking) is true;
+
     public EquatableArray<EvidenceItem> Evidence
     {
         get => _evidence.Value;

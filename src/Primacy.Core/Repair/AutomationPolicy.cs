@@ -131,14 +131,11 @@ internal sealed class AutomationPolicy(
         var leaks = $"Clients still commit on {repairCase.Loser.Instance}";
         if (!context.Memory.BeyondSql.Contains(repairCase.Loser))
             return Decline([Objection.Waiting(ObjectionCodes.Leaking, $"{leaks}, and its fence is being tightened.")]);
-        var stop = actions.Fences.FirstOrDefault(fence =>
-            fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }
-        );
-        return stop is null
+        return actions.OnlyStop() is not { } stop
             ? Decline([
                 new(ObjectionCodes.Leaking, $"{leaks}. To let Primacy stop it, set 'stopCommand' under 'repair'."),
             ])
-            : Plan(repairCase, actions with { Fences = [stop], Rejoins = [] });
+            : Plan(repairCase, stop);
     }
 
     /// <summary>Plans a rejoin if that is allowed and possible, and otherwise only a fence.</summary>

@@ -27,6 +27,15 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>The reason why a restart is not offered again; null if none has failed.</summary>
     public ActionAvailability.Impossible? LastFailure { get; private init; }
 
+    /// <summary>
+    /// Keeps only a fence that ends the server, for one whose fence by SQL leaks; null if there is none. No export has
+    /// its last rows, so it is not rejoined.
+    /// </summary>
+    public AvailableActions? OnlyStop() =>
+        Fences.FirstOrDefault(fence => fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }) is { } stop
+            ? this with { Fences = [stop], Rejoins = [] }
+            : null;
+
     /// <summary>Leaves out the fences that restart the server, after it has returned from one as a primary.</summary>
     public AvailableActions WithoutRestart(ActionAvailability.Impossible failure) =>
         this with

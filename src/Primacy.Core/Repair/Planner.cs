@@ -9,6 +9,8 @@ internal static class Planner
 {
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
+        if (repairCase.LoserSide.IsLeaking)
+            actions = actions.OnlyStop() ?? actions;
         var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         var (fences, rejoin) = selected;
         List<Refusal> refusals = [];

@@ -148,6 +148,17 @@ public sealed class AutomationPolicyTests
     }
 
     [Fact]
+    public void Plan_FenceLeaks_OnlyStopsTheServer()
+    {
+        var found = Used.Case();
+
+        var result = Planner.Plan(found with { LoserSide = found.LoserSide with { IsFenced = true, IsLeaking = true } }, All);
+
+        var step = Assert.Single(((PlanResult.Ready)result).Plan.Steps, one => one.Method is not null);
+        Assert.Equal(("fence", "command"), (step.Slug, step.Method));
+    }
+
+    [Fact]
     public void BeforeRejoin_ServersOrQuorumChanged_Objects()
     {
         var plan = Decide(Idle).Plan!;

@@ -99,7 +99,7 @@ internal sealed record ClusterReport
             AttentionMilliseconds = snapshot.AttentionInterval?.TotalMilliseconds,
             At = snapshot.At,
             TookMilliseconds = snapshot.Duration.TotalMilliseconds,
-            Instances = [.. snapshot.View.Members.Select(m => InstanceReport.From(snapshot.View, m))],
+            Instances = [.. snapshot.View.Members.Select(m => InstanceReport.From(snapshot.View, m, headline.IsLeaking(m.Id)))],
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
         };

@@ -72,7 +72,7 @@ internal sealed record InstanceReport
 
     public double? TookMilliseconds { get; init; }
 
-    public static InstanceReport From(ClusterView view, Member member) =>
+    public static InstanceReport From(ClusterView view, Member member, bool isLeaking) =>
         new()
         {
             Name = member.Id.Name,
@@ -87,7 +87,7 @@ internal sealed record InstanceReport
             Timeline = member.State?.Timeline?.Value,
             Lsn = member.State?.Lsn.ToString(),
             ReadOnly = member.State?.IsReadOnly,
-            Fenced = member.State?.IsFenced,
+            Fenced = isLeaking ? false : member.State?.IsFenced,
             SystemIdentifier = member.State?.System.ToString(),
             Version = member.State?.Version.AsPostgresVersion,
             StartedAt = member.State?.StartedAt,

@@ -74,7 +74,7 @@ internal sealed class InstanceRow(
     public string? Mark =>
         headline.Recommendation switch
         {
-            _ when member.State is { IsFenced: true } => "fenced",
+            _ when member.State is { IsFenced: true } && !headline.IsLeaking(member.Id) => "fenced",
             PrimaryRecommendation.Keep keep when keep.Instance == member.Id => "keep",
             PrimaryRecommendation.Keep when headline.Primaries.Any(id => id == member.Id) => "stop",
             _ when view.ForeignMembers.Any(foreigner => foreigner.Id == member.Id) => "other cluster",
