@@ -16,19 +16,13 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
 
     static readonly ProductInfoHeaderValue Agent = new("primacy", ProgramVersion.Number);
 
-    readonly HttpClient _client = new(
-        new SocketsHttpHandler
-        {
-            // A redirected POST may become a GET without a body, which looks like a delivery and is none.
-            AllowAutoRedirect = false,
-            // New connections resolve the host name again, in case the receiver moved.
-            PooledConnectionLifetime = TimeSpan.FromMinutes(2),
-            UseCookies = false,
-        }
-    )
-    {
-        Timeout = Timeout.InfiniteTimeSpan,
-    };
+    /// <summary>New connections resolve the host name again, in case the receiver moved.</summary>
+    readonly HttpClient _pooled = CreateClient(TimeSpan.FromMinutes(2));
+
+    /// <summary>For HTTP/1.0, whose servers close each connection without a header, while .NET would reuse it.</summary>
+    readonly HttpClient _unpooled = CreateClient(TimeSpan.Zero);
+
+    bool _isHttp10;
 
     /// <summary>Delay after status 429 without Retry-After; null for the usual one.</summary>
     public TimeSpan? ThrottledDelay { get; init; }
@@ -52,11 +46,12 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
         using var deadline = new CancellationTokenSource(timeout, context.Time);
         try
         {
-            using var response = await _client.SendAsync(
+            using var response = await (_isHttp10 ? _unpooled : _pooled).SendAsync(
                 request,
                 HttpCompletionOption.ResponseHeadersRead,
                 deadline.Token
             );
+            _isHttp10 = response.Version == System.Net.HttpVersion.Version10;
             if (response.IsSuccessStatusCode && findError is null && context.Answered is null)
                 return DeliveryOutcome.Accepted;
             var body = await ReadAsync(response, deadline.Token);
@@ -77,7 +72,25 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
         }
     }
 
-    public void Dispose() => _client.Dispose();
+    public void Dispose()
+    {
+        _pooled.Dispose();
+        _unpooled.Dispose();
+    }
+
+    static HttpClient CreateClient(TimeSpan connectionLifetime) =>
+        new(
+            new SocketsHttpHandler
+            {
+                // A redirected POST may become a GET without a body, which looks like a delivery and is none.
+                AllowAutoRedirect = false,
+                PooledConnectionLifetime = connectionLifetime,
+                UseCookies = false,
+            }
+        )
+        {
+            Timeout = Timeout.InfiniteTimeSpan,
+        };
 
     DeliveryOutcome Outcome(HttpResponseMessage response, ResponseBody body, string reason) =>
         (int)response.StatusCode switch
