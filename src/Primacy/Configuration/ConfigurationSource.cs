@@ -1,3 +1,4 @@
+using Primacy.Files;
 using Primacy.Configuration.PostgresExporter;
 using Primacy.Configuration.Yaml;
 using Primacy.Repair;
@@ -76,7 +77,7 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
         try
         {
             var full = Path.GetFullPath(path, environment.CurrentDirectory);
-            using var text = new StreamReader(full);
+            using var text = InputFile.OpenText(full);
             var file = new ConfigurationFileReader(path, environment, problems).Read(text);
             if (file is not null)
                 FilePermissions.WarnIfSecretIsExposed(path, full, file.Options, problems);

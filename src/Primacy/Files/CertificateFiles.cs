@@ -28,7 +28,7 @@ internal static partial class CertificateFiles
         {
             var certificates = new X509Certificate2Collection();
             if (IsPkcs12(path))
-                certificates = X509CertificateLoader.LoadPkcs12Collection(File.ReadAllBytes(path), password);
+                certificates = X509CertificateLoader.LoadPkcs12Collection(InputFile.ReadAllBytes(path), password);
             else
                 certificates.ImportFromPemFile(path);
             return certificates.Count > 0 ? certificates : [X509CertificateLoader.LoadCertificateFromFile(path)];
@@ -73,10 +73,10 @@ internal static partial class CertificateFiles
     {
         if (certificate.GetKeyAlgorithm() is Ed25519 or Ed448)
             throw new CryptographicException($"{path} is an EdDSA key, which .NET does not support: use ECDSA or RSA");
-        var text = File.ReadAllText(path);
+        var text = InputFile.ReadAllText(path);
         string[] candidates = text.Contains("-----BEGIN", StringComparison.Ordinal)
             ? [text]
-            : Array.ConvertAll(KeyLabels, label => PemEncoding.WriteString(label, File.ReadAllBytes(path)));
+            : Array.ConvertAll(KeyLabels, label => PemEncoding.WriteString(label, InputFile.ReadAllBytes(path)));
         return candidates
                 .Select(key => TryCombine(certificate.ExportCertificatePem(), key, password))
                 .FirstOrDefault(combined => combined is not null)

@@ -14,7 +14,7 @@ internal static class TextFile
     /// <exception cref="IOException">The file cannot be read, or has another encoding.</exception>
     public static string Read(string path)
     {
-        var text = File.ReadAllText(path);
+        var text = InputFile.ReadAllText(path);
         if (text.Contains('\0', StringComparison.Ordinal))
             throw new IOException(HasZeroBytes);
         var index = IndexOfUndecoded(text);

@@ -31,7 +31,7 @@ internal static class PassFile
     public static string? Find(ConnectionSettings settings)
     {
         var path = PathOf(settings);
-        var lines = settings.PassFile is not null || File.Exists(path) ? File.ReadAllLines(path) : [];
+        var lines = settings.PassFile is not null || File.Exists(path) ? InputFile.ReadAllLines(path) : [];
         var name = DefaultSocketDirectories.Contains(settings.Host) ? "localhost" : settings.ServerName;
         return Find(name) ?? Find(settings.Host);
 

@@ -1,3 +1,4 @@
+using Primacy.Files;
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -71,9 +72,9 @@ internal sealed partial class RevocationList
     {
         try
         {
-            var blocks = Pem().Matches(File.ReadAllText(path));
+            var blocks = Pem().Matches(InputFile.ReadAllText(path));
             return blocks.Count == 0
-                ? [new(File.ReadAllBytes(path))]
+                ? [new(InputFile.ReadAllBytes(path))]
                 : [.. blocks.Select(block => new RevocationList(Convert.FromBase64String(block.Groups[1].Value)))];
         }
         catch (Exception e) when (e is AsnContentException or FormatException)

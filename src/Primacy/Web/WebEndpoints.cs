@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http.Features;
 using Primacy.Web.Access;
 
 namespace Primacy.Web;
@@ -5,10 +6,13 @@ namespace Primacy.Web;
 /// <summary>All endpoints except the metrics.</summary>
 internal static class WebEndpoints
 {
+    const long BodyBytesMax = 64 * 1024;
+
     /// <summary>Checks read access before any endpoint, including the metrics, and handles their errors.</summary>
     public static void Guard(IApplicationBuilder app)
     {
         app.Use(ErrorResponses.CatchAsync);
+        app.Use(LimitBodyAsync);
         app.Use(app.ApplicationServices.GetRequiredService<Authorization>().CheckReaderAsync);
     }
 
@@ -16,6 +20,13 @@ internal static class WebEndpoints
     {
         foreach (var endpoints in app.ServiceProvider.GetServices<IEndpoints>())
             endpoints.Map(app);
+    }
+
+    static Task LimitBodyAsync(HttpContext context, RequestDelegate next)
+    {
+        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
+            size.MaxRequestBodySize = BodyBytesMax;
+        return next(context);
     }
 }
 

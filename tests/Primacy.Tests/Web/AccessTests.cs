@@ -274,6 +274,20 @@ public sealed class AccessTests
     }
 
     [Theory]
+    [InlineData(0x61, 70_000, HttpStatusCode.RequestEntityTooLarge)]
+    [InlineData(0, 1, HttpStatusCode.BadRequest)]
+    public async Task SignIn_FormTooLargeOrMalformed_IsRefused(int character, int count, HttpStatusCode expected)
+    {
+        await using var server = await WebServer.Start();
+        using var browser = new HttpClient { DefaultRequestHeaders = { ExpectContinue = true } };
+        using var form = new FormUrlEncodedContent([new("token", new((char)character, count))]);
+
+        using var answer = await browser.PostAsync($"{server.Url}sign-in", form, TestContext.Current.CancellationToken);
+
+        Assert.Equal(expected, answer.StatusCode);
+    }
+
+    [Theory]
     [InlineData("/clusters/none", 404, "There is no cluster")]
     [InlineData("/no-such-page", 404, "There is no such page.")]
     [InlineData("/plan?cluster=orders", 401, "action=\"/sign-in?to=%2Fplan%3Fcluster%3Dorders\"")]

@@ -46,7 +46,7 @@ internal static class ServiceFile
 
     static ConnectionLayer? ReadSection(string path, string name, Problems problems)
     {
-        var lines = Array.ConvertAll(File.ReadAllLines(path), line => line.Trim());
+        var lines = Array.ConvertAll(InputFile.ReadAllLines(path), line => line.Trim());
         var header = Array.FindIndex(lines, line => line.StartsWith($"[{name}]", StringComparison.Ordinal));
         if (header < 0)
             return null;

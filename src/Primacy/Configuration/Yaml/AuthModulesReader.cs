@@ -1,3 +1,4 @@
+using Primacy.Files;
 using Primacy.Configuration.Libpq;
 using Primacy.Metrics.Scraping;
 
@@ -37,7 +38,7 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
         var path = Path.GetFullPath(name.Value, directory);
         var error = $"cannot read the auth_modules file {name.Value}";
         if (
-            problems.TryRead(name.At, error, () => File.ReadAllText(path)) is not { } text
+            problems.TryRead(name.At, error, () => InputFile.ReadAllText(path)) is not { } text
             || YamlReader.Read(name.Value, new StringReader(text), problems) is not { } root
             || MappingReader.Open(root, "a file of auth_modules", directory, problems) is not { } reader
         )

@@ -1,3 +1,4 @@
+using Primacy.Files;
 using System.Security.Cryptography;
 using System.Text;
 using Primacy.Metrics.Collectors;
@@ -62,7 +63,7 @@ internal sealed class ExporterReader(string directory, Problems problems)
     {
         try
         {
-            var content = File.ReadAllBytes(Path.GetFullPath(path.Value, directory));
+            var content = InputFile.ReadAllBytes(Path.GetFullPath(path.Value, directory));
             files.Add(new CustomQueryFile(path.Value, Convert.ToHexStringLower(SHA256.HashData(content))));
             using var text = new StreamReader(new MemoryStream(content));
             if (YamlReader.Read(path.Value, text, problems, ignoresLaterDocuments: true) is { } root)

@@ -1,3 +1,4 @@
+using Primacy.Files;
 using System.Text.RegularExpressions;
 using Primacy.Web.Security;
 
@@ -127,7 +128,7 @@ internal static class WebFileLoader
 
         WebConfigSource? Load()
         {
-            var content = File.ReadAllBytes(path);
+            var content = InputFile.ReadAllBytes(path);
             if (Parse(name.Value, path, content, problems) is not { } options)
                 return null;
             if (options.Tls is { Key.File: null })

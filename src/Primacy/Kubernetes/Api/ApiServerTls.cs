@@ -1,3 +1,4 @@
+using Primacy.Files;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -37,7 +38,7 @@ internal static class ApiServerTls
     }
 
     static string? ReadPem(string? file, string? base64) =>
-        !string.IsNullOrWhiteSpace(file) ? File.ReadAllText(file)
+        !string.IsNullOrWhiteSpace(file) ? InputFile.ReadAllText(file)
         : !string.IsNullOrWhiteSpace(base64) ? Encoding.UTF8.GetString(Convert.FromBase64String(base64))
         : null;
 }

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Microsoft.AspNetCore.Http.Features;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 
@@ -13,8 +12,6 @@ namespace Primacy.Web.Api;
 /// <param name="Id">The name of the operation in generated clients.</param>
 internal sealed record ApiOperation(string Method, string Path, string Id, string Summary)
 {
-    const long BodyBytesMax = 64 * 1024;
-
     public IReadOnlyList<ApiParameter> Parameters { get; private init; } = [.. ApiParameter.In(Path)];
 
     public JsonTypeInfo? Body { get; private init; }
@@ -106,8 +103,6 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
         // Browsers send JSON to another site only after a preflight request, which is never granted.
         if (!context.Request.HasJsonContentType())
             throw new RequestException(415, "The content type must be application/json.");
-        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
-            size.MaxRequestBodySize = BodyBytesMax;
         try
         {
             return await context.Request.ReadFromJsonAsync(type, context.RequestAborted)

@@ -28,13 +28,26 @@ internal sealed class Forms(Authorization authorization, AntiforgeryTokens token
     {
         if (!context.Request.HasFormContentType)
             throw new RequestException(415, "This address accepts forms only. For the API, see /openapi.json.");
-        var fields = await context.Request.ReadFormAsync(context.RequestAborted);
+        var fields = await ReadFieldsAsync(context);
         if (!tokens.IsValid(actor, fields[AntiforgeryTokens.Field].ToString()))
             throw new RequestException(
                 403,
                 "This form has expired, because Primacy was restarted, or it came from another site. Reload the page."
             );
         return new PostedForm(context, actor, fields);
+    }
+
+    public static async Task<IFormCollection> ReadFieldsAsync(HttpContext context)
+    {
+        try
+        {
+            return await context.Request.ReadFormAsync(context.RequestAborted);
+        }
+        catch (Exception wrong) when (wrong is IOException or InvalidDataException or InvalidOperationException)
+        {
+            var status = (wrong as BadHttpRequestException)?.StatusCode ?? 400;
+            throw new RequestException(status, $"The form cannot be read: {wrong.Message}");
+        }
     }
 
     /// <summary>Performs the action of a form, and returns its errors, which the page shows beside the form.</summary>

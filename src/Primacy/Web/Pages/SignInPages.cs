@@ -25,7 +25,7 @@ internal sealed class SignInPages(Authorization authorization, Authenticator aut
         var (request, cookies) = (context.Request, context.Response.Cookies);
         if ((request.HasFormContentType ? CrossSiteCheck.FindProblem(request) : "Send a form.") is { } problem)
             throw new RequestException(403, problem);
-        var typed = (await request.ReadFormAsync(context.RequestAborted))["token"].ToString().Trim();
+        var typed = (await Forms.ReadFieldsAsync(context))["token"].ToString().Trim();
         var isSecure =
             request.IsHttps || request.Headers.Origin.ToString().StartsWith("https:", StringComparison.Ordinal);
         var options = new CookieOptions

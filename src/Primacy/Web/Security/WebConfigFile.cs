@@ -1,3 +1,5 @@
+using Primacy.Files;
+
 namespace Primacy.Web.Security;
 
 /// <summary>
@@ -61,7 +63,7 @@ internal sealed partial class WebConfigFile(WebConfigSource source, ILogger<WebC
     {
         try
         {
-            var content = File.ReadAllBytes(source.Path);
+            var content = InputFile.ReadAllBytes(source.Path);
             _unreadable = "";
             return content;
         }

@@ -1,3 +1,4 @@
+using Primacy.Files;
 using System.Security.Authentication;
 
 namespace Primacy.Web.Security;
@@ -53,7 +54,7 @@ internal sealed record PemSource
     {
         try
         {
-            return File is null ? _text : System.IO.File.ReadAllText(File);
+            return File is null ? _text : InputFile.ReadAllText(File);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {

@@ -1,0 +1,23 @@
+using Primacy.Tests.Cli;
+using Xunit;
+
+namespace Primacy.Tests.Configuration;
+
+public sealed class InputFileTests
+{
+    [Theory]
+    [InlineData(null)]
+    [InlineData("clusters: [{ name: orders, instances: [db1], passwordFile: huge }]")]
+    [InlineData("clusters: [{ name: orders, instances: [db1] }]\nweb: { tokens: [{ name: admin, file: /dev/zero }] }")]
+    public async Task File_BeyondTheLimit_IsRefusedWithTheReason(string? configuration)
+    {
+        using var directory = new TemporaryDirectory();
+        await using (var huge = File.Create(directory["huge"]))
+            huge.SetLength(1 << 30);
+        await File.WriteAllTextAsync(directory["primacy.yaml"], configuration, TestContext.Current.CancellationToken);
+
+        var run = await CliRun.Of(["config", "check", directory[configuration is null ? "huge" : "primacy.yaml"]]);
+
+        Assert.Contains("the file is larger than 64 MiB", run.Error, StringComparison.Ordinal);
+    }
+}
