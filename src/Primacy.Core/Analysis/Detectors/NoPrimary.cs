@@ -129,6 +129,9 @@ internal static class MostAdvanced
             .FirstOrDefault();
         if (former is null)
             return "";
+        // Positions on different branches cannot be compared.
+        if (view.DivergedMembers.Any(one => (one.Instance, one.OtherPrimary) == (best.Id, former.Id)))
+            return $" {best.Id} has diverged from {former.Id}, the last primary, and lacks all its work since the fork: start {former.Id} if possible.";
         var bytes = former.LastKnown!.Lsn.BytesSince(best.State!.WalEnd);
         return bytes == 0
             ? $" {former.Id}, the last primary, had no more when last reachable."

@@ -15,7 +15,7 @@ internal static class StandbyOnLosingBranch
             // A rebuilt server is cleared after its timeline history was read, which takes a moment.
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
-            NextStep = _ => "Rebuild the standby; its data has diverged permanently.",
+            NextStep = _ => "Save the standby's rows with 'primacy divergence --export', and only then rebuild it.",
             IsCausedBySplit = (_, _) => true,
         };
 
