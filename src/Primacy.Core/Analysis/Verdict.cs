@@ -36,7 +36,8 @@ internal sealed record Verdict
     public SplitDetails? Split { get; init; }
 
     /// <summary>Checks whether clients commit on a primary in spite of its fence.</summary>
-    public bool IsLeaking(InstanceId primary) => Split?.Sides.Any(side => side.Instance == primary && side.IsLeaking) is true;
+    public bool IsLeaking(InstanceId primary) =>
+        Split?.Sides.Any(side => side.Instance == primary && side.IsLeaking) is true;
 
     public EquatableArray<EvidenceItem> Evidence
     {

@@ -15,6 +15,12 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>True once at most one primary of a split accepts writes.</summary>
     public bool IsContained { get; init; }
 
+    /// <summary>The primary whose fence may show already, but is not verified yet; null if there is none.</summary>
+    public InstanceId? Fencing { get; private init; }
+
+    public static IncidentStatus WhileFencing(Verdict split, InstanceId loser) =>
+        new($"{CountPrimaries(split)} Fencing {loser}.", NextAction.None, "Wait a few seconds") { Fencing = loser };
+
     public static IncidentStatus Of(Incident incident) =>
         incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved }
             ? AfterSplit(incident)
@@ -34,7 +40,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var open = verdict.Subjects.Except(fenced).ToEquatableArray();
         var situation =
             open.Count > 1
-                ? $"{(verdict.Subjects.Count == 2 ? "Two" : $"{verdict.Subjects.Count}")} primaries."
+                ? CountPrimaries(verdict)
                 : $"{HumanReadable.List(fenced)} {(fenced.Count == 1 ? "is" : "are")} fenced.";
         var usual = DuringSplit(verdict.Recommendation, open, fenced, plan);
         var status = repair?.Phase switch
@@ -54,6 +60,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         };
         return status with { Headline = $"{situation} {status.Headline}", IsContained = open.Count == 1 };
     }
+
+    static string CountPrimaries(Verdict split) =>
+        $"{(split.Subjects.Count == 2 ? "Two" : $"{split.Subjects.Count}")} primaries.";
 
     static IncidentStatus DuringLeak(InstanceId leaking, RepairProgress? repair, string plan)
     {

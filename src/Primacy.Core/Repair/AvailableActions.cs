@@ -32,8 +32,15 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// its last rows, so it is not rejoined.
     /// </summary>
     public AvailableActions? OnlyStop() =>
-        Fences.FirstOrDefault(fence => fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }) is { } stop
-            ? this with { Fences = [stop], Rejoins = [] }
+        Fences.FirstOrDefault(fence =>
+            fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }
+        )
+            is { } stop
+            ? this with
+            {
+                Fences = [stop],
+                Rejoins = [],
+            }
             : null;
 
     /// <summary>Leaves out the fences that restart the server, after it has returned from one as a primary.</summary>

@@ -12,6 +12,9 @@ internal sealed class RepairStateMachine
     /// <summary>A gap in sequences that comes later than this after a promotion prevents no clash any more.</summary>
     static readonly TimeSpan GapTime = TimeSpan.FromMinutes(1);
 
+    /// <summary>Longer than the age of the details of a probe, which show the effect of a change.</summary>
+    static readonly TimeSpan UnseenTime = TimeSpan.FromSeconds(6);
+
     readonly RepairInputs _inputs;
     readonly DateTimeOffset _now;
     readonly List<ServerRepair> _servers;
@@ -243,6 +246,7 @@ internal sealed class RepairStateMachine
             : _pending.Exists(one => (one.Action, one.Server) == (effect.Action, effect.Server));
         if (
             isBusy
+            || (effect.Keep is { } keep && MayBeFenced(keep))
             || (_now - last?.EndedAt)?.Duration() < PauseAfter(effect.Action)
             || RepairGate.Check(effect, Context, View).Any()
         )
@@ -254,13 +258,20 @@ internal sealed class RepairStateMachine
         return true;
     }
 
+    /// <summary>
+    /// Checks for a fence that no probe shows yet. The last commits before it can make that server the one to keep.
+    /// </summary>
+    bool MayBeFenced(RepairTarget server) =>
+        IsInPlan(server.Instance)
+        || FindChange(server.Instance) is not null
+        || (_now - Find(server).LastFence?.EndedAt)?.Duration() < UnseenTime;
+
     static TimeSpan PauseAfter(RepairAction action) =>
         action switch
         {
             RepairAction.Hold => TimeSpan.FromMilliseconds(50),
             RepairAction.Export => TimeSpan.Zero,
-            // Longer than the age of the details of a probe, which show the effect.
-            RepairAction.Lift => TimeSpan.FromSeconds(6),
+            RepairAction.Lift => UnseenTime,
             _ => TimeSpan.FromSeconds(2),
         };
 

@@ -1,6 +1,6 @@
-using Primacy.Files;
 using Primacy.Configuration.PostgresExporter;
 using Primacy.Configuration.Yaml;
+using Primacy.Files;
 using Primacy.Repair;
 
 namespace Primacy.Configuration;

@@ -1,8 +1,8 @@
-using Primacy.Files;
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
+using Primacy.Files;
 
 namespace Primacy.Postgres;
 

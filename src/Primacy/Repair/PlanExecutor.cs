@@ -58,6 +58,9 @@ internal sealed class PlanExecutor(
         {
             var step = _plan.Steps[number];
             var isChange = step.Kind is not PlanStepKind.KeepBranch && IsGuarded(step);
+            // A fence that is under way on the primary to keep has to show before the other one gets its own.
+            using var kept =
+                step.Kind is PlanStepKind.Fence ? await tools.Turns.EnterAsync(_plan.Case.Keep, stop) : null;
             using var turn = isChange ? await tools.Turns.EnterAsync(_plan.Case.Loser, stop) : null;
             if (await FindObjectionAsync(step, stop) is { } objection)
             {

@@ -152,7 +152,13 @@ public sealed class AutomationPolicyTests
     {
         var found = Used.Case();
 
-        var result = Planner.Plan(found with { LoserSide = found.LoserSide with { IsFenced = true, IsLeaking = true } }, All);
+        var result = Planner.Plan(
+            found with
+            {
+                LoserSide = found.LoserSide with { IsFenced = true, IsLeaking = true },
+            },
+            All
+        );
 
         var step = Assert.Single(((PlanResult.Ready)result).Plan.Steps, one => one.Method is not null);
         Assert.Equal(("fence", "command"), (step.Slug, step.Method));

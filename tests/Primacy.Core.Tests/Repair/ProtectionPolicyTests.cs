@@ -408,6 +408,25 @@ public sealed class ProtectionPolicyTests
         Assert.Equal("not-allowed", Outcome(Returned, Protect with { Memory = late with { WasReopened = true } }));
     }
 
+    [Fact]
+    public void Step_FenceOfTheKeptPrimaryDoesNotShowYet_FencesNoOther()
+    {
+        var found = Returned.Case();
+        var earlier = new RepairEffect(RepairAction.Fence, RepairAuthority.Automation, found.Keep, found.Loser);
+        var fencing = RepairState.Initial with { Pending = [earlier] };
+        var context = Protect with { Incident = found.Incident };
+        var inputs = new RepairInputs(Returned.View, Returned.Assessment, Returned.Incidents, context, _ => Actions);
+
+        Assert.Equal(
+            found.Loser,
+            Assert.Single(RepairStateMachine.Step(RepairState.Initial, inputs, Noon).Effects).Server
+        );
+        Assert.Empty(RepairStateMachine.Step(fencing, inputs, Noon).Effects);
+        Assert.Empty(
+            RepairStateMachine.Step(fencing, inputs with { Results = [new(earlier, EffectStatus.Done)] }, Noon).Effects
+        );
+    }
+
     static TimelineHistory HistoryOfB(string reason) =>
         new()
         {

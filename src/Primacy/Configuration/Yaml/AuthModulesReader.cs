@@ -1,5 +1,5 @@
-using Primacy.Files;
 using Primacy.Configuration.Libpq;
+using Primacy.Files;
 using Primacy.Metrics.Scraping;
 
 namespace Primacy.Configuration.Yaml;

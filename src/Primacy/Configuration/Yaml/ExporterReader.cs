@@ -1,6 +1,6 @@
-using Primacy.Files;
 using System.Security.Cryptography;
 using System.Text;
+using Primacy.Files;
 using Primacy.Metrics.Collectors;
 using Primacy.Metrics.CustomQueries;
 using Primacy.Metrics.Exposition;

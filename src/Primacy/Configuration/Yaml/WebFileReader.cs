@@ -1,5 +1,5 @@
-using Primacy.Files;
 using System.Text.RegularExpressions;
+using Primacy.Files;
 using Primacy.Web.Security;
 
 namespace Primacy.Configuration.Yaml;

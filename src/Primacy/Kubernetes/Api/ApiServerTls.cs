@@ -1,8 +1,8 @@
-using Primacy.Files;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using k8s;
+using Primacy.Files;
 
 namespace Primacy.Kubernetes.Api;
 

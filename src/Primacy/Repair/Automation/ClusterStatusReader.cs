@@ -26,6 +26,8 @@ internal sealed class ClusterStatusReader(
             var run = log.GetLatestRun(snapshot.Cluster);
             if (time.GetUtcNow() - run?.EndedAt > RunKept || (open is not null && open.Key != run?.Incident))
                 run = null;
+            if (open is not null && headline.Split is not null && automation.FindFencing(snapshot.Cluster) is { } loser)
+                return (IncidentStatus.WhileFencing(headline, loser), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
                 return (IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) }), split, run);
         }

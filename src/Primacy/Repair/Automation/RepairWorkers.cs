@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Monitoring;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;
 
@@ -34,6 +35,15 @@ internal sealed partial class RepairWorkers(
 
     /// <inheritdoc cref="RepairWorker.Rearm"/>
     public void Rearm(string cluster) => _workers.GetValueOrDefault(cluster)?.Rearm();
+
+    /// <summary>Returns the member whose fence is being set and is not verified yet; null if there is none.</summary>
+    public InstanceId? FindFencing(string cluster) =>
+        _workers
+            .GetValueOrDefault(cluster)
+            ?.State.Pending.FirstOrDefault(one =>
+                one is { Plan: null, Action: RepairAction.UrgentFence or RepairAction.Fence }
+            )
+            ?.Server.Instance;
 
     /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
     public AutomationStatus? GetStatus(ClusterOptions cluster)

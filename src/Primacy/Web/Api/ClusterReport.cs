@@ -99,7 +99,12 @@ internal sealed record ClusterReport
             AttentionMilliseconds = snapshot.AttentionInterval?.TotalMilliseconds,
             At = snapshot.At,
             TookMilliseconds = snapshot.Duration.TotalMilliseconds,
-            Instances = [.. snapshot.View.Members.Select(m => InstanceReport.From(snapshot.View, m, headline.IsLeaking(m.Id)))],
+            Instances =
+            [
+                .. snapshot.View.Members.Select(m =>
+                    InstanceReport.From(snapshot.View, m, headline.IsLeaking(m.Id) || status?.Fencing == m.Id)
+                ),
+            ],
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
         };

@@ -72,7 +72,7 @@ internal sealed record InstanceReport
 
     public double? TookMilliseconds { get; init; }
 
-    public static InstanceReport From(ClusterView view, Member member, bool isLeaking) =>
+    public static InstanceReport From(ClusterView view, Member member, bool isStillOpen) =>
         new()
         {
             Name = member.Id.Name,
@@ -87,7 +87,7 @@ internal sealed record InstanceReport
             Timeline = member.State?.Timeline?.Value,
             Lsn = member.State?.Lsn.ToString(),
             ReadOnly = member.State?.IsReadOnly,
-            Fenced = isLeaking ? false : member.State?.IsFenced,
+            Fenced = isStillOpen ? false : member.State?.IsFenced,
             SystemIdentifier = member.State?.System.ToString(),
             Version = member.State?.Version.AsPostgresVersion,
             StartedAt = member.State?.StartedAt,

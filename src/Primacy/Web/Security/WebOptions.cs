@@ -1,5 +1,5 @@
-using Primacy.Files;
 using System.Security.Authentication;
+using Primacy.Files;
 
 namespace Primacy.Web.Security;
 
