@@ -17,7 +17,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// </summary>
     public DateTimeOffset? LastPolledAt { get; init; }
 
-    /// <summary>The fences of its primaries. They are not persisted, because a leak shows again within seconds.</summary>
+    /// <summary>
+    /// The fences of its primaries. They are not persisted, because a leak shows again within seconds.
+    /// </summary>
     public EquatableArray<ObservedFence> Fences { get; init; }
 
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);

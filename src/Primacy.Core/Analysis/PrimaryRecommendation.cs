@@ -233,7 +233,9 @@ internal sealed class PrimarySelection(
         );
     }
 
-    /// <summary>Returns a rival that is an incumbent, and that neither the routers nor the majority have left.</summary>
+    /// <summary>
+    /// Returns a rival that is an incumbent, and that neither the routers nor the majority have left.
+    /// </summary>
     Member? FindIncumbent(Member keep, Rival[] rivals) =>
         rivals
             .Select(rival => rival.Pair is { } pair ? Incumbent.Of(view, pair) : null)

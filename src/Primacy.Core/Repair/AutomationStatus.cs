@@ -59,6 +59,7 @@ internal sealed record AutomationStatus(
             : $"when a receiver has had the announcement for {options.VetoTime.TotalSeconds:F0} s";
 }
 
+/// <summary>The states of automation, as the API names them.</summary>
 internal enum AutomationState
 {
     Armed,

@@ -13,7 +13,9 @@ internal static class FenceRelease
     public static bool IsOwned(ServerState state) =>
         state.FenceSettings is not null || state is { Role: ServerRole.Primary, HasMarkedDatabases: true };
 
-    /// <summary>Checks for a fence that a person has approved. Only the journal has that for one of version 0.2.</summary>
+    /// <summary>
+    /// Checks for a fence that a person has approved. Only the journal has that for one of version 0.2.
+    /// </summary>
     public static bool IsChosen(Member member, RepairContext context) =>
         member.State is { IsFenceChosen: true } || context.Approved?.Loser == member.Id;
 

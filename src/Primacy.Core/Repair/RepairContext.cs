@@ -70,7 +70,9 @@ internal sealed record SplitMemory
 /// <param name="HasFailed">True if a step failed or its result is unknown.</param>
 internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, bool HasFailed);
 
+/// <summary>The person who has approved a plan, and the server that it stops.</summary>
 internal sealed record ApprovedRepair(string By, InstanceId Loser);
 
+/// <summary>A plan that is being carried out.</summary>
 /// <param name="IsVerifying">True if it only waits for its result, and changes no server any more.</param>
 internal sealed record RunningPlan(InstanceId Loser, bool IsAutomatic, bool IsVerifying);

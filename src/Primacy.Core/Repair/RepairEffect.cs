@@ -87,6 +87,7 @@ internal enum RepairAuthority
 /// <param name="Text">The result, in sentences; empty if there is nothing to report.</param>
 internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, string Text = "");
 
+/// <summary>The ways in which an effect ends.</summary>
 internal enum EffectStatus
 {
     Done,

@@ -69,7 +69,9 @@ internal static class RepairGate
             _ => null,
         };
 
-    /// <summary>Checks for an action that chooses a loser. The others only follow from a fence or a promotion.</summary>
+    /// <summary>
+    /// Checks for an action that chooses a loser. The others only follow from a fence or a promotion.
+    /// </summary>
     static bool IsDecision(RepairAction action) =>
         action is RepairAction.UrgentFence or RepairAction.Fence or RepairAction.Stop or RepairAction.Rejoin;
 

@@ -4,7 +4,9 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>Describes the decisions and effects of <see cref="RepairStateMachine"/> for the journal and for people.</summary>
+/// <summary>
+/// Describes the decisions and effects of <see cref="RepairStateMachine"/> for the journal and for people.
+/// </summary>
 internal static class RepairMessages
 {
     public const string ReopenAction = "repair.reopen";
@@ -13,7 +15,9 @@ internal static class RepairMessages
     const string SequencesAction = "repair.sequences";
     const string ShadowAction = "repair.shadow";
 
-    /// <summary>Returns the entry that precedes an effect; null for a retry, and if an earlier entry covers it.</summary>
+    /// <summary>
+    /// Returns the entry that precedes an effect; null for a retry, and if an earlier entry covers it.
+    /// </summary>
     /// <param name="last">The result of the last attempt; null if there was none.</param>
     public static RepairLogEntry? Intent(RepairEffect effect, EffectResult? last)
     {

@@ -36,7 +36,9 @@ internal sealed class RepairStateMachine
     public static RepairStep Step(RepairState state, RepairInputs inputs, DateTimeOffset now) =>
         new RepairStateMachine(state, inputs, now).Step();
 
-    /// <summary>Checks for a fence or a recent promotion. Without them, a split and an order, a step does nothing.</summary>
+    /// <summary>
+    /// Checks for a fence or a recent promotion. Without them, a split and an order, a step does nothing.
+    /// </summary>
     public static bool HasWork(ClusterView view, RepairOptions options) =>
         view.Members.Any(one =>
             one.State is { } state && (FenceRelease.IsOwned(state) || NeedsGap(view, one, options))
@@ -237,7 +239,9 @@ internal sealed class RepairStateMachine
         return split with { IsClosed = split.IsClosed || split.IsShadow || hasPlanBegun };
     }
 
-    /// <summary>Adds an effect with its intent, unless its server is busy, it was just tried, or the gate objects.</summary>
+    /// <summary>
+    /// Adds an effect with its intent, unless its server is busy, it was just tried, or the gate objects.
+    /// </summary>
     bool Begin(RepairEffect effect)
     {
         var last = Find(effect.Server).Last(effect.Action);

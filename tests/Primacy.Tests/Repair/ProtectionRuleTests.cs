@@ -24,7 +24,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         );
         await _lab.CreateShopAsync(1, Cancellation);
         await RunAsync(1, "CREATE TABLE sold (mark text PRIMARY KEY)");
-        await _lab.ExecuteAsync(1, "CREATE TABLE notes (note text); GRANT ALL ON notes TO shop", Cancellation);
+        await _lab.ExecuteAsync(1, "CREATE TABLE notes (note text)", Cancellation);
         await _lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
         var written = await _lab.QueryScalarAsync<string>(1, "SELECT pg_current_wal_flush_lsn()::text", Cancellation);
         await LabPolling.UntilAsync(() =>
@@ -113,7 +113,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         Assert.Equal(0, await _lab.QueryScalarAsync<long>(2, "SELECT count(*) FROM notes", Cancellation));
     }
 
-    /// <summary>The database of the probe cannot be closed.</summary>
+    /// <summary>A superuser cannot be kept out of the database of the probe.</summary>
     [Fact]
     public async Task Fence_ThatLeaks_ShowsInTheState_AndItsServerIsStoppedUnlessVetoed()
     {
@@ -140,13 +140,13 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "it may stop");
         await InsistUntilAsync("The server no longer answers.");
 
-        await Assert.ThrowsAnyAsync<NpgsqlException>(() => RunAsync(1, Insist, "postgres"));
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => RunAsync(1, Insist, LabCluster.SuperuserRole, "postgres"));
         await SellAsync(2, "again");
 
         Task InsistUntilAsync(string text) =>
             LabPolling.UntilAsync(async () =>
             {
-                await Record.ExceptionAsync(() => RunAsync(1, Insist, "postgres"));
+                await Record.ExceptionAsync(() => RunAsync(1, Insist, LabCluster.SuperuserRole, "postgres"));
                 return IsNotified(service, text);
             });
     }
@@ -178,11 +178,14 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     Task SellAsync(int number, string mark) => RunAsync(number, $"INSERT INTO sold VALUES ('{mark}')");
 
-    async Task RunAsync(int number, string sql, string database = LabCluster.ShopDatabase)
+    async Task RunAsync(
+        int number,
+        string sql,
+        string role = LabCluster.ShopRole,
+        string database = LabCluster.ShopDatabase
+    )
     {
-        await using var client = new NpgsqlConnection(
-            _lab.ConnectionString(number, LabCluster.ShopRole, database) + ";Pooling=false"
-        );
+        await using var client = new NpgsqlConnection(_lab.ConnectionString(number, role, database) + ";Pooling=false");
         await client.OpenAsync(Cancellation);
         await WalEvidenceLab.RunAsync(client, sql);
     }

@@ -51,7 +51,9 @@ internal sealed class Takeover
             ? new(view, pair)
             : null;
 
-    /// <summary>True if the present postmaster of the older primary ran before the promotion, without an absence.</summary>
+    /// <summary>
+    /// True if the present postmaster of the older primary ran before the promotion, without an absence.
+    /// </summary>
     public bool HasOlderStayed =>
         (_older.StartObservedAt < _newer.OtherRoleSeenAt + PollGap || _olderStart < _earliest) && Absence is null;
 

@@ -19,7 +19,9 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
     /// <summary>New connections resolve the host name again, in case the receiver moved.</summary>
     readonly HttpClient _pooled = CreateClient(TimeSpan.FromMinutes(2));
 
-    /// <summary>For HTTP/1.0, whose servers close each connection without a header, while .NET would reuse it.</summary>
+    /// <summary>
+    /// For HTTP/1.0, whose servers close each connection without a header, while .NET would reuse it.
+    /// </summary>
     readonly HttpClient _unpooled = CreateClient(TimeSpan.Zero);
 
     bool _isHttp10;

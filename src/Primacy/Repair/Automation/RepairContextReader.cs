@@ -72,7 +72,8 @@ internal sealed class RepairContextReader(
             );
 
     /// <summary>
-    /// An old split whose loser is fenced or powered off only waits for an operator, and is no sign of a faulty network.
+    /// An old split whose loser is fenced or powered off only waits for an operator, and is no sign of a faulty
+    /// network.
     /// </summary>
     static bool IsContained(ClusterSnapshot snapshot, Incident split, DateTimeOffset now) =>
         now - split.Since > RecentTime && snapshot.View.Primaries.Count(one => one.State is { IsFenced: false }) <= 1;

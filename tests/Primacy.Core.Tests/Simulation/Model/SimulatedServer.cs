@@ -73,7 +73,9 @@ sealed class SimulatedServer
     /// <summary>True if clients write to it while it is a primary.</summary>
     public bool HasClients { get; set; }
 
-    /// <summary>The sessions of an application that commits by itself; null if <see cref="HasClients"/> applies.</summary>
+    /// <summary>
+    /// The sessions of an application that commits by itself; null if <see cref="HasClients"/> applies.
+    /// </summary>
     public int? Sessions { get; set; }
 
     public SimulatedFence Fence { get; set; }

@@ -3,7 +3,9 @@ using Primacy.Simulation.Model;
 
 namespace Primacy.Simulation.Protection;
 
-/// <summary>Draws a fault of a whole cluster, and what else happens meanwhile. In the end, an operator cleans up.</summary>
+/// <summary>
+/// Draws a fault of a whole cluster, and what else happens meanwhile. In the end, an operator cleans up.
+/// </summary>
 sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster)
 {
     public const int LengthMilliseconds = 70_000;
@@ -103,7 +105,9 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
             At(3000, 20_000, $"{production.Name} restarts", () => Restart(production, 1000));
     }
 
-    /// <summary>The primary serves the application out of Primacy's sight, and is restarted before it is seen.</summary>
+    /// <summary>
+    /// The primary serves the application out of Primacy's sight, and is restarted before it is seen.
+    /// </summary>
     void PromoteBesideUnseenPrimary(SimulatedServer old, SimulatedServer next)
     {
         (old.IsUnreachable, Episode.IsBusy, Episode.Incumbent) = (true, true, old);

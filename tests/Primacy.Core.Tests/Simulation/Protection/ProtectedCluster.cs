@@ -94,7 +94,9 @@ sealed class ProtectedCluster : ISimulatedManager
         };
     }
 
-    /// <summary>Overwrites a server. Like a rejoin that keeps the configuration, it leaves a fence by settings.</summary>
+    /// <summary>
+    /// Overwrites a server. Like a rejoin that keeps the configuration, it leaves a fence by settings.
+    /// </summary>
     public void Rebuild(SimulatedServer server, SimulatedServer source)
     {
         Episode.LostCommits += server.IsPrimaryOnDisk ? server.CountCommitsNotIn(source) : 0;
@@ -153,7 +155,9 @@ sealed class Episode
     /// <summary>True if the incumbent has been up and reachable all the time.</summary>
     public bool IsUninterrupted { get; set; }
 
-    /// <summary>The primary that was down during the promotion of the leader, or that the quorum has passed over.</summary>
+    /// <summary>
+    /// The primary that was down during the promotion of the leader, or that the quorum has passed over.
+    /// </summary>
     public SimulatedServer? Superseded { get; set; }
 
     /// <summary>True if there is no second primary.</summary>

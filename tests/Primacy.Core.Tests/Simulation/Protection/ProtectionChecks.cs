@@ -147,7 +147,9 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
         );
     }
 
-    /// <summary>Checks for a primary that a quorum has passed over, or whose successor serves the application.</summary>
+    /// <summary>
+    /// Checks for a primary that a quorum has passed over, or whose successor serves the application.
+    /// </summary>
     bool HasClearLoser() =>
         Episode.Superseded is { Mode: ServerMode.Primary, Fence: SimulatedFence.None } old
         && Cluster.Leader is { Mode: ServerMode.Primary, Fence: SimulatedFence.None } successor

@@ -174,7 +174,9 @@ sealed class SimulatedWorker : IWatchObserver
         return true;
     }
 
-    /// <summary>Follows the executor of plans, with the same checks of the core. Returns false if a step fails.</summary>
+    /// <summary>
+    /// Follows the executor of plans, with the same checks of the core. Returns false if a step fails.
+    /// </summary>
     bool RunPlan(RepairEffect effect, RepairPlan plan, SimulatedServer loser)
     {
         var keep = Cluster[plan.Case.Keep.Instance];
