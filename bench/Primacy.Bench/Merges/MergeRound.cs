@@ -122,7 +122,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         }
         var exports = Directory
             .GetDirectories($"{lab.Directory}/state/rows/shop")
-            .Where(path => !Path.HasExtension(path));
+            .Where(path => Path.GetExtension(path) is not ".partial");
         await RunAsync("cp", "-a", exports.Order(StringComparer.Ordinal).Last(), Export);
 
         async Task ApproveAsync()
