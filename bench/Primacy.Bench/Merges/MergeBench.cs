@@ -15,6 +15,7 @@ internal static class MergeBench
         ["django"] = 95,
         ["mediawiki"] = 95,
         ["gitea"] = 0,
+        ["request-tracker"] = 0,
     };
 
     public static async Task<int> RunAsync(string[] arguments)

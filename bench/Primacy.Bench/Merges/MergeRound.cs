@@ -154,6 +154,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
                 instances: [{{string.Join(", ", members)}}]
                 user: {{LabCluster.MonitorRole}}
                 managers: none
+                timeout: 20s
                 repair: { mode: propose, user: {{LabCluster.RepairRole}} }
             """
         );
