@@ -86,6 +86,37 @@ public sealed class UndeclaredReferenceTests
         }
     }
 
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Merge_RowWithAllPartsOfAHeldKey_IsHeldBack(int? major)
+    {
+        const string Schema = """
+            CREATE TABLE issues (project int, number int, title text, PRIMARY KEY (project, number));
+            CREATE TABLE feed (project int, content text)
+            """;
+        string[] lost =
+        [
+            "INSERT INTO issues VALUES (70, 3, 'clashes')",
+            "INSERT INTO feed VALUES (70, '3|clashes')",
+            "INSERT INTO issues VALUES (80, 3, 'free')",
+            "INSERT INTO feed VALUES (80, '3|free')",
+        ];
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        await lab.RunAsync(Lost, Database, Schema);
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(Lost, Database, lost);
+        await lab.RunAsync(Kept, Database, "INSERT INTO issues VALUES (70, 3, 'kept')");
+        await lab.ExportAsync();
+
+        var output = await lab.MergeAsync(Database, "");
+
+        Assert.Contains("may refer to public.issues.", output, StringComparison.Ordinal);
+        Assert.Equal(
+            await lab.ListAsync(Lost, Database, "SELECT content FROM feed WHERE project = 80"),
+            await lab.ListAsync(Kept, Database, "SELECT content FROM feed")
+        );
+    }
+
     static IEnumerable<string> Work(Random random, Table[] tables, string side)
     {
         for (var step = 0; step < Steps; step++)

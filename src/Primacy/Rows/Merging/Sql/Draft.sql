@@ -53,7 +53,13 @@ BEGIN
         $query$, coalesce('b.' || quote_ident(kind), 'NULL'), c.name, c.staged) USING c.staged, c.name;
 END $$;
 
--- Returns the tables that the name of a column, or the value of its kind, fits best.
+-- Returns the tables that a stem may be short for.
+CREATE FUNCTION abbreviated(stem text) RETURNS SETOF regclass LANGUAGE sql AS $$
+    SELECT root FROM merge_parents WHERE starts_with(singular, stem) AND singular !~ '_'
+$$;
+
+-- Returns the tables that the name of a column, or the value of its kind, fits best. The end of a table's name does not
+-- count if the stem may be short for another one: repo_id means repository, not team_repo.
 CREATE FUNCTION named_parents(c merge_columns, kind_value text) RETURNS SETOF merge_parents LANGUAGE sql AS $$
     SELECT p.* FROM merge_parents AS p, coalesce(singular(kind_value), stem_of(c.name)) AS stem, LATERAL (
            SELECT CASE WHEN p.root = c.root AND stem ~ '(^|_)(parent|root)$' THEN 2
@@ -61,6 +67,7 @@ CREATE FUNCTION named_parents(c merge_columns, kind_value text) RETURNS SETOF me
                        ELSE name_score(stem, p.singular) END) AS s (score)
      WHERE score > 0 AND (p.root, p.col) <> (c.root, c.name) AND NOT is_named_as_sum(c.name)
        AND (is_named_as_key(c.name) OR kind_value IS NOT NULL OR c.form = 'integer' AND c.name !~ 's$' AND score > 1)
+       AND (name_score(stem, p.singular) <> 1 OR NOT EXISTS (SELECT abbreviated(stem)))
      ORDER BY score DESC, p.schema = (SELECT schema FROM catalog_tables WHERE rel = c.root) DESC
      FETCH FIRST ROW WITH TIES
 $$;
@@ -79,7 +86,8 @@ CREATE FUNCTION find_suspects(c merge_columns, kind name) RETURNS SETOF merge_su
            SELECT parent, parent_col, coalesce(matches, 0) AS matches, close, sample, count(n.singular) OVER () AS named
              FROM (SELECT * FROM counted WHERE kind_value IS NOT DISTINCT FROM k.kind_value) AS m
              FULL JOIN named_parents(c, k.kind_value) AS n (parent, parent_col) USING (parent, parent_col)
-            ORDER BY n.singular IS NULL, close DESC NULLS LAST, matches DESC, parent = c.root, parent LIMIT 1) AS best,
+            ORDER BY n.singular IS NULL, parent NOT IN (SELECT abbreviated(stem_of(c.name))),
+                     close DESC NULLS LAST, matches DESC, parent = c.root, parent LIMIT 1) AS best,
            coalesce(best.sample, k.sample) AS s
 $$;
 

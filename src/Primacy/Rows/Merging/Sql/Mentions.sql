@@ -4,10 +4,13 @@
 -- The keys that the loser has created. A key is "renumbered", "deleted" again by the loser, or just "new" in a group.
 CREATE TEMP TABLE merge_new_keys (root regclass, col name, value text, state text, g int, transaction int8);
 CREATE TEMP TABLE merge_mentions (staged text, root regclass, col name, r int, g int, transaction int8, value text);
+CREATE TEMP TABLE merge_compound_matches (
+    LIKE merge_mentions, parent regclass, parent_col name, parent_group int, parent_transaction int8);
 
 CREATE TEMP VIEW merge_matches AS
 SELECT m.*, k.root AS parent, k.col AS parent_col, k.g AS parent_group, k.transaction AS parent_transaction, state
-  FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value) WHERE (m.root, m.col) <> (k.root, k.col);
+  FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value) WHERE (m.root, m.col) <> (k.root, k.col)
+UNION ALL SELECT *, 'new' FROM merge_compound_matches;
 
 -- The columns that may be references, with a condition for the staged rows (as "b") that no decision is about.
 CREATE TEMP VIEW merge_undecided AS
@@ -95,6 +98,70 @@ SELECT c FROM merge_columns AS c JOIN merge_tables AS t USING (staged)
                    OR ARRAY[c.name] = ARRAY(SELECT unnest(i.keys) EXCEPT SELECT unnest(partition_keys(ancestors)))))
        AND NOT has_foreign_key(c) AND NOT is_decided(c, 'reference');
 
+-- Unique keys of several columns, such as the number of an issue within its project. "c" is each part that is not a
+-- reference. Keys with a column that identifies the row by itself are found through that.
+CREATE TEMP VIEW merge_compound_keys AS
+SELECT c, i.keys, p.parts, p.is_set FROM merge_tables AS t JOIN merge_indexes AS i USING (rel)
+  JOIN merge_columns AS c ON c.staged = t.staged AND c.name = ANY (i.keys), LATERAL (
+       SELECT string_agg(as_text(p), ', ') AS parts, string_agg(sets(p), ' OR ') AS is_set, count(*)
+         FROM merge_columns AS p WHERE p.staged = t.staged AND p.name = ANY (i.keys) AND p.form IS NOT NULL) AS p
+ WHERE is_unique AND p.count > 1 AND c.form IS NOT NULL AND NOT has_foreign_key(c) AND NOT is_decided(c, 'reference')
+   AND NOT EXISTS (SELECT FROM merge_key_columns AS k WHERE (k.c).staged = t.staged AND (k.c).name = ANY (i.keys));
+
+CREATE TEMP TABLE merge_new_compounds (
+    root regclass, col name, keys name[], value text, parts text[], g int, transaction int8);
+-- The values in the loser's rows that equal a part of such a key.
+CREATE TEMP TABLE merge_parts (LIKE merge_mentions, is_undecided bool);
+
+CREATE PROCEDURE collect_parts() LANGUAGE plpgsql AS $$
+DECLARE
+    source record;
+BEGIN
+    ANALYZE merge_new_compounds;
+    FOR source IN
+        SELECT c, possible_keys(c, undecided) AS query, true AS is_undecided FROM merge_undecided
+        UNION ALL
+        SELECT c, format('(SELECT "#row", "#group", "#transaction", %s AS value FROM %I AS b '
+                         'WHERE "#change" IN (''i'', ''u''))', as_text(c), staged), false
+          FROM merge_columns AS c WHERE form IS NOT NULL AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
+    LOOP
+        EXECUTE format('INSERT INTO merge_parts SELECT $1, $2, $3, *, $4 FROM %s AS k '
+                       'WHERE value IN (SELECT unnest(parts) FROM merge_new_compounds)', source.query)
+          USING (source.c).staged, (source.c).root, (source.c).name, source.is_undecided;
+    END LOOP;
+    ANALYZE merge_parts;
+END $$;
+
+-- A row may refer to such a key if it has all of its parts. The search begins with the rarest one.
+CREATE PROCEDURE find_mentions_of_compound_keys() LANGUAGE plpgsql AS $$
+DECLARE
+    key merge_compound_keys;
+BEGIN
+    FOR key IN TABLE merge_compound_keys LOOP
+        EXECUTE format('INSERT INTO merge_new_compounds SELECT $1, $2, $3, %s, ARRAY[%s], "#group", "#transaction" '
+                       'FROM %I AS b WHERE %s', as_text(key.c), key.parts, (key.c).staged, key.is_set)
+          USING (key.c).root, (key.c).name, key.keys;
+    END LOOP;
+    IF NOT EXISTS (SELECT FROM merge_new_compounds) THEN
+        RETURN;
+    END IF;
+    CALL collect_parts();
+    WITH frequencies AS (SELECT value AS part, count(*) FROM merge_parts GROUP BY 1),
+    wanted AS (
+        SELECT DISTINCT ON (k.ctid) k.*, part FROM merge_new_compounds AS k, unnest(parts) AS u (part)
+          JOIN frequencies USING (part) ORDER BY k.ctid, count),
+    contents AS (SELECT staged, r, array_agg(DISTINCT value) AS parts FROM merge_parts GROUP BY 1, 2),
+    pairs AS MATERIALIZED (
+        SELECT k.*, staged, r FROM wanted AS k JOIN (SELECT *, unnest(parts) AS part FROM contents) AS b USING (part)
+         WHERE b.parts @> k.parts)
+    INSERT INTO merge_compound_matches
+    SELECT staged, m.root, m.col, r, m.g, m.transaction, value, k.root, k.col, k.g, k.transaction
+      FROM pairs AS k JOIN merge_parts AS m USING (staged, r, value)
+     WHERE is_undecided AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
+    INSERT INTO merge_mentions
+    SELECT staged, root, col, r, g, transaction, value FROM merge_compound_matches EXCEPT TABLE merge_mentions;
+END $$;
+
 -- Extends the search to all keys of the loser. A merge that holds nothing back does not need that.
 CREATE PROCEDURE find_mentions_of_new_keys() LANGUAGE plpgsql AS $$
 DECLARE
@@ -107,4 +174,5 @@ BEGIN
                        key.value, key.staged, key.sets) USING key.root, key.name;
     END LOOP;
     CALL find_mentions();
+    CALL find_mentions_of_compound_keys();
 END $$;
