@@ -30,7 +30,7 @@ internal sealed class RepairContextReader(
     public RepairContext Read(ClusterSnapshot snapshot) => Read(snapshot, snapshot.FindSplit());
 
     /// <summary>Asks the gate with the newest poll and instructions whether an effect may go on.</summary>
-    /// <param name="origin">The poll in which it began. A plan can outlast its incident, but a veto still counts.</param>
+    /// <param name="origin">The poll in which it began. A veto still counts after its incident has ended.</param>
     public ObjectionCheck CreateCheck(RepairEffect effect, ClusterSnapshot origin) =>
         () =>
         {
