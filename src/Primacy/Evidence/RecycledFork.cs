@@ -11,7 +11,7 @@ namespace Primacy.Evidence;
 internal sealed class RecycledFork(Lsn fork, bool isOneOlder, BranchCounter counter)
 {
     /// <summary>True if reading can continue where it has ended.</summary>
-    public bool IsIntact { get; private set; }
+    public bool IsIntact { get; private set; } = true;
 
     /// <summary>Returns null unless the history of one server contains the timeline of the other.</summary>
     /// <param name="comparedFrom">The start of the WAL that both have; null if there is none.</param>
@@ -59,6 +59,7 @@ internal sealed class RecycledFork(Lsn fork, bool isOneOlder, BranchCounter coun
         {
             IsIntact = false;
         }
+        await older.StopStreamAsync();
     }
 
     /// <summary>Adds the fork and the count to a comparison that has found neither.</summary>

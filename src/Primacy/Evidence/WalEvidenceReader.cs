@@ -58,9 +58,9 @@ internal sealed class WalEvidenceReader(
         if (progress?.AppliesTo(one.Info!, other.Info!) is not true)
             progress = await StartAsync(reader, fork, cancellation);
         var (comparer, recycled) = (progress.Comparer, progress.Recycled);
-        if (recycled is { })
+        if (recycled is { IsIntact: true })
             await recycled.ContinueAsync(reader, cancellation);
-        if (comparer is { })
+        if (comparer is { } && recycled is not { IsIntact: true })
             await reader.ContinueAsync(comparer, cancellation);
         var result = Describe(one, other, comparer, FindTimeout(deadline) ?? reader.Error ?? reader.FindFailure(null));
         result = recycled?.Complete(result) ?? result;
@@ -80,7 +80,7 @@ internal sealed class WalEvidenceReader(
             comparer is { HasCommonPast: true } || reader.FindFailure(comparer) is { }
                 ? null
                 : await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation);
-        return new(recycled is null ? comparer : null, recycled, one.Info!, other.Info!);
+        return new(comparer, recycled, one.Info!, other.Info!);
     }
 
     /// <summary>Keeps the last result while a server cannot be read; reading continues later.</summary>
