@@ -427,6 +427,27 @@ public sealed class ProtectionPolicyTests
         );
     }
 
+    [Theory]
+    [InlineData(-20, "b", "fence a now")]
+    [InlineData(-60, "b", "inconclusive")]
+    [InlineData(-20, "a", "inconclusive")]
+    public void Primary_SuspendedWhilePrimacyWasDown_HasReturnedIfItPausedAndWasLeft(
+        int resumed,
+        string followed,
+        string expected
+    )
+    {
+        var comparison = Both.Comparisons[0] with
+        {
+            OneWrote = new(new(0x5000), new(0x5040), 2, 2, Noon.AddSeconds(resumed), Noon),
+            OtherWrote = new(new(0x5000), new(0x5100), 2, 2, Noon.AddSeconds(-60), Noon),
+        };
+
+        var cluster = Both.With(Standby("c", followed, followed == "a" ? 3u : 4u)) with { Comparisons = [comparison] };
+
+        Assert.Equal(expected, Outcome(cluster));
+    }
+
     static TimelineHistory HistoryOfB(string reason) =>
         new()
         {

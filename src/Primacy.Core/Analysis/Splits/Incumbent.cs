@@ -32,13 +32,12 @@ internal static class Incumbent
     public static bool IsLeft(ClusterView view, Member incumbent, EquatableArray<Vote> votes)
     {
         var gone = votes.Count(vote => vote is { Weight: VoteWeight.Member, For: { } side } && side != incumbent.Id);
-        ManagerReport[] routers = [.. FindRouters(view)];
-        return gone * 2 > view.Members.Count
-            || (
-                routers.Any(router => view.Primaries.Any(other => view.IsNamedPrimary(router, other.Id)))
-                && !routers.Any(router => view.IsNamedPrimary(router, incumbent.Id))
-            );
+        return gone * 2 > view.Members.Count || IsLeftByRouters(view, incumbent.Id);
     }
+
+    public static bool IsLeftByRouters(ClusterView view, InstanceId primary) =>
+        FindRouters(view).Any(router => view.Primaries.Any(other => view.IsNamedPrimary(router, other.Id)))
+        && !FindRouters(view).Any(router => view.IsNamedPrimary(router, primary));
 
     /// <summary>
     /// Returns the fresh reports that clients follow: of pgpool, Services and operators. The copies of repmgr's table

@@ -26,12 +26,15 @@ internal static class ReturnedPrimary
     {
         if (
             !pair.IsNested
-            || Takeover.Of(view, pair)?.Absence is not { } absence
+            || Takeover.Of(view, pair) is not { } takeover
             || view[pair.Older] is not { State.ClockOffset: var offset } older
         )
             return false;
+        // Without probes, a pause in its commits may be a quiet time, unless the cluster has moved on.
+        if ((takeover.Absence ?? (HasMovedOn(view, pair) ? takeover.Unobserved : null)) is not { } absence)
+            return false;
         // If most members have stayed with a silent primary, only Primacy has lost sight of it.
-        if (!absence.WasRestarted && (view.FollowersOf(older).Count() + 1) * 2 > view.Members.Count)
+        if (!absence.WasRestarted && HasMajority(view, older))
             return false;
         return pair.OlderWrote?.HasPaused(absence.From + offset, absence.Until + offset)
             ?? pair.OlderBytes < pair.NewerBytes;
@@ -74,4 +77,10 @@ internal static class ReturnedPrimary
             ? pair.NewerBytes >= UsedBytesMin || newer.State?.Clients > 0
             : pair.NewerBytes >= BusyBytesMin && newer.State?.Clients > 0;
     }
+
+    static bool HasMovedOn(ClusterView view, Divergence pair) =>
+        (view[pair.Newer] is { } newer && HasMajority(view, newer)) || Incumbent.IsLeftByRouters(view, pair.Older);
+
+    static bool HasMajority(ClusterView view, Member primary) =>
+        (view.FollowersOf(primary).Count() + 1) * 2 > view.Members.Count;
 }

@@ -12,8 +12,11 @@ internal sealed class Takeover
     /// <summary>The probes of one poll are sent together; the next poll starts later than this.</summary>
     public static readonly TimeSpan PollGap = TimeSpan.FromMilliseconds(90);
 
-    /// <summary>The resolution of the times of files, and the least pause in commits that proves anything.</summary>
+    /// <summary>The resolution of the times of files.</summary>
     static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    /// <summary>The least time after a promotion in which a suspended primary has no commits.</summary>
+    static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
 
     readonly LastKnownState _older;
     readonly LastKnownState _newer;
@@ -60,6 +63,12 @@ internal sealed class Takeover
     /// <summary>The time from the promotion on in which the older primary was not seen; null if it was.</summary>
     public Absence? Absence => FindRestart() ?? FindSilence();
 
+    /// <summary>The moments after a promotion during an outage of Primacy; null if it saw the promotion.</summary>
+    public Absence? Unobserved =>
+        _newer.RoleChanged && !ForkDetection.IsRoleChangeObserved(_newer) && _latest + PauseMin < _newer.RoleSince
+            ? new(_latest, _latest + PauseMin, WasRestarted: false)
+            : null;
+
     Absence? FindRestart()
     {
         if (
@@ -81,7 +90,7 @@ internal sealed class Takeover
         && until < _latest
         && answered - until > ForkDetection.UnobservedMax
         && WasMissedUntil(answered)
-            ? new(_latest, ReturnBefore(answered, _latest + Second), WasRestarted: false)
+            ? new(_latest, ReturnBefore(answered, _latest + PauseMin), WasRestarted: false)
             : null;
 
     /// <summary>After a start of Primacy, the members answer in any order, which is not an absence.</summary>
