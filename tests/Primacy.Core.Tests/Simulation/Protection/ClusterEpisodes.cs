@@ -89,8 +89,11 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         Episode.StrayClient = _scheduler.Chance(0.5) ? old : null;
         foreach (var standby in cluster.Model.Standbys.Where(_ => _scheduler.Chance(0.8)))
             cluster.Model.Connect(standby, next);
-        if (_scheduler.Chance(0.8))
+        var isPgpool = cluster.Stack is SimulatedStack.Pgpool;
+        if (_scheduler.Chance(isPgpool ? 0.4 : 0.8))
             At(0, 1000, "the router follows", () => cluster.Target = next);
+        else if (isPgpool)
+            At(0, 1000, "only a direct client follows", () => next.TryCommit());
     }
 
     /// <summary>An operator promotes a standby to try something, or to read what it had at an earlier time.</summary>
