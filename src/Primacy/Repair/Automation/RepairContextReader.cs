@@ -72,7 +72,7 @@ internal sealed class RepairContextReader(
             );
 
     /// <summary>
-    /// An old split whose loser is fenced or powered off only waits for an operator, and is no sign of a faulty
+    /// An old split whose loser is fenced or powered off only waits for an operator, and is not a sign of a faulty
     /// network.
     /// </summary>
     static bool IsContained(ClusterSnapshot snapshot, Incident split, DateTimeOffset now) =>
