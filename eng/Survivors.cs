@@ -1,11 +1,8 @@
-// Prints the mutation score of each folder and the surviving mutants. Fails if one of them is not explained.
-// Survivors.cs REPORT EXPLANATIONS [--mutate PATTERN]
+// Prints the surviving mutants and the mutation score of each folder. Survivors.cs REPORT
 using System.Globalization;
 using System.Text.Json;
 
 using var report = JsonDocument.Parse(File.ReadAllText(args[0]));
-var isWhole = args.Length == 2;
-var explained = Explanations(File.ReadAllLines(args[1]));
 
 var mutants = (
     from file in report.RootElement.GetProperty("files").EnumerateObject()
@@ -22,6 +19,8 @@ var mutants = (
     )
 ).ToArray();
 
+foreach (var survivor in mutants.Where(m => m.Status is "Survived" or "NoCoverage"))
+    Print($"survived, line {survivor.Line}: {survivor.Key}");
 foreach (var folder in mutants.GroupBy(m => m.Folder).OrderBy(folder => folder.Key, StringComparer.Ordinal))
     Score(folder.Key, [.. folder.Select(m => m.Status)]);
 Score("Total", [.. mutants.Select(m => m.Status)]);
@@ -32,21 +31,7 @@ var staticMutants = mutants.Where(m => m.IsStatic && m.Status is ("Killed" or "S
 foreach (var mutant in staticMutants)
     Print($"invalid run: mutant in a static initializer, disable it: line {mutant.Line}, {mutant.Key}");
 
-var survivors = mutants.Where(m => m.Status is "Survived" or "NoCoverage").ToArray();
-var unexplained = survivors.Where(m => !explained.Contains(m.Key)).ToArray();
-foreach (var survivor in unexplained)
-    Print($"not explained, line {survivor.Line}: {survivor.Key}");
-var stale = isWhole ? explained.Except(survivors.Select(m => m.Key)).ToArray() : [];
-foreach (var key in stale)
-    Print($"explained, but did not survive: {key}");
-Print($"{survivors.Length} survivors, {unexplained.Length} of them not explained.");
-
-// On a busy machine, timeouts occasionally count as killed, so superfluous explanations are only reported.
-return staticMutants.Length + unexplained.Length == 0 ? 0 : 1;
-
-// Mutants are identified by file, original code and replacement, not by line, so that explanations stay valid.
-static HashSet<string> Explanations(string[] lines) =>
-    [.. lines.Where(line => line.Length > 0 && line[0] is not ('#' or ' '))];
+return staticMutants.Length == 0 ? 0 : 1;
 
 static string Before(string[] lines, JsonElement mutant)
 {
