@@ -1,50 +1,15 @@
 using Primacy.Analysis;
-using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Topology;
 using Xunit;
+using static Primacy.Repair.ProtectedSplits;
 using static Primacy.Repair.SplitCluster;
 
 namespace Primacy.Repair;
 
-/// <summary>The decisions of <c>repair: protect</c>, and the end of a fence.</summary>
-public sealed class ProtectionPolicyTests
+/// <summary>The decisions of <c>repair: protect</c>.</summary>
+public sealed class ProtectModeTests
 {
-    static readonly ActionAvailability Yes = new ActionAvailability.Possible("Does it.", "");
-    static readonly AvailableActions Actions = new(Yes, [new("sql", FenceEffect.BlocksWrites, Yes)])
-    {
-        Rejoins = [new("command", null, Yes)],
-    };
-    static readonly RepairContext Protect = new(RepairMode.Protect, RepairOptions.Default)
-    {
-        Managers = new(true, HaManagers.None),
-    };
-
-    /// <summary>Two members, and clients have committed on both. a never stopped.</summary>
-    static readonly SplitCluster Both = new()
-    {
-        Members = [Established(Primary("a", 3, 0x5040)), Promoted(Primary("b", 4, 0x5100))],
-        Comparisons = [Forked("a", "b", 0x5000, 2, 0x40)],
-    };
-
-    static readonly SplitCluster Returned = Both.With(Restarted(Both.Members[0]));
-
-    /// <summary>Clients stay on a, and b has only just been promoted.</summary>
-    static readonly SplitCluster Unused = Both with
-    {
-        Comparisons = [Both.Comparisons[0] with { OtherWrote = new(new(0x5000), new(0x5100), 3, 0, null, null) }],
-    };
-
-    static readonly ManagerReport Quorum = Report("Patroni", "etcd", ("b", ServerRole.Primary, "leader")) with
-    {
-        HasQuorum = true,
-        CanHaveQuorum = true,
-    };
-    static readonly ManagerReport Pgpool = Report("pgpool", "pool:9999", ("a", ServerRole.Primary, "up")) with
-    {
-        IsRouter = true,
-    };
-
     [Fact]
     public void Primary_ReturnedOrPassedOver_IsFencedAtOnce()
     {
@@ -295,61 +260,6 @@ public sealed class ProtectionPolicyTests
         );
     }
 
-    [Fact]
-    public void Fence_IsLiftedOnlyByQuorumFollowersOrANewRole()
-    {
-        var alone = Returned.With(
-            Fenced(Returned.Members[0]),
-            Silent("b") with
-            {
-                LastKnown = Returned.Members[1].LastKnown,
-            }
-        );
-        var elected = Quorum with { Members = [Quorum.Members[0] with { Name = "a" }] };
-
-        Assert.Null(Reason(alone));
-        Assert.Null(Reason(alone with { Claims = [elected with { At = Noon.AddSeconds(-20) }] }));
-        Assert.Null(Reason(alone.With(Standby("c", "a", 3))));
-        Assert.EndsWith("with a quorum.", Reason(alone with { Claims = [elected] }), StringComparison.Ordinal);
-        Assert.Equal("Every other member follows a.", Reason(alone.With(Standby("b", "a", 3))));
-        Assert.NotNull(Reason(Both.With(Fenced(Standby("a", "b")))));
-        Assert.Null(
-            Reason(
-                Both.With(
-                    Change(Both.Members[0], state => state with { ClosedDatabases = "shop" }),
-                    Standby("b", "a", 3)
-                )
-            )
-        );
-
-        static string? Reason(SplitCluster cluster) => FenceRelease.FindReason(cluster.View, new("a"), Protect);
-    }
-
-    [Fact]
-    public void OnlyPrimary_WithClosedDatabases_IsCriticalAndNotRouted()
-    {
-        var open = Both.With(Standby("b", "a", 3)) with { Comparisons = [] };
-        var closed = open.With(Change(open.Members[0], state => state with { ClosedDatabases = "shop" }));
-        var succession = PrimarySuccession.From(new(new(new(7501), [open.Members[0].LastKnown!]), []));
-
-        Assert.Equal("a", ClientRouting.Of(open.View, [], succession).Primary?.Id.Name);
-        Assert.Null(ClientRouting.Of(closed.View, [], succession).Primary);
-        Assert.Equal(VerdictCode.WritesBlocked, closed.Assessment.Headline.Code);
-        Assert.EndsWith("primacy plan orders --reopen", closed.Assessment.Headline.Summary, StringComparison.Ordinal);
-    }
-
-    [Theory]
-    [InlineData(null, null)]
-    [InlineData(true, "")]
-    [InlineData(false, "ANY 1 (\"it's\", größer)")]
-    public void FenceSettings_AreReadFromTheirOwnValue(bool? readOnly, string? names)
-    {
-        var former = new FenceSettings(readOnly, names);
-
-        Assert.Equal(former, FenceSettings.Parse(former.SetStatements.First().Split('\'')[1]));
-        Assert.Null(FenceSettings.Parse("primacy_fences"));
-    }
-
     [Theory]
     [InlineData("no recovery target specified", "")]
     [InlineData("at restore point \"before\"", "recovered-copy")]
@@ -387,17 +297,6 @@ public sealed class ProtectionPolicyTests
             expected,
             Outcome(Returned.With(Standby("c", "b")) with { Comparisons = [Forked("a", "b", 0x5000, commits, 0x40)] })
         );
-
-    [Fact]
-    public void ChosenFence_IsNotLiftedForAQuorum_WhileTheKeptPrimaryIsOpen()
-    {
-        var automatic = Both.With(Fenced(Both.Members[1])) with { Claims = [Quorum] };
-        var chosen = automatic.With(Change(automatic.Members[1], state => state with { IsFenceChosen = true }));
-
-        Assert.NotNull(FenceRelease.FindReason(automatic.View, new("b"), Protect));
-        Assert.Null(FenceRelease.FindReason(chosen.View, new("b"), Protect));
-        Assert.NotNull(FenceRelease.FindReason(chosen.With(Fenced(Both.Members[0])).View, new("b"), Protect));
-    }
 
     [Fact]
     public void NewLeader_FencesAReturnedPrimary_UnlessItsFenceWasLifted()
@@ -448,61 +347,4 @@ public sealed class ProtectionPolicyTests
         Assert.Equal(expected, Outcome(cluster));
     }
 
-    static TimelineHistory HistoryOfB(string reason) =>
-        new()
-        {
-            Instance = new("b"),
-            At = Noon,
-            StartedAt = Noon.AddHours(-1),
-            Timeline = new(4),
-            Switches = [new(new(3), new(0x5000), reason)],
-        };
-
-    static Member Established(Member member) =>
-        member with
-        {
-            LastKnown = member.LastKnown! with { RoleSince = Noon.AddHours(-1) },
-        };
-
-    static Member Promoted(Member member) =>
-        member with
-        {
-            LastKnown = member.LastKnown! with { RoleChanged = true, RoleSince = Noon.AddSeconds(-10) },
-        };
-
-    static Member Restarted(Member member) =>
-        member with
-        {
-            LastKnown = member.LastKnown! with
-            {
-                PreviousPostmasterSeenAt = Noon.AddSeconds(-20),
-                StartObservedAt = Noon.AddSeconds(-1),
-            },
-        };
-
-    static Member Fenced(Member member) =>
-        Change(member, state => state with { IsReadOnly = true, SynchronousStandbyNames = FenceSettings.Mark });
-
-    static Member Change(Member member, Func<ServerState, ServerState> change) =>
-        member with
-        {
-            Newest = member.Newest! with { Outcome = new ProbeOutcome.Answered(change(member.State!)) },
-        };
-
-    static AutomationDecision Decide(SplitCluster cluster, RepairContext? context = null) =>
-        new AutomationPolicy(
-            context ?? Protect,
-            cluster.View,
-            cluster.Assessment,
-            cluster.Incidents,
-            _ => Actions
-        ).Decide();
-
-    static string Outcome(SplitCluster cluster, RepairContext? context = null) =>
-        Decide(cluster, context) switch
-        {
-            { Effect: { Plan: null } fence, IsUrgent: var isUrgent } =>
-                $"fence {fence.Server.Instance} {(isUrgent ? "now" : "later")}",
-            var other => string.Join(" ", other.Objections.Select(one => one.Code)),
-        };
 }
