@@ -13,7 +13,7 @@ internal sealed class ManagerCampaign(Dictionary<string, string> options)
         var defaults = new Dictionary<string, string>
         {
             ["--seeds"] = "1-40",
-            ["--jobs"] = "4",
+            ["--jobs"] = $"{Environment.ProcessorCount}",
             ["--arm"] = "both",
             ["--timeout"] = "3",
             ["--logs"] = "failed",

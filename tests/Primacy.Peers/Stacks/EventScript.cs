@@ -230,11 +230,12 @@ internal sealed class EventScript(StackRun run, EventResult result)
         if (run.Primacy is not { } primacy)
             return;
         var down = Timeline.Now;
+        var wasOpen = await Stack.StateAsync(Primary) is { Role: NodeRole.Primary, IsFenced: false };
         await primacy.LaunchAsync();
         // The time without a running Primacy does not count, unless the loser had stopped before.
         if (Variant is EventVariant.PrimacyAway)
             result.LoserAt = Timeline.Now;
-        else if (run.Commits.Any(one => one.Server == Primary && one.At > down))
+        else if (wasOpen || run.Commits.Any(one => one.Server == Primary && one.At > down))
             result.LoserAt += Timeline.Now - down;
         if (Stack.Options.RoutedClient.Route is ClientRoute.Checked)
             result.AvailableAt = Timeline.Now;

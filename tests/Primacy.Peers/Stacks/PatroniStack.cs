@@ -51,7 +51,10 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
             );
     }
 
-    /// <summary>Starts HAProxy as in Patroni's example, but with a check every second instead of every three.</summary>
+    /// <summary>
+    /// Starts HAProxy as in Patroni's example, but with a check every second instead of every three. It does not retry
+    /// a stopped server, which would add a client's whole timeout to an outage, by chance.
+    /// </summary>
     protected override Task LaunchRouterAsync(string primary)
     {
         Hosts.Write(
@@ -63,6 +66,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
                 nbthread 1
             defaults
                 mode tcp
+                retries 0
                 timeout connect 4s
                 timeout check {Options.TimeoutSeconds}s
                 timeout client 30m
