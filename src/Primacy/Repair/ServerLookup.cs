@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Discovery;
@@ -11,12 +12,16 @@ namespace Primacy.Repair;
 /// <summary>Finds the current configuration of the servers in a plan, which a reload may have changed.</summary>
 internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null)
 {
+    /// <summary>An index of each version of the list, because a scrape looks up every cluster.</summary>
+    readonly ConditionalWeakTable<IReadOnlyList<ClusterOptions>, ILookup<string, ClusterOptions>> _byName = [];
+
     /// <inheritdoc cref="IPodDiscovery.Connection"/>
     public KubernetesConnection? Kubernetes => discovery?.Connection;
 
     public IReadOnlyList<ClusterOptions> Clusters => clusters();
 
-    public ClusterOptions? FindCluster(string name) => clusters().FirstOrDefault(one => one.Name == name);
+    public ClusterOptions? FindCluster(string name) =>
+        _byName.GetValue(clusters(), all => all.ToLookup(one => one.Name))[name].FirstOrDefault();
 
     public RepairMode ModeOf(string cluster) => FindCluster(cluster)?.Repair ?? RepairMode.Observe;
 
