@@ -80,13 +80,6 @@ internal static class PlanValidator
             : FindQuorumFor(view, plan.Case.Loser.Instance) ?? FindRelapse(plan, view);
     }
 
-    /// <summary>Returns why a primary must not be fenced without a plan at the moment; null if it may.</summary>
-    public static string? BeforeDirectFence(ClusterView view, InstanceId keep, TimelineId timeline, InstanceId loser) =>
-        IsWritablePrimary(view, keep, timeline) ? FindQuorumFor(view, loser) : DescribeLast(keep, loser);
-
-    public static string DescribeLast(InstanceId keep, InstanceId loser) =>
-        $"{keep} does not accept writes, so {loser} may be the last primary.";
-
     /// <summary>Returns the client transactions of the losing primary; null unless counted up to a position.</summary>
     public static long? CountLoss(RepairCase repairCase, ClusterView view, Lsn upTo) =>
         view[repairCase.Loser.Instance] is { } loser

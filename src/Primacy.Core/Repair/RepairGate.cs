@@ -69,6 +69,24 @@ internal static class RepairGate
             _ => null,
         };
 
+    /// <summary>Returns why a primary must not be fenced in favour of another one at the moment; null if it may.</summary>
+    public static Objection? CheckPair(
+        ClusterView view,
+        InstanceId keep,
+        TimelineId timeline,
+        InstanceId loser,
+        RepairAuthority authority
+    )
+    {
+        if (!PlanValidator.IsWritablePrimary(view, keep, timeline))
+            return Objection.Of(
+                new(RefusalCode.LastPrimary, $"{keep} does not accept writes, so {loser} may be the last primary.", "")
+            );
+        return authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, loser) is { } named
+            ? Objection.Waiting(ObjectionCodes.Inconclusive, named)
+            : null;
+    }
+
     /// <summary>
     /// Checks for an action that chooses a loser. The others only follow from a fence or a promotion.
     /// </summary>
@@ -189,13 +207,6 @@ internal static class RepairGate
             return null;
         if (!IsDecision(action) && view[server]?.State is not { IsFenced: true })
             return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");
-        if (effect.Keep is not { } keep)
-            return null;
-        if (!PlanValidator.IsWritablePrimary(view, keep.Instance, keep.Timeline))
-            return Objection.Of(new(RefusalCode.LastPrimary, PlanValidator.DescribeLast(keep.Instance, server), ""));
-        return
-            effect.Authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, server) is { } named
-            ? Objection.Waiting(ObjectionCodes.Inconclusive, named)
-            : null;
+        return effect.Keep is { } keep ? CheckPair(view, keep.Instance, keep.Timeline, server, effect.Authority) : null;
     }
 }
