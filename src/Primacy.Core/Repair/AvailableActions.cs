@@ -18,6 +18,10 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
             ? fence.Availability
             : way.Availability;
 
+    /// <summary>The reason why a way to rejoin would fail after this particular fork; null if none is known.</summary>
+    public ActionAvailability.Impossible? RejoinObstacle =>
+        Rejoins.Select(way => way.Obstacle).FirstOrDefault(one => one is not null);
+
     /// <summary>Making the router send writes to the primary to keep.</summary>
     public ActionAvailability Router { get; init; } = ActionAvailability.NotApplicable;
 
@@ -79,6 +83,9 @@ internal sealed record AvailableRejoin(string Name, string? Fence, ActionAvailab
 {
     /// <summary>True if it keeps no copy of the old data, and so may only be used if clients lose nothing.</summary>
     public bool IsLosslessOnly { get; init; }
+
+    /// <inheritdoc cref="AvailableActions.RejoinObstacle"/>
+    public ActionAvailability.Impossible? Obstacle { get; init; }
 
     /// <summary>True if its fence also replaces the pods that side with the loser.</summary>
     public bool ReplacesPods { get; init; }

@@ -51,7 +51,7 @@ internal static class Planner
                 Case = repairCase,
                 Steps = steps,
                 Loss = [.. description.Loss(), .. description.Replaced()],
-                RemainingWork = [.. description.RemainingWork(selected, actions.LastFailure)],
+                RemainingWork = [.. description.RemainingWork(selected, actions.LastFailure ?? actions.RejoinObstacle)],
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. description.Basis(steps)],
             }

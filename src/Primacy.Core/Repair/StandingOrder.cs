@@ -33,7 +33,8 @@ internal sealed record StandingOrder(InstanceId Loser, InstanceId Keep, Timeline
             : null;
 
     /// <summary>Returns why the server must stay open at the moment; null if it may be closed.</summary>
-    public string? FindObjection(ClusterView view) => RepairGate.CheckPair(view, Keep, Timeline, Loser, RepairAuthority.StandingOrder)?.Reason;
+    public string? FindObjection(ClusterView view) =>
+        RepairGate.CheckPair(view, Keep, Timeline, Loser, RepairAuthority.StandingOrder)?.Reason;
 
     /// <summary>Returns why the order is obsolete; null if it still applies.</summary>
     public string? FindEnd(ClusterView view) =>

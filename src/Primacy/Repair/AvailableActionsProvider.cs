@@ -109,17 +109,25 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
             return new(fence.Name, fence.Effect, availability);
         }
 
-        async Task<AvailableRejoin> CheckRejoinerAsync(IRejoiner way) =>
-            new(
-                way.Name,
-                way.Fence,
-                await CheckAsync(stop => way.CheckAvailabilityAsync(loser, keep, stop), cancellation)
-            )
+        async Task<AvailableRejoin> CheckRejoinerAsync(IRejoiner way)
+        {
+            ActionAvailability.Impossible? obstacle = null;
+            var availability = await CheckAsync(
+                async stop =>
+                {
+                    obstacle = fork is { } at ? await way.FindObstacleAsync(loser, keep, at, stop) : null;
+                    return obstacle ?? await way.CheckAvailabilityAsync(loser, keep, stop);
+                },
+                cancellation
+            );
+            return new(way.Name, way.Fence, availability)
             {
+                Obstacle = obstacle,
                 IsLosslessOnly = way.IsLosslessOnly(loser.Cluster),
                 IsManagersOwn = way.IsManagersOwn,
                 ReplacesPods = way.ReplacesPods,
             };
+        }
     }
 
     async Task<ActionAvailability> CheckAsync(

@@ -1,3 +1,5 @@
+using Primacy.Topology;
+
 namespace Primacy.Repair;
 
 /// <summary>A way to make a fenced primary a standby.</summary>
@@ -29,6 +31,14 @@ internal interface IRejoiner
         RepairTarget keep,
         CancellationToken cancellation
     );
+
+    /// <summary>Returns why it would fail after this fork, although it is available; null if nothing shows that.</summary>
+    Task<ActionAvailability.Impossible?> FindObstacleAsync(
+        RepairTarget loser,
+        RepairTarget keep,
+        Lsn fork,
+        CancellationToken cancellation
+    ) => Task.FromResult<ActionAvailability.Impossible?>(null);
 
     /// <summary>Rejoins the server, or has its HA manager begin to. The next step verifies the result.</summary>
     Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation);

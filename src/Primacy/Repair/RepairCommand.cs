@@ -86,6 +86,9 @@ internal sealed partial class RepairCommand
             )
         : new ActionAvailability.Possible($"Runs: {string.Join(' ', _words.Select(Quote))}", "");
 
+    /// <summary>True if it ends with repmgr's rejoin, which makes no new copy when a rewind is not enough.</summary>
+    public bool OnlyRewinds => RepmgrRejoin().IsMatch(string.Join(' ', _words));
+
     /// <summary>Returns the same rejoin as a dry run; null if that is not provably safe.</summary>
     public RepairCommand? ToDryRun() => DryRunSyntax.Derive(_words) is { } words ? new(words, _unsafeValue) : null;
 
@@ -142,6 +145,9 @@ internal sealed partial class RepairCommand
         PlainWord().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     /// <summary>A name in braces, unless it is a variable of a shell.</summary>
+    [GeneratedRegex(@"\brepmgr\b.* node +rejoin\b[^|;&\n]*$")]
+    private static partial Regex RepmgrRejoin();
+
     [GeneratedRegex(@"(?<!\$)\{([A-Za-z]+)\}")]
     private static partial Regex Placeholder();
 

@@ -76,5 +76,4 @@ public sealed class FenceStateTests
         Assert.Null(FenceRelease.FindReason(chosen.View, new("b"), Protect));
         Assert.NotNull(FenceRelease.FindReason(chosen.With(Fenced(Both.Members[0])).View, new("b"), Protect));
     }
-
 }

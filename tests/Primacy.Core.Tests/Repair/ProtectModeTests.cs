@@ -346,5 +346,4 @@ public sealed class ProtectModeTests
 
         Assert.Equal(expected, Outcome(cluster));
     }
-
 }

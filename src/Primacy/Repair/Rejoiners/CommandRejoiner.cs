@@ -1,3 +1,5 @@
+using Primacy.Topology;
+
 namespace Primacy.Repair.Rejoiners;
 
 /// <summary>Runs the configured command, such as <c>primacy rejoin</c> or <c>repmgr node rejoin</c> over ssh.</summary>
@@ -10,6 +12,20 @@ internal sealed class CommandRejoiner(ServerLookup lookup, TimeProvider time) : 
         RepairTarget keep,
         CancellationToken cancellation
     ) => new(CommandFor(loser, keep).Availability);
+
+    public async Task<ActionAvailability.Impossible?> FindObstacleAsync(
+        RepairTarget loser,
+        RepairTarget keep,
+        Lsn fork,
+        CancellationToken cancellation
+    ) =>
+        CommandFor(loser, keep).OnlyRewinds
+        && await new RewindCheck(lookup).IsWalMissingAsync(loser, keep, fork, cancellation)
+            ? new(
+                $"{keep.Instance} has recycled the WAL since the fork, so {loser.Instance} could not start after 'repmgr node rejoin'.",
+                $"Once its rows are saved, replace the data of {loser.Instance} with 'repmgr standby clone'."
+            )
+            : null;
 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation)
     {
