@@ -14,14 +14,6 @@ static class Repository
     public static IEnumerable<SourceFile> In(string folder) =>
         Sources.Where(file => file.Path.StartsWith(folder + "/", StringComparison.Ordinal));
 
-    /// <summary>Returns the texts that people read below some paths: code, pages, styles and documents.</summary>
-    public static IEnumerable<SourceFile> Texts(params string[] paths) =>
-        from path in paths
-        let full = Path.Combine(Root, path)
-        from file in File.Exists(full) ? [full] : Directory.EnumerateFiles(full, "*", SearchOption.AllDirectories)
-        where Path.GetExtension(file) is ".cs" or ".cshtml" or ".js" or ".css" or ".md"
-        select new SourceFile(Path.GetRelativePath(Root, file).Replace('\\', '/'), File.ReadAllText(file));
-
     /// <summary>Fails with every finding, not only the first.</summary>
     public static void AssertNone(IEnumerable<string> findings) =>
         Xunit.Assert.True(!findings.Any(), string.Join('\n', findings));

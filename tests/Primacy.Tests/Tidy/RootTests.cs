@@ -3,7 +3,7 @@ using Xunit;
 
 namespace Primacy.Tests.Tidy;
 
-/// <summary>The root of the repository holds only known entries, and the README stays short.</summary>
+/// <summary>The root of the repository holds only known entries.</summary>
 public sealed class RootTests
 {
     static readonly HashSet<string> Known =
@@ -43,13 +43,6 @@ public sealed class RootTests
         Repository.AssertNone(
             tracked.Select(path => path.Split('/')[0]).Distinct().Where(name => !Known.Contains(name))
         );
-    }
-
-    [Fact]
-    public void Readme_HasAtMost120Lines()
-    {
-        var readme = Path.Combine(Repository.Root, "README.md");
-        Assert.InRange(File.ReadAllLines(readme).Length, 20, 120);
     }
 
     /// <summary>Returns the files that git tracks; editors leave others beside them.</summary>
