@@ -43,6 +43,13 @@ internal static partial class Manual
     {
         ["branches"] = "design/rows#the-kept-branch",
         ["configuration"] = "reference",
+        ["design/access"] = "design/web",
+        ["design/delivery"] = "design/notifications",
+        ["design/discovery"] = "design/kubernetes",
+        ["design/exporter"] = "design/metrics",
+        ["design/forks"] = "design/detection#forks",
+        ["design/packages"] = "server",
+        ["design/plans"] = "design/repair",
         ["fences"] = "design/fences#how-a-primary-is-stopped",
         ["metrics"] = "reference-metrics",
         ["migration"] = "exporter",

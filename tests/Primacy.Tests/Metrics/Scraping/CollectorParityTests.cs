@@ -74,7 +74,7 @@ public sealed class CollectorParityTests
     public void Documentation_lists_every_collector_and_every_difference()
     {
         var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "reference-metrics.md"));
-        var differences = File.ReadAllText(Path.Combine(Repository.Root, "docs", "design", "exporter.md"));
+        var differences = Documentation.ManualText.Section("reference-metrics", "Differences from postgres_exporter");
         Repository.AssertNone([
             .. BuiltInCollectors
                 .All.Where(one => !page.Contains($"| `{one.Name}` | {DefaultOf(one)} |"))

@@ -10,7 +10,7 @@ using Xunit;
 
 namespace Primacy.Tests.Repair.Branches;
 
-/// <summary>A backup from before the fork that replays a recorded branch: see docs/design/rows.md.</summary>
+/// <summary>A backup from before the fork that replays a recorded branch: see docs/merge.md.</summary>
 internal sealed class RestoredCopy : IAsyncDisposable
 {
     const string Programs = "/usr/lib/postgresql/15/bin";
