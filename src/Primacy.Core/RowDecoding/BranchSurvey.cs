@@ -5,17 +5,20 @@ using Primacy.Wal;
 
 namespace Primacy.RowDecoding;
 
-/// <summary>The first pass over a recorded branch: its commits, and the files whose names are needed.</summary>
+/// <summary>The first pass over a recorded branch: its commits, and the pages that they have changed.</summary>
 internal sealed class BranchSurvey(Lsn fork)
 {
     /// <summary>In the record of a sequence, its file and the header of its row precede the value.</summary>
     const int SequenceValueAt = 12 + 24;
 
+    /// <summary>The pages that each open transaction or subtransaction has changed.</summary>
+    readonly Dictionary<uint, HashSet<(RelationFile, uint)>> _open = [];
+
     /// <summary>The commits after the fork, by the IDs of their transactions and subtransactions.</summary>
     public Dictionary<uint, RecordedCommit> Commits { get; } = [];
 
-    /// <summary>The files in which rows were changed.</summary>
-    public HashSet<RelationFile> Changed { get; } = [];
+    /// <summary>The pages that they have changed.</summary>
+    public HashSet<(RelationFile File, uint Block)> Pages { get; } = [];
 
     /// <summary>The files that are new since the fork. Another server may have given their numbers to others.</summary>
     public HashSet<RelationFile> Created { get; } = [];
@@ -32,11 +35,8 @@ internal sealed class BranchSurvey(Lsn fork)
         var content = WalRecordContent.Of(record);
         switch (record.ResourceManager)
         {
-            case ResourceManager.Transaction
-                when record.Lsn >= fork && TransactionEnd.TryRead(record, out var end) && end.IsCommit:
-                var commit = Commits[end.TransactionId] = new(end.TransactionId, end.At);
-                for (var i = 0; i < end.SubtransactionCount; i++)
-                    Commits[end.Subtransaction(i)] = commit;
+            case ResourceManager.Transaction when TransactionEnd.TryRead(record, out var end):
+                AddEnd(end, isLost: end.IsCommit && record.Lsn >= fork);
                 break;
             case ResourceManager.Storage when record.Lsn >= fork && record.Operation == HeapRecord.CreateFile:
                 var cursor = new ByteCursor(content.Main);
@@ -47,8 +47,24 @@ internal sealed class BranchSurvey(Lsn fork)
                 Sequences[content.First.File] = BinaryPrimitives.ReadInt64LittleEndian(content.Main[SequenceValueAt..]);
                 break;
             case ResourceManager.Heap or ResourceManager.Heap2 when record.TransactionId != 0:
-                Changed.Add(content.First.File);
+                if (!_open.TryGetValue(record.TransactionId, out var pages))
+                    _open[record.TransactionId] = pages = [];
+                pages.Add((content.First.File, content.First.Block));
+                if (content.Second is { File.Number: not 0, Fork: 0 } former)
+                    pages.Add((former.File, former.Block));
                 break;
+        }
+    }
+
+    void AddEnd(in TransactionEnd end, bool isLost)
+    {
+        for (var i = 0; i <= end.SubtransactionCount; i++)
+        {
+            var id = i == 0 ? end.TransactionId : end.Subtransaction(i - 1);
+            if (_open.Remove(id, out var pages) && isLost)
+                Pages.UnionWith(pages);
+            if (isLost)
+                Commits[id] = new(end.TransactionId, end.At);
         }
     }
 }

@@ -11,7 +11,7 @@ internal static class Decompression
     /// <summary>Each bit of a control byte announces a literal byte, or a length and a distance.</summary>
     public static byte[] Pglz(ReadOnlySpan<byte> source, int length)
     {
-        var target = new byte[length];
+        var target = Allocate(source, length);
         var (read, written) = (0, 0);
         while (written < length)
         {
@@ -34,7 +34,7 @@ internal static class Decompression
     /// <summary>See https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md.</summary>
     public static byte[] Lz4(ReadOnlySpan<byte> source, int length)
     {
-        var target = new byte[length];
+        var target = Allocate(source, length);
         var (read, written) = (0, 0);
         while (true)
         {
@@ -48,6 +48,13 @@ internal static class Decompression
             read += sizeof(ushort);
             Repeat(target, ref written, distance, ReadLength(source, ref read, token & 0x0F) + 4);
         }
+    }
+
+    /// <summary>With either method, a byte stands for at most 255 others.</summary>
+    static byte[] Allocate(ReadOnlySpan<byte> source, int length)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(length / byte.MaxValue, source.Length);
+        return new byte[length];
     }
 
     static int ReadLength(ReadOnlySpan<byte> source, ref int read, int length)

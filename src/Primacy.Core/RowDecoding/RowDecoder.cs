@@ -12,7 +12,8 @@ namespace Primacy.RowDecoding;
 /// from the page images that follow each checkpoint. They begin at t_infomask2, as in records.
 /// </remarks>
 /// <param name="isNeeded">Selects the pages whose rows are needed, by file and block.</param>
-internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decompressor zstd)
+/// <param name="bytesMax">The memory for rows. When it is used up, all are forgotten.</param>
+internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decompressor zstd, long bytesMax)
 {
     /// <summary>The size of t_infomask2, t_infomask and t_hoff.</summary>
     public const int RowHeaderBytes = 5;
@@ -21,11 +22,13 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     const int SkippedBytes = 18;
 
     const int PageHeaderBytes = 24;
-    const long RememberedBytesMax = 64 << 20;
     const int BytesPerEntry = 80;
 
     readonly Dictionary<(RelationFile, RowPosition), StoredRow> _rows = [];
     long _rememberedBytes;
+
+    /// <summary>True if rows were forgotten for lack of memory.</summary>
+    public bool HasOverflowed { get; private set; }
 
     /// <summary>Returns the offset of the first value in a row.</summary>
     public static int FindData(ReadOnlySpan<byte> row) => row[RowHeaderBytes - 1] - SkippedBytes;
@@ -48,15 +51,27 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     /// <summary>Returns the changes of a record.</summary>
     public List<StoredChange> Decode(in WalRecord record)
     {
-        if (_rememberedBytes > RememberedBytesMax)
+        if (_rememberedBytes > bytesMax)
         {
             _rows.Clear();
-            _rememberedBytes = 0;
+            (_rememberedBytes, HasOverflowed) = (0, true);
         }
-        var changes = new List<StoredChange>();
         var content = WalRecordContent.Of(record);
-        if (!record.IsComplete || content.Relation == 0)
-            return changes;
+        try
+        {
+            return record.IsComplete && content.Relation != 0 ? Decode(record, content) : [];
+        }
+        catch (Exception fault) when (MalformedData.HasCaused(fault))
+        {
+            Remember(content.First, null);
+            Remember(content.Second, null);
+            return [new(content.First.File, RowOperation.Update, null, null)];
+        }
+    }
+
+    List<StoredChange> Decode(in WalRecord record, in WalRecordContent content)
+    {
+        var changes = new List<StoredChange>();
         var blocks = IsNeeded(content.First) || IsNeeded(content.Second) ? BlockContent.Of(record) : [];
         foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
             Remember(block.Reference, block.RestorePage(record.Format, zstd));

@@ -36,6 +36,21 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     {
         if (!tables.TryGetValue(change.File, out var table))
             return Skip("tables that were created, truncated, rewritten or dropped since the fork");
+        var name = $"{table.Name} in database {table.Database}";
+        try
+        {
+            return Print(table, name, change);
+        }
+        catch (Exception fault) when (MalformedData.HasCaused(fault))
+        {
+            if (table.Oid == PgAttribute)
+                _withChangedColumns.Add((table.Database, null));
+            return Skip($"{name} whose rows have an unknown layout");
+        }
+    }
+
+    PrintedChange? Print(StoredTable table, string name, StoredChange change)
+    {
         if (table.Kind is not StoredTableKind.Table)
         {
             if (change is { Operation: RowOperation.Insert, New: { } row })
@@ -44,21 +59,13 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
                 _withChangedColumns.Add((table.Database, ReadFirstOid(change.New)));
             return null;
         }
-        var name = $"{table.Name} in database {table.Database}";
         if (!table.IsReadable)
             return Skip($"{name}, which Primacy's role may not read");
         if (_withNewColumns.Contains((table.Database, table.Oid)))
             return Skip($"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
             return Skip($"{name}, which the JSON lacks because the recording has no image of the page");
-        try
-        {
-            return new(table, Print(table, change.Old), Print(table, change.New));
-        }
-        catch (Exception e) when (e is IndexOutOfRangeException or ArgumentException or OverflowException)
-        {
-            return Skip($"{name} whose rows have an unknown layout");
-        }
+        return new(table, Print(table, change.Old), Print(table, change.New));
     }
 
     static uint? ReadFirstOid(byte[]? row) =>

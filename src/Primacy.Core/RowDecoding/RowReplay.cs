@@ -19,15 +19,23 @@ internal sealed class RowReplay
     readonly Lsn _first;
     Lsn? _start;
 
-    public RowReplay(IEnumerable<RowVersion> wanted, Action<RowVersion, StoredRow> found, Decompressor zstd)
+    public RowReplay(
+        IEnumerable<RowVersion> wanted,
+        Action<RowVersion, StoredRow> found,
+        Decompressor zstd,
+        long bytesMax
+    )
     {
         (_wanted, _found) = (new(wanted.OrderBy(version => version.At.Value)), found);
         _pages = _wanted.CountBy(version => (version.File, version.Position.Block)).ToDictionary();
-        _decoder = new RowDecoder((file, block) => _pages.ContainsKey((file, block)), zstd);
+        _decoder = new RowDecoder((file, block) => _pages.ContainsKey((file, block)), zstd, bytesMax);
         _first = _wanted.FirstOrDefault().At;
     }
 
     public bool IsDone => _wanted.Count == 0;
+
+    /// <inheritdoc cref="RowDecoder.HasOverflowed"/>
+    public bool HasOverflowed => _decoder.HasOverflowed;
 
     /// <summary>True if a checkpoint began before all versions, so that earlier WAL has no further ones.</summary>
     public bool HasCheckpoint { get; private set; }

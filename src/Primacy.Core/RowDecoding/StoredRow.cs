@@ -25,6 +25,19 @@ internal readonly record struct StoredRow(byte[] Bytes, uint Writer)
         return values;
     }
 
+    /// <summary>Like <see cref="Split"/>, but returns null if the row does not have these types.</summary>
+    public static List<ReadOnlyMemory<byte>>? TrySplit(byte[] row, IEnumerable<StoredType> types)
+    {
+        try
+        {
+            return Split(row, types);
+        }
+        catch (Exception fault) when (MalformedData.HasCaused(fault))
+        {
+            return null;
+        }
+    }
+
     /// <summary>Reads a row of a TOAST table: the OID of a value, the number of a chunk, and its content.</summary>
     public static (uint Value, int Number, byte[] Content) ReadChunk(byte[] row)
     {

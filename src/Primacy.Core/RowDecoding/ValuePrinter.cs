@@ -15,12 +15,31 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
 {
     const long MicrosecondsPerDay = 86_400_000_000;
     const int JsonDepthMax = 200;
+    const int DimensionsMax = 6;
 
     static readonly DateTime Epoch = new(2000, 1, 1, 0, 0, 0, DateTimeKind.Utc);
     static readonly StoredType Numeric = new("numeric_out", -1, 4);
 
     /// <summary>Forgets a label whose OID another server may have given to another label.</summary>
     public void ForgetLabel(uint oid) => labels.Remove(oid);
+
+    /// <summary>Prints a value of a row; null if it is not supported or malformed, or a chunk is missing.</summary>
+    /// <inheritdoc cref="StoredValue.Fetch"/>
+    public string? PrintStored(StoredType type, ReadOnlySpan<byte> value, Func<uint, uint, int, byte[]?> findChunk)
+    {
+        try
+        {
+            if (type.Length >= 0)
+                return Print(type, value);
+            if (!StoredValue.IsPointer(value))
+                return Print(type, StoredValue.Unpack(value));
+            return StoredValue.Fetch(value, findChunk) is { } content ? Print(type, content) : null;
+        }
+        catch (Exception fault) when (MalformedData.HasCaused(fault))
+        {
+            return null;
+        }
+    }
 
     /// <summary>Prints the content of a value; null if its type or its range is not supported.</summary>
     public string? Print(StoredType type, ReadOnlySpan<byte> value) =>
@@ -165,13 +184,14 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
     {
         ReadOnlySpan<byte> array = [.. new byte[StoredValue.HeaderBytes], .. content];
         var (dimensions, dataAt) = (ReadInt32LittleEndian(array[4..]), ReadInt32LittleEndian(array[8..]));
-        if (!types.TryGetValue(ReadUInt32LittleEndian(array[12..]), out var type))
+        if (dimensions > DimensionsMax || !types.TryGetValue(ReadUInt32LittleEndian(array[12..]), out var type))
             return null;
         var (sizes, bounds, nullsAt) = (new int[dimensions], new StringBuilder(), 16 + 8 * dimensions);
         var (count, hasBounds) = (Math.Sign(dimensions), false);
         for (var i = 0; i < dimensions; i++)
         {
-            count *= sizes[i] = ReadInt32LittleEndian(array[(16 + 4 * i)..]);
+            sizes[i] = ReadInt32LittleEndian(array[(16 + 4 * i)..]);
+            count = checked(count * sizes[i]);
             var first = ReadInt32LittleEndian(array[(16 + 4 * (dimensions + i))..]);
             bounds.Append(CultureInfo.InvariantCulture, $"[{first}:{first + sizes[i] - 1}]");
             hasBounds |= first != 1;
@@ -212,6 +232,8 @@ internal sealed class ValuePrinter(Dictionary<uint, StoredType> types, Dictionar
         const uint Count = 0x0FFFFFFF;
         var header = ReadUInt32LittleEndian(container);
         var (count, isScalar, isObject) = ((int)(header & Count), (header >> 28 & 1) != 0, (header >> 29 & 1) != 0);
+        if (count > container.Length)
+            return false;
         var entries = new (uint Kind, int Start, int End)[isObject ? 2 * count : count];
         var data = container[(4 + 4 * entries.Length)..];
         for (var (i, start) = (0, 0); i < entries.Length; start = entries[i++].End)

@@ -33,6 +33,9 @@ internal readonly record struct Lsn(ulong Value) : IComparable<Lsn>
     /// </summary>
     public ulong BytesSince(Lsn earlier) => Value > earlier.Value ? Value - earlier.Value : 0;
 
+    /// <summary>Returns the start of the WAL segment that contains this position.</summary>
+    public Lsn SegmentStart(ulong segmentBytes) => new(Value - Value % segmentBytes);
+
     public int CompareTo(Lsn other) => Value.CompareTo(other.Value);
 
     public static bool operator <(Lsn left, Lsn right) => left.Value < right.Value;

@@ -5,14 +5,13 @@ namespace Primacy.Wal;
 /// <summary>
 /// Counts the transactions of one server after the fork that a timeline history names, without the other server's WAL.
 /// </summary>
-/// <param name="start">Start of the segment that contains the fork.</param>
-internal sealed class BranchCounter(Lsn start, Lsn fork, IReadOnlySet<RelationFile>? bookkeeping)
+internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, IReadOnlySet<RelationFile>? bookkeeping)
 {
-    readonly TransactionCounter _common = new(start, bookkeeping);
+    readonly TransactionCounter _common = new(fork.SegmentStart(segmentBytes), bookkeeping);
 
     TransactionCounter? _branch;
 
-    public WalReader Reader { get; } = new(start);
+    public WalReader Reader { get; } = new(fork.SegmentStart(segmentBytes));
 
     /// <summary>The count; null until the fork is reached.</summary>
     public TransactionCounts? Counts => _branch?.Counts;

@@ -21,7 +21,7 @@ internal readonly record struct WalRange(TimelineId Timeline, Lsn From, Lsn To)
     {
         foreach (var one in switches)
         {
-            var left = new Lsn(one.At.Value - one.At.Value % segmentBytes);
+            var left = one.At.SegmentStart(segmentBytes);
             if (from < left)
                 return new WalRange(one.Parent, from, left < to ? left : to);
         }

@@ -1,6 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
+using Primacy.Repair.Branches;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
@@ -37,11 +38,7 @@ internal static class ExportDownload
             }
             Directory.Move(partial, target);
             foreach (var name in fetched)
-            {
-                var directory = Path.Combine(target, name);
-                var lack = ExportDirectory.FindGap(directory) is { } gap ? $", which is incomplete: {gap}" : "";
-                call.Report(ConsoleOutput.Sanitize($"fetched {directory}{lack}"));
-            }
+                call.Report(ConsoleOutput.Sanitize(Describe(Path.Combine(target, name))));
             PointToMerge(call.Error, target);
             return fetched;
         }
@@ -75,10 +72,21 @@ internal static class ExportDownload
         }
     }
 
-    /// <summary>Prints how to rehearse the newest merge scripts below a directory, if there are any.</summary>
+    static string Describe(string directory)
+    {
+        var stale = Path.Combine(directory, SavedData.StaleFile);
+        return File.Exists(stale) ? $"fetched {directory}, which is stale: {File.ReadLines(stale).FirstOrDefault()}"
+            : ExportDirectory.FindGap(directory) is { } gap ? $"fetched {directory}, which is incomplete: {gap}"
+            : $"fetched {directory}";
+    }
+
+    /// <summary>Prints how to rehearse the newest merge scripts below a directory, unless all are stale.</summary>
     public static void PointToMerge(TextWriter error, string directory)
     {
-        var scripts = MergeScript.FindAll(new DirectoryInfo(directory));
+        var root = new DirectoryInfo(directory);
+        var stale = root.EnumerateFiles(SavedData.StaleFile, SearchOption.AllDirectories)
+            .SelectMany(note => MergeScript.FindAll(note.Directory ?? root), (_, script) => script.FullName);
+        var scripts = MergeScript.FindAll(root).ExceptBy(stale, script => script.FullName);
         if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
             return;
         var lines =

@@ -112,6 +112,16 @@ internal sealed class ComparedServer(
         return _switches ??= await WalServerInfo.ReadSwitchesAsync(_connection!, Info!.Timeline!.Value);
     }
 
+    public async Task<TimelineHistory> ReadHistoryAsync(CancellationToken cancellation) =>
+        new()
+        {
+            Instance = instance,
+            At = default,
+            StartedAt = Info!.StartedAt,
+            Timeline = Info.Timeline,
+            Switches = await ReadSwitchesAsync(cancellation),
+        };
+
     /// <summary>Ends the current stream, and returns the only value of a query.</summary>
     public async Task<string> QueryAsync(string sql, CancellationToken cancellation)
     {

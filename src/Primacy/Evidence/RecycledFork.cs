@@ -27,18 +27,14 @@ internal sealed class RecycledFork(Lsn fork, bool isOneOlder, BranchCounter coun
             return null;
         try
         {
-            var inherited = await older.ReadSwitchesAsync(cancellation);
-            var switches = await newer.ReadSwitchesAsync(cancellation);
-            if (
-                !switches.Take(inherited.Count).SequenceEqual(inherited)
-                || switches.ElementAtOrDefault(inherited.Count) is not { At: var at } promotion
-                || promotion.Parent != info.Timeline
-                // WAL that differs before the promotion refutes the history.
-                || comparedFrom < at
-            )
+            var fork = TimelineHistories.FindFork(
+                await older.ReadHistoryAsync(cancellation),
+                await newer.ReadHistoryAsync(cancellation)
+            );
+            // WAL that differs before the promotion refutes the history.
+            if (fork is not { IsNested: true, At: var at } || comparedFrom < at)
                 return null;
-            var start = new Lsn(at.Value / info.SegmentBytes * info.SegmentBytes);
-            return new(at, isOneOlder, new BranchCounter(start, at, pair.Bookkeeping));
+            return new(at, isOneOlder, new BranchCounter(at, info.SegmentBytes, pair.Bookkeeping));
         }
         catch (Exception fault) when (ReplicationErrors.IsExpected(fault))
         {

@@ -73,6 +73,7 @@ internal static class RepairServices
         ));
         services.AddSingleton<SplitRowExport>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
+        services.AddSingleton<UnreplicatedWalTracker>();
         services.AddSingleton<RecordedRowExport>();
         services.AddLoop<RecordedRowExport>((export, stop) => export.RunAsync(stop));
         var state = Path.GetDirectoryName(rows)!;

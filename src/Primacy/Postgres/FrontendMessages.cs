@@ -77,7 +77,12 @@ internal static class FrontendMessages
     /// Sends a status update on a replication connection. Without a flushed and an applied position, no commit waits
     /// for this client, whatever synchronous_standby_names contains.
     /// </summary>
-    public static void StandbyStatus(ArrayBufferWriter<byte> output, ulong written, ulong flushed = 0)
+    public static void StandbyStatus(
+        ArrayBufferWriter<byte> output,
+        ulong written,
+        ulong flushed = 0,
+        bool requestsReply = false
+    )
     {
         const int PositionsClockAndReplyBytes = (4 * sizeof(ulong)) + 1;
         var body = Begin(output, 'd', 1 + PositionsClockAndReplyBytes);
@@ -85,6 +90,7 @@ internal static class FrontendMessages
         Zero(body[1..], PositionsClockAndReplyBytes);
         BinaryPrimitives.WriteUInt64BigEndian(body[1..], written);
         BinaryPrimitives.WriteUInt64BigEndian(body[(1 + sizeof(ulong))..], flushed);
+        body[PositionsClockAndReplyBytes] = requestsReply ? (byte)1 : (byte)0;
     }
 
     /// <summary>Ends a stream of WAL.</summary>

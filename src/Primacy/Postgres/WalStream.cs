@@ -24,6 +24,9 @@ internal sealed class WalStream(PostgresConnection connection)
     /// <summary>Start position of the data received last.</summary>
     public Lsn Position { get; private set; }
 
+    /// <summary>The end of the server's WAL when it sent the data received last.</summary>
+    public Lsn ServerEnd => new(BinaryPrimitives.ReadUInt64BigEndian(connection.Message.Span[(1 + sizeof(ulong))..]));
+
     /// <summary>The data received last, valid until the next call.</summary>
     public ReadOnlyMemory<byte> Data => connection.Message[DataHeaderBytes..];
 
@@ -88,9 +91,9 @@ internal sealed class WalStream(PostgresConnection connection)
     }
 
     /// <summary>Reports up to where WAL is written to our disk, without a flushed or applied position.</summary>
-    public Task ReportWrittenAsync(Lsn written)
+    public Task ReportWrittenAsync(Lsn written, bool requestsReply = false)
     {
-        FrontendMessages.StandbyStatus(connection.Output, written.Value);
+        FrontendMessages.StandbyStatus(connection.Output, written.Value, requestsReply: requestsReply);
         return connection.SendAsync();
     }
 

@@ -221,8 +221,8 @@ internal sealed class DivergenceReader(
     {
         var (one, other) = (reader.One, reader.Other);
         var presumed = TimelineHistories.FindFork(
-            await ReadHistoryAsync(one, cancellation),
-            await ReadHistoryAsync(other, cancellation)
+            await one.ReadHistoryAsync(cancellation),
+            await other.ReadHistoryAsync(cancellation)
         );
         var comparer = await reader.StartAsync(presumed?.At, cancellation);
         var error = reader.Error ?? reader.FindFailure(comparer);
@@ -247,19 +247,6 @@ internal sealed class DivergenceReader(
         static bool HasReached(ComparedServer server, Lsn fork) =>
             server.Error is null && server.Info!.FlushedLsn >= fork;
     }
-
-    internal static async Task<TimelineHistory> ReadHistoryAsync(
-        ComparedServer server,
-        CancellationToken cancellation
-    ) =>
-        new()
-        {
-            Instance = server.Instance,
-            At = default,
-            StartedAt = server.Info!.StartedAt,
-            Timeline = server.Info.Timeline,
-            Switches = await server.ReadSwitchesAsync(cancellation),
-        };
 
     DataDivergence Unknown(ComparedServer one, ComparedServer other, string error) =>
         Unknown($"{one.Instance} and {other.Instance} were not compared: {error}.");

@@ -80,7 +80,7 @@ public sealed class WalFuzzTests
             Assert.Equal(byRecord.Error, byPage.Error);
         });
 
-    static void ForEachSeed(Action<WalFuzzer> check)
+    internal static void ForEachSeed(Action<WalFuzzer> check)
     {
         foreach (var seed in Enumerable.Range(Setting("PRIMACY_FUZZ_SEED", 1), Setting("PRIMACY_FUZZ_COUNT", 1000)))
         {
@@ -101,6 +101,9 @@ sealed class WalFuzzer(Random random)
     const int Records = 100;
 
     readonly WalFormat _format = WalFormat.All[random.Next(WalFormat.All.Count)];
+
+    /// <summary>The data with which blocks begin.</summary>
+    public byte[] Row { get; set; } = [];
 
     public (WalBuilder Wal, List<Lsn> Records) Write(bool damagesRecords)
     {
@@ -126,6 +129,14 @@ sealed class WalFuzzer(Random random)
     {
         var at = random.Next(wal.Length);
         return Damage(wal, Pick(at, at - at % WalBuilder.PageBytes + at % WalPageHeader.LongBytes) % wal.Length);
+    }
+
+    /// <summary>Damages one or more places.</summary>
+    public byte[] Damage(byte[] value)
+    {
+        do value = Damage(value, random.Next(value.Length));
+        while (value.Length > 0 && random.Next(2) == 0);
+        return value;
     }
 
     public int NextPieceBytes() => 1 + random.Next(Pick(100, 10_000));
@@ -184,7 +195,13 @@ sealed class WalFuzzer(Random random)
             data += bytes + image;
         }
         headers.AddRange(Pick([], [], [], WalRecordBuilder.Origin, WalRecordBuilder.TopTransaction));
-        return [.. headers, .. WalRecordBuilder.MainDataHeader(main.Length), .. new byte[data], .. main];
+        return
+        [
+            .. headers,
+            .. WalRecordBuilder.MainDataHeader(main.Length),
+            .. Row.Concat(new byte[data]).Take(data),
+            .. main,
+        ];
     }
 
     byte[] Damage(byte[] bytes, int at)

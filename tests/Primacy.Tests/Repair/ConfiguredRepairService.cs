@@ -34,6 +34,9 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     /// <summary>The number of checks so far.</summary>
     public long Cycle => _host!.Feed.Newest["orders"].Cycle;
 
+    public string[] Primaries =>
+        [.. _host?.Feed.Newest.GetValueOrDefault("orders")?.View.Primaries.Select(one => one.Id.Name) ?? []];
+
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static Task<ConfiguredRepairService> StartAsync(LabCluster lab, string repair) =>

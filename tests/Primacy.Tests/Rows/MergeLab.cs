@@ -86,7 +86,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             .Where(segment => segment.Start.Value + size > fork.Value)
             .ToDictionary();
         var recorded = new RecordedServer(instance, loser.Info, [], new(segments, size), segments.Keys.Min());
-        return await new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
+        var result = await new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
             (
                 WalEvidenceLab.Id(Kept),
                 WalEvidenceLab.Settings(servers.Lab, Kept) with
@@ -97,6 +97,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             ExportDirectory.Create(_directory["rows"]),
             Cancellation
         );
+        return result.Gaps;
     }
 
     /// <summary>Writes a file of decisions, and returns the variable that names it.</summary>

@@ -35,6 +35,7 @@ public sealed class RandomMergeTests
         CREATE TABLE items_0 PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 0);
         CREATE TABLE items_1 PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 1);
         CREATE TABLE parcels (id int PRIMARY KEY REFERENCES items ON DELETE CASCADE, label text, parent_label text);
+        CREATE TABLE documents (name text PRIMARY KEY, version int, body text);
         CREATE TABLE notes (label text);
         CREATE RULE noted AS ON UPDATE TO customers DO ALSO INSERT INTO notes VALUES (old.label);
         INSERT INTO customers (label) VALUES ('first');
@@ -92,14 +93,21 @@ public sealed class RandomMergeTests
             Lost,
             [.. Work(random, 0), .. Enumerable.Repeat($"{Transfer(random)}; SELECT pg_switch_wal()", 3)]
         );
+        var editor = new Random((int)SeededProperties.Seed);
+        await RunAsync(Lost, [.. Edit(editor)]);
         await lab.Servers.SplitAsync(Kept);
         var atFork = await ReadAsync(Kept);
-        await RunAsync(Lost, [.. Work(random, Lost)]);
+        await RunAsync(Lost, [.. Edit(editor), .. Work(random, Lost)]);
         await RunAsync(Kept, [.. Work(random, Kept)]);
         string[] added = ["accounts.balance", "tellers.balance", "branches.balance"];
         var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync("rows", added)).Gaps;
         // Only the script gets the images that are older than a recording.
         Assert.All(gaps, gap => Assert.Contains("which the JSON lacks", gap, StringComparison.Ordinal));
+        if (isRecorded)
+        {
+            await lab.ExportAsync("live");
+            Assert.Equal(ReadChanges(lab, "live"), ReadChanges(lab, "rows"));
+        }
         var variables = isRecorded ? $"{Plain} add={string.Join(',', added)}" : Plain;
         // The kept side goes on writing.
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
@@ -140,6 +148,46 @@ public sealed class RandomMergeTests
                 await lab.ListAsync(number, Database, """SELECT label, "by 1" FROM customers WHERE "by 1" <> ''"""),
                 await lab.ListAsync(number, Database, """SELECT label, "by 2" FROM customers WHERE "by 2" <> ''""")
             );
+    }
+
+    /// <summary>Returns the transactions and changed rows of a script, without the numbers of its rows.</summary>
+    static List<string> ReadChanges(MergeLab lab, string export)
+    {
+        var changes = new List<string>();
+        string? table = null;
+        foreach (var line in File.ReadLines(lab.FindFile(Database, "merge.node-1.sql", export)))
+        {
+            if (
+                line.Split(' ') is ["CALL", var call, var name, ..]
+                && call.StartsWith("stage(", StringComparison.Ordinal)
+            )
+                table = name;
+            else if (line is "COPY merge_transactions FROM STDIN;" or @"\.")
+                table = line is @"\." ? null : line;
+            else if (table is not null && line.Split('\t', 2) is [_, var values])
+                changes.Add($"{table} {values}");
+        }
+        Assert.Contains(changes, change => change.Length > 10_000);
+        return [.. changes.Order(StringComparer.Ordinal)];
+    }
+
+    /// <summary>Writes values that are short, compressed, stored out of line, or both.</summary>
+    static IEnumerable<string> Edit(Random random)
+    {
+        for (var step = 0; step < Steps / 5; step++)
+        {
+            var (name, repeats, parts) = ($"'d{random.Next(25)}'", 1 << random.Next(5), 1 << random.Next(11));
+            yield return random.Next(5) switch
+            {
+                0 => $"DELETE FROM documents WHERE name = {name}",
+                1 => $"UPDATE documents SET version = version + 1 WHERE name = {name}",
+                _ => $"""
+                    INSERT INTO documents
+                    SELECT {name}, 0, string_agg(repeat(md5(n || '-{step}'), {repeats}), '')
+                      FROM generate_series(1, {parts}) AS n ON CONFLICT (name) DO UPDATE SET body = excluded.body
+                    """,
+            };
+        }
     }
 
     /// <param name="side">The server; 0 before the fork.</param>

@@ -57,6 +57,34 @@ internal sealed class BranchArchive : IDisposable
 
     public void Sync() => Run(_files.Sync);
 
+    /// <summary>Writes the start of the recording and its purpose to the manifest, if they have changed.</summary>
+    public void Describe(Lsn from, RecordingNeed need)
+    {
+        lock (_gate)
+        {
+            var manifest = _manifest with
+            {
+                From = from.ToString(),
+                Fork = need.IsSplit ? need.From.ToString() : _manifest.Fork,
+                ForkUnknown = !need.IsFork,
+                Precaution = !need.IsSplit,
+            };
+            if (manifest != _manifest)
+                Run(() => BranchDirectory.WriteManifest(Directory, manifest));
+            _manifest = manifest;
+        }
+    }
+
+    /// <summary>Deletes a segment if it is here, and returns the size that it had.</summary>
+    public long DeleteSegment(TimelineId timeline, Lsn start)
+    {
+        var path = Path.Combine(Directory, WalSegmentWriter.GetFileName(timeline, start, _manifest.SegmentBytes));
+        if (Array.Find([path, path + WalSegmentWriter.PartialSuffix], File.Exists) is not { } file)
+            return 0;
+        Run(() => File.Delete(file));
+        return (long)_manifest.SegmentBytes;
+    }
+
     /// <summary>Writes the final state to the manifest.</summary>
     public void End(string state, string why)
     {
@@ -208,6 +236,7 @@ internal sealed class BranchStorageException(string message, Exception? cause = 
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
 [JsonSerializable(typeof(BranchManifest))]
+[JsonSerializable(typeof(ExportSummary))]
 internal sealed partial class BranchJson : JsonSerializerContext;
 
 /// <summary>Describes a recorded branch in a file next to its WAL, for people and scripts.</summary>
@@ -258,4 +287,24 @@ internal sealed record BranchManifest
     /// <summary>True if this is not the only copy: the server was kept, or all of its rows were exported.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Spare { get; init; }
+
+    /// <summary>True if <see cref="Fork"/> is only the position from which on WAL was at risk.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool ForkUnknown { get; init; }
+
+    /// <summary>True if it was recorded without a split, because no standby received it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Precaution { get; init; }
+
+    /// <summary>Returns the recorded server if it still is a primary. A restart keeps its WAL and timeline.</summary>
+    public Member? FindPrimary(ClusterView view) =>
+        view.Primaries.FirstOrDefault(one =>
+            one.Id.Name == Instance
+            && one.State is { } state
+            && state.System.ToString() == SystemIdentifier
+            && (
+                state.StartedAt == ServerStartedAt
+                || (Precaution && view.Primaries.Count == 1 && state.Timeline?.Value == Timeline)
+            )
+        );
 }

@@ -187,6 +187,9 @@ internal sealed class BranchSource(RepairTarget target, ConnectionSettings setti
     /// <summary>The history file of the server's timeline; null on timeline 1, which has none.</summary>
     public string? History { get; private set; }
 
+    /// <summary>The position of its promotion; zero on timeline 1.</summary>
+    public Lsn TimelineStart => _switches is [.., var last] ? last.At : default;
+
     /// <summary>Connects, and checks that the server is the one in the plan.</summary>
     /// <exception cref="InvalidDataException">Another server has answered.</exception>
     public async Task<PostgresConnection> OpenAsync()
@@ -215,7 +218,7 @@ internal sealed class BranchSource(RepairTarget target, ConnectionSettings setti
     }
 
     /// <summary>Returns the start of the segment that contains a position.</summary>
-    public Lsn GetSegmentStart(Lsn position) => new(position.Value - position.Value % Server.SegmentBytes);
+    public Lsn GetSegmentStart(Lsn position) => position.SegmentStart(Server.SegmentBytes);
 
     /// <summary>Returns the range of WAL to request next.</summary>
     public WalRange GetRange(Lsn position) =>

@@ -6,7 +6,7 @@ namespace Primacy.Repair.Branches;
 
 /// <summary>
 /// Exports the rows of a fenced primary, when nothing changes there any more. Like a kept branch, and unlike what is
-/// saved during a split, a complete export is never deleted without a newer one.
+/// saved during a split, a complete export is never deleted before it is merged or replaced.
 /// </summary>
 /// <param name="root">The directory of all exports.</param>
 internal sealed class LoserRowExport(

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Primacy.Evidence;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.RowComparison;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
@@ -11,21 +12,19 @@ using Primacy.Wal;
 namespace Primacy.Repair.Branches;
 
 /// <summary>
-/// Decodes the recording of a primary that has stopped during a split. Its HA manager may have rewound it without a
-/// warning, and then its last commits are nowhere else.
+/// Decodes the recording of a primary that another one has replaced. Its HA manager may have rewound it without a
+/// warning, and then its last commits are nowhere else. Releases the recordings that turn out to be needless.
 /// </summary>
 internal sealed partial class RecordedRowExport(
     SnapshotFeed feed,
     ServerLookup lookup,
     SplitStore store,
     SplitRowExport rows,
+    UnreplicatedWalTracker unreplicated,
     TimeProvider time,
     ILogger<RecordedRowExport> logger
 )
 {
-    /// <summary>The subdirectory of a recording that gets its rows.</summary>
-    const string DirectoryName = "rows";
-
     const int AttemptsMax = 30;
 
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
@@ -40,12 +39,25 @@ internal sealed partial class RecordedRowExport(
     /// <summary>Adds the recordings that an earlier process has not decoded.</summary>
     public void AddUnfinished()
     {
-        foreach (var directory in store.Entries.Where(one => !Directory.Exists(Path.Combine(one, DirectoryName))))
+        foreach (
+            var directory in store.Entries.Where(one => !Directory.Exists(Path.Combine(one, SplitStore.DecodedRows)))
+        )
         {
-            LoserRowExport.TryDelete(Path.Combine(directory, $"{DirectoryName}.partial"));
+            LoserRowExport.TryDelete(Path.Combine(directory, $"{SplitStore.DecodedRows}.partial"));
             Add(directory);
         }
     }
+
+    /// <summary>Checks whether a recording is about to yield the rows of a primary that was replaced.</summary>
+    public bool IsPending(string cluster) =>
+        rows.IsEnabled(cluster)
+        && feed.Newest.GetValueOrDefault(cluster) is { View: { Primaries.Count: > 0 } view }
+        && store.Entries.Any(entry =>
+            BranchDirectory.ReadManifest(entry) is { Spare: false } manifest
+            && manifest.Cluster == cluster
+            && manifest.FindPrimary(view) is null
+            && (manifest.State == BranchManifest.Recording || _waiting.ContainsKey(entry))
+        );
 
     /// <summary>Exports until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
@@ -68,8 +80,7 @@ internal sealed partial class RecordedRowExport(
                     _waiting[directory] = (attempts + 1, time.GetTimestamp());
                     if (
                         attempts < AttemptsMax
-                        && fault is not (ExportException or BranchStorageException)
-                        && ConnectionErrors.IsExpected(fault)
+                        && (fault is BranchStorageException || ConnectionErrors.IsExpected(fault))
                     )
                         continue;
                     _waiting.TryRemove(directory, out _);
@@ -86,61 +97,69 @@ internal sealed partial class RecordedRowExport(
             return true;
         if (feed.Newest.GetValueOrDefault(manifest.Cluster) is not { View: { Primaries: [_, ..] } view } snapshot)
             return false;
-        var instance = new InstanceId(manifest.Instance);
-        var own = view.Primaries.FirstOrDefault(one =>
-            one.Id == instance && one.State!.StartedAt == manifest.ServerStartedAt
-        );
-        if (own is not null)
-        {
-            // The view may not show yet that the server has shut down.
-            if (
-                manifest.Why == BranchManifest.CompleteReason
-                || view.Primaries.Count > 1
-                || snapshot.FindSplit() is { }
-            )
-                return false;
-            BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
-            return true;
-        }
+        if (manifest.FindPrimary(view) is { } own)
+            return TryRelease(directory, manifest, snapshot, own);
+        // The server itself may be a primary again, on the recorded branch.
+        var kept = view.Primaries.FirstOrDefault(one => one.Id.Name != manifest.Instance, view.Primaries[0]);
         if (
-            !rows.IsEnabled(manifest.Cluster)
-            || view.Primaries[0].State!.System.ToString() != manifest.SystemIdentifier
-            || lookup.FindInstance(manifest.Cluster, view.Primaries[0].Id) is not { } primary
+            rows.IsEnabled(manifest.Cluster)
+            && kept.State?.System.ToString() == manifest.SystemIdentifier
+            && lookup.FindInstance(manifest.Cluster, kept.Id) is { } primary
         )
-            return true;
-        var (path, branch) = (Path.Combine(directory, DirectoryName), Open(directory, instance, manifest));
+            await ExportAsync(directory, manifest, (kept.Id, primary.Connection), cancellation);
+        return true;
+    }
+
+    /// <summary>Gives up the recording of a server that is still a primary; false while its WAL may be lost.</summary>
+    bool TryRelease(string directory, BranchManifest manifest, ClusterSnapshot snapshot, Member own)
+    {
+        // The view may not show yet that the server has shut down.
+        var isOutdated = manifest.Why == BranchManifest.CompleteReason && own.KnownStart == manifest.ServerStartedAt;
+        if (isOutdated || snapshot.View.Primaries.Count > 1 || snapshot.FindSplit() is { })
+            return false;
+        if (!manifest.Precaution || !rows.IsEnabled(manifest.Cluster) || snapshot.View.Members.Count == 1)
+            BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
+        else if (unreplicated.Find(manifest.Cluster, own) is { IsReplicated: true })
+            store.Delete(directory);
+        else
+            return false;
+        return true;
+    }
+
+    async Task ExportAsync(
+        string directory,
+        BranchManifest manifest,
+        (InstanceId, ConnectionSettings) kept,
+        CancellationToken cancellation
+    )
+    {
+        var (path, instance) = (Path.Combine(directory, SplitStore.DecodedRows), new InstanceId(manifest.Instance));
+        var (branch, endedAt) = Open(directory, instance, manifest);
         string[] cutOff =
             manifest.Why == BranchManifest.CompleteReason
                 ? []
                 : [$"What {instance} committed after the end of its recording is missing. {manifest.Why}"];
-        var result = await SplitRowExport.WriteAsync(
-            path,
-            async (files, stop) =>
-                new()
-                {
-                    At = time.GetUtcNow(),
-                    Sides = [],
-                    Gaps =
-                    [
-                        .. await Task.Run(
-                            () => branch.ExportAsync((view.Primaries[0].Id, primary.Connection), files, stop),
-                            stop
-                        ),
-                        .. cutOff,
-                    ],
-                },
-            () => store.EnsureSpace(0),
-            time,
-            cancellation
-        );
+        var result = await SplitRowExport.WriteAsync(path, DecodeAsync, () => store.EnsureSpace(0), time, cancellation);
+        if (manifest.Precaution && branch.IsEmpty)
+        {
+            Directory.Delete(path, recursive: true);
+            store.Delete(directory);
+            return;
+        }
         if (result.Gaps.Count == cutOff.Length)
-            BranchDirectory.WriteManifest(directory, manifest with { Spare = true });
+            store.MarkExported(manifest);
         LogExported(manifest.Cluster, instance, path);
-        return true;
+
+        async Task<DataDivergence> DecodeAsync(ExportDirectory files, CancellationToken stop)
+        {
+            var decoded = await Task.Run(() => branch.ExportAsync(kept, files, stop), stop);
+            SplitRowExport.DateScripts(files, endedAt, cutOff is [] ? null : "is from a recording that was cut off");
+            return decoded with { At = endedAt, Gaps = [.. decoded.Gaps, .. cutOff] };
+        }
     }
 
     /// <summary>Includes the earlier recordings that this one continues.</summary>
-    RecordedBranch Open(string directory, InstanceId instance, BranchManifest manifest)
+    (RecordedBranch Branch, DateTimeOffset EndedAt) Open(string directory, InstanceId instance, BranchManifest manifest)
     {
         var server = new WalServerInfo
         {
@@ -152,17 +171,21 @@ internal sealed partial class RecordedRowExport(
         };
         var segments = store.FindSegments(instance, server, withPartial: true);
         var (start, fork, size) = (Lsn.Parse(manifest.From), Lsn.Parse(manifest.Fork), manifest.SegmentBytes);
-        while (
-            start.Value + SplitRecording.SegmentsBeforeFork * size > fork.Value
-            && segments.ContainsKey(new Lsn(start.Value - size))
-        )
+        while (segments.TryGetValue(new Lsn(start.Value - size), out var file) && !Path.HasExtension(file))
             start = new Lsn(start.Value - size);
         var history = Path.Combine(directory, HistoryFile.NameOf(new TimelineId(manifest.Timeline)));
         var switches = manifest.Timeline == 1 ? [] : HistoryFile.Read(File.ReadAllText(history));
-        return new(new RecordedServer(instance, server, switches, new RecordedWal(segments, size), start), fork, time)
+        var recorded = new RecordedServer(instance, server, switches, new RecordedWal(segments, size), start);
+        var branch = new RecordedBranch(recorded, fork, time)
         {
+            // Earlier releases have noted an unknown fork as the start.
+            IsForkUnknown = manifest.ForkUnknown || manifest.Fork == manifest.From,
             CountExported = at => rows.CountExported(manifest.Cluster, instance, at),
         };
+        return (
+            branch,
+            segments.Count > 0 ? File.GetLastWriteTimeUtc(segments[segments.Keys.Max()]) : manifest.WrittenAt
+        );
     }
 
     [LoggerMessage(

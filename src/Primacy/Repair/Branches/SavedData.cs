@@ -1,10 +1,12 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Branches;
 
@@ -14,13 +16,20 @@ internal sealed class SavedData(
     SplitStore store,
     ServerLookup lookup,
     DivergenceReader reader,
+    RecordedRowExport recordings,
     TimeProvider time
 )
 {
     /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
     public const string Current = "current";
 
-    static readonly string[] Kinds = ["rows", "branches", "splits"];
+    /// <summary>The file in a directory of a download that states why its scripts are not the ones to run.</summary>
+    public const string StaleFile = "stale.txt";
+
+    const int OpenAttemptsMax = 5;
+
+    static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
     public string? FindShortage()
@@ -29,9 +38,9 @@ internal sealed class SavedData(
         {
             var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
             if (limit > 0 && taken > limit - taken)
-                return $"Earlier splits take {taken >> 20} of the {limit >> 20} MiB in {store.Root}. Fetch them with "
+                return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. Fetch them with "
                     + "'primacy divergence CLUSTER --export DIR' and delete them there, or raise 'maxMiB' of 'splits'.";
-            var used = Kinds.Sum(kind => SplitStore.Measure(Path.Combine(stateDirectory, kind)));
+            var used = store.MeasureAll();
             var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
             return used <= free
                 ? null
@@ -55,6 +64,8 @@ internal sealed class SavedData(
         try
         {
             var failure = await TryExportAsync(snapshot, current, cancellation);
+            if (!Directory.Exists(current))
+                failure ??= await WaitForDecodingAsync(snapshot.Cluster, cancellation);
             await using var compressed = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
             // Not disposed after an error, so that a part of the archive does not look like the whole.
             var archive = new TarWriter(compressed, leaveOpen: true);
@@ -64,15 +75,21 @@ internal sealed class SavedData(
                 cancellation
             );
             if (failure is { })
-                await AddGapAsync(archive, failure, cancellation);
+                await AddTextAsync(archive, $"{Current}/{ExportDirectory.GapsFile}", failure, cancellation);
             else if (Directory.Exists(current))
                 await AddAsync(archive, current, Current, cancellation);
-            var cluster = BranchDirectory.Sanitize(snapshot.Cluster);
-            foreach (var kind in Kinds)
+            SavedSide[] saved = [.. store.FindExports(snapshot.Cluster).SelectMany(export => export.Summary.Sides)];
+            foreach (var (name, path) in store.FindEntries(snapshot.Cluster))
             {
-                var saved = SplitStore.List(Path.Combine(stateDirectory, kind, cluster));
-                foreach (var path in saved.Where(one => Path.GetExtension(one) != WalSegmentWriter.PartialSuffix))
-                    await AddAsync(archive, path, $"{kind}/{Path.GetFileName(path)}", cancellation);
+                // Nothing of it is lost so far.
+                if (
+                    BranchDirectory.ReadManifest(path) is { Precaution: true } wal
+                    && wal.FindPrimary(snapshot.View) is { }
+                )
+                    continue;
+                var staleness = FindStaleness(path, saved, snapshot.View);
+                if (await AddAsync(archive, path, name, cancellation) && staleness is { })
+                    await AddTextAsync(archive, $"{name}/{StaleFile}", staleness, cancellation);
             }
             await archive.DisposeAsync();
         }
@@ -82,10 +99,43 @@ internal sealed class SavedData(
         }
     }
 
-    static async Task AddGapAsync(TarWriter archive, string gap, CancellationToken cancellation)
+    /// <summary>Returns why an entry does not have the latest lost rows; null if it may have them.</summary>
+    static string? FindStaleness(string entry, SavedSide[] all, ClusterView view)
     {
-        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{gap}\n"));
-        var entry = new PaxTarEntry(TarEntryType.RegularFile, $"{Current}/{ExportDirectory.GapsFile}")
+        var summary = SplitStore.FindExport(entry)?.Summary;
+        if (summary is { Merged: true })
+            return "Its transactions were merged.";
+        foreach (var side in summary?.Sides ?? [])
+        {
+            if (all.Where(side.IsSameBranch).Max(one => (long?)one.Commits) is { } most && most > side.Commits)
+                return $"It has {side.Commits} of the {most} saved transactions of {side.Instance}.";
+        }
+        // Rows are exported after the promotion that loses them.
+        var rows = Path.Combine(entry, SplitStore.DecodedRows);
+        var exportedAt = Directory.GetLastWriteTimeUtc(Directory.Exists(rows) ? rows : entry);
+        var hasRows = Directory.Exists(rows) || BranchDirectory.ReadManifest(entry) is null;
+        return hasRows && view.Primaries is [{ LastKnown.OtherRoleSeenAt: { } at } primary] && exportedAt < at
+            ? $"It is from an incident before {primary.Id} became the primary at {HumanReadable.Utc(at)}."
+            : null;
+    }
+
+    /// <summary>Returns a sentence if the rows of the last failover are not ready in time.</summary>
+    async Task<string?> WaitForDecodingAsync(string cluster, CancellationToken cancellation)
+    {
+        var startedAt = time.GetTimestamp();
+        while (recordings.IsPending(cluster))
+        {
+            if (time.GetElapsedTime(startedAt) > DecodingTimeout)
+                return "The WAL of the former primary is not decoded yet. Repeat the export later.";
+            await Task.Delay(PollInterval, time, cancellation);
+        }
+        return null;
+    }
+
+    static async Task AddTextAsync(TarWriter archive, string name, string text, CancellationToken cancellation)
+    {
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{text}\n"));
+        var entry = new PaxTarEntry(TarEntryType.RegularFile, name)
         {
             DataStream = content,
             Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
@@ -122,16 +172,39 @@ internal sealed class SavedData(
     }
 
     /// <summary>
-    /// Opens all files first: during a split, an export may be deleted for a newer one at any moment.
+    /// Opens all files at once. At any moment, an export may be deleted for a newer one, and a segment be renamed.
     /// </summary>
-    static async Task AddAsync(TarWriter archive, string directory, string name, CancellationToken cancellation)
+    static List<FileStream> OpenAll(string directory)
     {
-        List<FileStream> files = [];
+        for (var attempt = 1; Directory.Exists(directory); attempt++)
+        {
+            List<FileStream> files = [];
+            try
+            {
+                var unfinished = Path.Combine(directory, SplitStore.DecodedRows + WalSegmentWriter.PartialSuffix);
+                foreach (var path in Directory.GetFiles(directory, "*", SearchOption.AllDirectories))
+                {
+                    if (Path.GetExtension(path) != ".new" && !path.StartsWith(unfinished, StringComparison.Ordinal))
+                        files.Add(new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
+                }
+                return files;
+            }
+            catch (IOException)
+            {
+                files.ForEach(file => file.Dispose());
+                if (attempt == OpenAttemptsMax)
+                    throw;
+            }
+        }
+        return [];
+    }
+
+    /// <summary>Returns false if the directory is gone.</summary>
+    static async Task<bool> AddAsync(TarWriter archive, string directory, string name, CancellationToken cancellation)
+    {
+        var files = OpenAll(directory);
         try
         {
-            var paths = Directory.GetFiles(directory, "*", SearchOption.AllDirectories);
-            foreach (var path in paths.Where(one => Path.GetExtension(one) != ".new"))
-                files.Add(new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
             foreach (var file in files)
             {
                 var path = $"{name}/{Path.GetRelativePath(directory, file.Name)}";
@@ -143,10 +216,7 @@ internal sealed class SavedData(
                 };
                 await archive.WriteEntryAsync(entry, cancellation);
             }
-        }
-        catch (DirectoryNotFoundException)
-        {
-            // It was replaced, and "current" is newer.
+            return files.Count > 0;
         }
         finally
         {

@@ -1,14 +1,13 @@
-using System.Collections.Concurrent;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Branches;
 
 /// <summary>
-/// Records the WAL of every primary while a cluster is split. Servers remove their WAL within minutes, and an HA
-/// manager may rewind one before an operator has seen the alert.
+/// Records the WAL of every primary of a split, and of a primary whose WAL reaches no standby. Servers remove their WAL
+/// within minutes, and an HA manager may rewind one before an operator has seen the alert.
 /// </summary>
 internal sealed partial class SplitRecorder(
     SnapshotFeed feed,
@@ -17,166 +16,127 @@ internal sealed partial class SplitRecorder(
     SplitStore store,
     SplitRowExport rows,
     RecordedRowExport recordedRows,
+    UnreplicatedWalTracker unreplicated,
     RepairNotifier notifier,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
-    static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
     static readonly TimeSpan ExpiryInterval = TimeSpan.FromHours(1);
 
-    /// <summary>How long to wait for the exact fork, before an estimate is used.</summary>
-    static readonly TimeSpan ForkTimeout = TimeSpan.FromSeconds(5);
+    /// <summary>Applies where rows may be exported: a crash costs all commits before a recording has begun.</summary>
+    static readonly TimeSpan ShortPollInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Recordings stay here until the end of their incident, so that none is started twice.</summary>
-    readonly Dictionary<(string Incident, RepairTarget Target), (Task Run, CancellationTokenSource Stop)> _recordings =
-    [];
-
-    /// <summary>The reasons of stopped recordings that are not notified yet.</summary>
-    readonly ConcurrentDictionary<RepairTarget, string> _stopped = new();
+    /// <summary>Recordings that have ended stay here as long as their need, so that none is started twice.</summary>
+    readonly Dictionary<RepairTarget, RecordingRun> _recordings = [];
 
     /// <summary>The split that was recorded last, and has taken the space of older data.</summary>
     Incident? _latest;
+
+    /// <summary>Of several replicas only one records, because a server has few WAL senders.</summary>
+    bool IsActive => store.Options.BytesMax > 0 && policy.IsLeader;
 
     /// <summary>Records until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
         CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
         CleanUp(recordedRows.AddUnfinished);
-        using var timer = new PeriodicTimer(PollInterval, time);
-        await using var stopped = stoppingToken.Register(timer.Dispose);
         var expiredAt = time.GetTimestamp();
-        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        while (!stoppingToken.IsCancellationRequested)
         {
-            var splits = FindSplits();
-            // Of several replicas only one records, because a server has few WAL senders.
-            var recorded = store.Options.BytesMax > 0 && policy.IsLeader ? splits : [];
-            await StopAllButAsync([.. recorded.Select(split => split.Incident.Key)]);
-            foreach (var (view, incident) in recorded.Where(split => !split.Incident.IsBeingCompared(split.View.At)))
-                Start(view, incident);
-            ReportStopped();
+            var interval = PollInterval;
+            foreach (var snapshot in feed.Newest.Values)
+            {
+                var exportsRows = rows.IsEnabled(snapshot.Cluster);
+                if (exportsRows && snapshot.View.Members.Count > 1)
+                    interval = ShortPollInterval;
+                if (exportsRows || _recordings.Count > 0 || snapshot.FindSplit() is not null)
+                    await UpdateAsync(snapshot, exportsRows);
+            }
+            foreach (var target in _recordings.Keys.Where(IsOver).ToArray())
+                await StopAsync(target);
             ReportDisplaced();
-            if (time.GetElapsedTime(expiredAt) < ExpiryInterval)
-                continue;
-            expiredAt = time.GetTimestamp();
-            CleanUp(store.DeleteExpired);
+            if (time.GetElapsedTime(expiredAt) >= ExpiryInterval)
+            {
+                expiredAt = time.GetTimestamp();
+                CleanUp(store.DeleteExpired);
+                unreplicated.Prune(feed);
+            }
+            await Task.Delay(interval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        await StopAllButAsync([]);
+        foreach (var target in _recordings.Keys.ToArray())
+            await StopAsync(target);
     }
 
-    (ClusterView View, Incident Incident)[] FindSplits() =>
-        [
-            .. from snapshot in feed.Newest.Values
-            let split = snapshot.FindSplit()
-            where split is not null
-            select (snapshot.View, split),
-        ];
-
-    void Start(ClusterView view, Incident incident)
+    /// <summary>A primary that does not answer keeps its recording: in a smart shutdown, its clients still commit.</summary>
+    async Task UpdateAsync(ClusterSnapshot snapshot, bool exportsRows)
     {
-        _latest = incident;
-        var pairs = incident.Verdict.Divergences;
-        if (view.Primaries.Count < 2 || (pairs.Any(pair => !pair.IsExact) && view.At - incident.Since < ForkTimeout))
+        var (view, split) = (snapshot.View, snapshot.FindSplit());
+        _latest = split ?? _latest;
+        foreach (var primary in view.Primaries)
+        {
+            var wal = exportsRows ? unreplicated.Update(snapshot, primary) : null;
+            if (!IsActive || RepairCaseFinder.Target(view, primary) is not { } target)
+                continue;
+            var run = _recordings.GetValueOrDefault(target);
+            var need = RecordingNeed.Decide(run?.Recording.Need, view, primary.Id, split, wal);
+            // A split gives a recording that has failed another attempt.
+            if (need is null || (need.IsSplit && run is { HasEnded: true, Recording.Need.IsSplit: false }))
+                await StopAsync(target);
+            else if (run is null)
+                Start(target, need, view.Primaries.Count, exportsRows);
+            else
+            {
+                run.Recording.Need = need;
+                ReportFailure(run, snapshot);
+            }
+        }
+    }
+
+    void Start(RepairTarget target, RecordingNeed need, int primaries, bool exportsRows)
+    {
+        var share = store.Options.BytesMax / (primaries + (exportsRows ? 1 : 0));
+        var recording = new SplitRecording(target, need, share, store, time)
+        {
+            IsDecoded = exportsRows,
+            IsShuttingDown = () => FindView(target)?[target.Instance] is { IsShuttingDown: true },
+        };
+        if (need.IsSplit)
+            LogStarted(target.Cluster, target.Instance, store.Root);
+        else
+            LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
+        var run = _recordings[target] = new RecordingRun(recording, feed, lookup, time, logger);
+        run.Start(recordedRows.Add);
+    }
+
+    ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
+
+    bool IsOver(RepairTarget target) =>
+        !IsActive
+        || FindView(target)?[target.Instance] is not { } member
+        || (
+            _recordings[target] is { HasEnded: true } run && (run.IsServerGone || member.KnownStart != target.StartedAt)
+        );
+
+    async Task StopAsync(RepairTarget target)
+    {
+        if (_recordings.Remove(target, out var run))
+            await run.DisposeAsync();
+    }
+
+    /// <summary>Only an incident that fires has receivers.</summary>
+    void ReportFailure(RecordingRun run, ClusterSnapshot snapshot)
+    {
+        var incident = snapshot.FindSplit() ?? snapshot.Incidents.FirstOrDefault(IsAboutReplication);
+        if (run.Failure is not { } why || incident is null || run.NotifiedIncident == incident.Key)
             return;
-        var share = store.Options.BytesMax / (view.Primaries.Count + (rows.IsEnabled(view.Cluster) ? 1 : 0));
-        foreach (var target in FindPrimaries(view).Where(target => !_recordings.ContainsKey((incident.Key, target))))
-        {
-            var fork = pairs
-                .Where(pair => pair.Older == target.Instance || pair.Newer == target.Instance)
-                .Min(pair => pair.Fork);
-            var stop = new CancellationTokenSource();
-            _recordings[(incident.Key, target)] = (Task.Run(() => RecordAsync(target, fork, share, stop.Token)), stop);
-        }
-    }
+        run.NotifiedIncident = incident.Key;
+        var instance = run.Recording.Target.Instance;
+        Notify(incident, $"The WAL of {instance} is not recorded, so a rewind would lose its rows: {why}");
 
-    static IEnumerable<RepairTarget> FindPrimaries(ClusterView view) =>
-        view.Primaries.Select(member => RepairCaseFinder.Target(view, member)).OfType<RepairTarget>();
-
-    async Task StopAllButAsync(string[] incidents)
-    {
-        foreach (var (key, (run, stop)) in _recordings.Where(one => !incidents.Contains(one.Key.Incident)).ToArray())
-        {
-            await stop.CancelAsync();
-            await run;
-            stop.Dispose();
-            _recordings.Remove(key);
-        }
-    }
-
-    async Task RecordAsync(RepairTarget target, Lsn? fork, long share, CancellationToken stop)
-    {
-        using var recording = new SplitRecording(target, fork, share, store, time);
-        LogStarted(target.Cluster, target.Instance, store.Root);
-        var (state, why) = ("incomplete", "The recording ended before the server shut down.");
-        try
-        {
-            if (await RecordWithRetriesAsync(target, recording, stop))
-                (state, why) = ("complete", BranchManifest.CompleteReason);
-        }
-        catch (Exception) when (stop.IsCancellationRequested) { }
-        // Whatever has failed, monitoring continues.
-        catch (Exception fault)
-        {
-            why = fault.Message;
-            LogEnded(target.Cluster, target.Instance, why);
-            _stopped[target] = why;
-        }
-        CleanUp(() => recording.End(state, why));
-        if (recording.Directory is { } directory)
-            recordedRows.Add(directory);
-    }
-
-    /// <summary>Returns true at the server's shutdown, and false if it was restarted before that was seen.</summary>
-    async Task<bool> RecordWithRetriesAsync(RepairTarget target, SplitRecording recording, CancellationToken stop)
-    {
-        var isNotified = false;
-        for (long? failedAt = null; ; await Task.Delay(PollInterval, time, stop))
-        {
-            var view = feed.Newest.GetValueOrDefault(target.Cluster)?.View;
-            if (view?[target.Instance]?.State is { } state && state.StartedAt != target.StartedAt)
-                return false;
-            if (failedAt is not null && time.GetElapsedTime(failedAt.Value) < RetryInterval)
-                continue;
-            // A server that does not answer its probe gets no further connection.
-            if (
-                view is null
-                || !FindPrimaries(view).Contains(target)
-                || lookup.FindConnection(target) is not { } settings
-            )
-                continue;
-            try
-            {
-                await recording.RecordAsync(settings, stop);
-                return true;
-            }
-            catch (Exception fault)
-                when ((fault is BranchStorageException && recording.AwaitedBytes > 0)
-                    || (ConnectionErrors.IsExpected(fault) && !ReplicationErrors.IsWalRemoved(fault))
-                )
-            {
-                stop.ThrowIfCancellationRequested();
-                if (failedAt is null)
-                    LogInterrupted(target.Cluster, target.Instance, ConnectionErrors.Describe(fault));
-                if (fault is BranchStorageException && !isNotified)
-                    isNotified = _stopped.TryAdd(target, fault.Message);
-                failedAt = time.GetTimestamp();
-            }
-        }
-    }
-
-    /// <summary>A split has receivers only once it fires.</summary>
-    void ReportStopped()
-    {
-        foreach (var (target, why) in _stopped)
-        {
-            var split = feed.Newest.GetValueOrDefault(target.Cluster)?.FindSplit();
-            if (split is { IsFiringSplit: false })
-                continue;
-            _stopped.TryRemove(target, out _);
-            if (split is { })
-                Notify(split, $"The WAL of {target.Instance} is not recorded, so a rewind would lose its rows: {why}");
-        }
+        static bool IsAboutReplication(Incident one) =>
+            one is { Phase: IncidentPhase.Firing, Code: VerdictCode.ReplicationBroken };
     }
 
     void ReportDisplaced()
@@ -188,15 +148,17 @@ internal sealed partial class SplitRecorder(
             deleted.Add(directory);
         }
         if (deleted.Count > 0 && _latest is { } split)
-            Notify(split, $"Old data of earlier splits was deleted for space: {string.Join(", ", deleted)}.");
+            Notify(split, $"Old data of earlier incidents was deleted for space: {string.Join(", ", deleted)}.");
     }
 
-    void Notify(Incident split, string text) =>
-        notifier.Notify(
-            split.Cluster,
-            split.Key,
-            new(text, $"Save the rows: primacy divergence {split.Cluster} --export DIR")
-        );
+    void Notify(Incident incident, string text)
+    {
+        var next =
+            incident.Code is VerdictCode.MultiplePrimaries
+                ? $"Save the rows: primacy divergence {incident.Cluster} --export DIR"
+                : "Restore the replication before any failover";
+        notifier.Notify(incident.Cluster, incident.Key, new(text, next));
+    }
 
     void CleanUp(Action act)
     {
@@ -214,16 +176,10 @@ internal sealed partial class SplitRecorder(
     partial void LogStarted(string cluster, InstanceId instance, string directory);
 
     [LoggerMessage(
-        Level = LogLevel.Warning,
-        Message = "{Cluster}: recording the WAL of {Instance} failed, will retry: {Reason}"
+        Level = LogLevel.Information,
+        Message = "{Cluster}: no standby has the WAL of {Instance} after {Position}, recording it in {Directory}"
     )]
-    partial void LogInterrupted(string cluster, InstanceId instance, string reason);
-
-    [LoggerMessage(
-        Level = LogLevel.Warning,
-        Message = "{Cluster}: the WAL of {Instance} is no longer recorded: {Reason}"
-    )]
-    partial void LogEnded(string cluster, InstanceId instance, string reason);
+    partial void LogUnreplicated(string cluster, InstanceId instance, Lsn position, string directory);
 
     [LoggerMessage(
         Level = LogLevel.Warning,

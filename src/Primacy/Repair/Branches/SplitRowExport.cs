@@ -26,6 +26,9 @@ internal sealed partial class SplitRowExport(
     /// <summary>What the last complete export of each server has.</summary>
     readonly ConcurrentDictionary<(string Cluster, InstanceId Instance), DivergedSide> _exported = new();
 
+    /// <summary>The fenced server of each cluster that a repair has exported completely.</summary>
+    readonly ConcurrentDictionary<string, DivergedSide> _losers = new();
+
     /// <summary>
     /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side
     /// that is not fenced at any moment.
@@ -51,6 +54,7 @@ internal sealed partial class SplitRowExport(
         if (
             !IsEnabled(cluster)
             || counted.Tables.Count == 0
+            || IsLoserSaved(cluster, counted)
             || (hasFormer && Covers(former.Result, counted) && CountCommits(former.Result) == CountCommits(counted))
         )
             return;
@@ -79,13 +83,23 @@ internal sealed partial class SplitRowExport(
 
         async Task<DataDivergence> ExportAsync(ExportDirectory directory, CancellationToken stop)
         {
-            var at = HumanReadable.Utc(time.GetUtcNow());
-            var note =
-                $"\\echo 'This script was exported during the split. It may lack what was committed after {at}.'";
+            var at = time.GetUtcNow();
             var written = await export(directory, stop);
-            foreach (var script in MergeScript.FindAll(new(directory.Path)))
-                await File.AppendAllLinesAsync(script.FullName, [note], stop);
-            return written;
+            DateScripts(directory, at, "was exported during the split");
+            return written with { At = at };
+        }
+    }
+
+    /// <summary>Gives scripts the time of their data, by which a download finds the newest ones.</summary>
+    /// <param name="staleness">Why they may lack later commits; null if there are none.</param>
+    public static void DateScripts(ExportDirectory directory, DateTimeOffset at, string? staleness)
+    {
+        var note = $"\\echo 'This script {staleness}. It may lack what was committed after {HumanReadable.Utc(at)}.'";
+        foreach (var script in MergeScript.FindAll(new(directory.Path)))
+        {
+            if (staleness is not null)
+                File.AppendAllLines(script.FullName, [note]);
+            script.LastWriteTimeUtc = at.UtcDateTime;
         }
     }
 
@@ -94,6 +108,8 @@ internal sealed partial class SplitRowExport(
     {
         foreach (var side in export.IsComplete ? export.Sides : [])
             _exported[(cluster, side.Instance)] = side;
+        if (export is { IsComplete: true, Sides: [var loser] })
+            _losers[cluster] = loser;
     }
 
     /// <summary>Returns how many commits of a server since a fork are in a complete export.</summary>
@@ -106,6 +122,11 @@ internal sealed partial class SplitRowExport(
         : _latest.TryGetValue(cluster, out var latest) && latest.Incident == incident
             ? $"The latest rows may be missing from the exports in {store.GetDirectory(cluster)}/rows-*."
         : "No rows were exported since Primacy started.";
+
+    bool IsLoserSaved(string cluster, DataDivergence counted) =>
+        counted.Sides.Count == 2
+        && _losers.TryGetValue(cluster, out var saved)
+        && counted.Sides.Any(side => side with { To = saved.To } == saved);
 
     static long CountCommits(DataDivergence result) => result.Sides.Sum(side => side.Commits);
 
@@ -135,7 +156,11 @@ internal sealed partial class SplitRowExport(
                         await Task.WhenAny(run, Task.Delay(SpaceInterval, time, CancellationToken.None));
                         ensureSpace();
                     } while (!run.IsCompleted);
-                    return await run;
+                    var result = await run;
+                    // A rewind may follow at once.
+                    DurableFile.SyncTree(directory.Path);
+                    ExportSummary.Of(result).Write(directory.Path);
+                    return result;
                 }
                 finally
                 {

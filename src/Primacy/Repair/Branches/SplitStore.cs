@@ -15,14 +15,33 @@ internal sealed record SplitOptions
     public bool? ExportsRows { get; init; }
 }
 
+/// <summary>The purpose of new data, which decides what space it may take.</summary>
+internal enum SpacePriority
+{
+    /// <summary>WAL that may never be needed. It leaves a quarter of the budget free.</summary>
+    Precaution,
+
+    /// <summary>Rows, which may use the whole budget.</summary>
+    Rows,
+
+    /// <summary>The WAL of a split. It may also displace old data, of which its receivers are notified.</summary>
+    Split,
+}
+
 /// <summary>
-/// The directory for the WAL and rows that are saved during splits. Unlike the branches that repairs keep, they are
-/// written without an approval, and are therefore limited in size. What may be the only copy of rows is deleted last.
+/// The saved WAL and rows of all clusters, within one budget. What a repair keeps counts towards it, but is never
+/// refused. What may be the only copy of rows is deleted last.
 /// </summary>
-/// <param name="stateDirectory">The state directory, which also contains the journal and the kept branches.</param>
+/// <param name="stateDirectory">The state directory, which also contains the journal.</param>
 internal sealed class SplitStore(string stateDirectory, SplitOptions options, TimeProvider time)
 {
     public static readonly TimeSpan Retention = TimeSpan.FromDays(7);
+
+    /// <summary>The subdirectory of a recording that gets its rows.</summary>
+    public const string DecodedRows = "rows";
+
+    /// <summary>The directories for the exports of repairs, their branches, and everything else.</summary>
+    static readonly string[] Kinds = ["rows", "branches", "splits"];
 
     readonly Lock _gate = new();
 
@@ -33,39 +52,99 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>The directories that were deleted for space although they may have been the only copy.</summary>
     public ConcurrentQueue<string> Displaced { get; } = new();
 
-    /// <summary>The recordings and exports of all clusters.</summary>
-    public IEnumerable<string> Entries => List(Root).SelectMany(List);
+    /// <summary>The recordings and exports of all clusters, without those of repairs.</summary>
+    public IEnumerable<string> Entries => ListEntries(Root);
+
+    IEnumerable<string> Roots => Kinds.Select(kind => Path.Combine(Path.GetFullPath(stateDirectory), kind));
 
     public string GetDirectory(string cluster) => Path.Combine(Root, BranchDirectory.Sanitize(cluster));
 
+    /// <summary>Returns all recordings and finished exports of a cluster, with their names in a download.</summary>
+    public IEnumerable<(string Name, string Path)> FindEntries(string cluster) =>
+        from root in Roots
+        from entry in List(Path.Combine(root, BranchDirectory.Sanitize(cluster)))
+        where Path.GetExtension(entry) != WalSegmentWriter.PartialSuffix
+        select ($"{Path.GetFileName(root)}/{Path.GetFileName(entry)}", entry);
+
+    /// <summary>Returns the finished exports of a cluster.</summary>
+    public IEnumerable<(string Directory, ExportSummary Summary)> FindExports(string cluster) =>
+        FindEntries(cluster).SelectMany(entry => FindExport(entry.Path) is { } export ? new[] { export } : []);
+
+    /// <summary>Returns the export that an entry is, or that was decoded from it; null if there is none.</summary>
+    public static (string Directory, ExportSummary Summary)? FindExport(string entry) =>
+        ExportSummary.Read(entry) is { } own ? (entry, own)
+        : Path.Combine(entry, DecodedRows) is var rows && ExportSummary.Read(rows) is { } decoded ? (rows, decoded)
+        : null;
+
+    /// <summary>Notes that the kept primary has the first commits of a branch. Their exports may then be deleted.</summary>
+    /// <exception cref="IOException">The note cannot be written.</exception>
+    public void MarkMerged(string cluster, InstanceId instance, Lsn fork, long commits)
+    {
+        var merged = new SavedSide(instance.Name, fork.ToString(), commits, []);
+        lock (_gate)
+        {
+            foreach (var (directory, summary) in FindExports(cluster))
+            {
+                if (!summary.Merged && summary.Sides.Any(side => side.IsSameBranch(merged) && side.Commits <= commits))
+                    (summary with { Merged = true }).Write(directory);
+            }
+        }
+    }
+
+    /// <summary>Notes that the rows of a recording are exported, and with them those of its other copies.</summary>
+    public void MarkExported(BranchManifest recording)
+    {
+        foreach (var (_, entry) in FindEntries(recording.Cluster))
+        {
+            if (
+                BranchDirectory.ReadManifest(entry) is { State: not BranchManifest.Recording } copy
+                && (copy.Instance, copy.ServerStartedAt) == (recording.Instance, recording.ServerStartedAt)
+                && (copy.BeganAt == recording.BeganAt || recording.Why == BranchManifest.CompleteReason)
+            )
+                BranchDirectory.WriteManifest(entry, copy with { Spare = true });
+        }
+    }
+
+    /// <summary>Deletes a recording that has nothing which the cluster lacks.</summary>
+    public void Delete(string entry)
+    {
+        lock (_gate)
+            DeleteWal(entry);
+    }
+
     /// <summary>Creates a file if there is space for it.</summary>
     /// <exception cref="BranchStorageException">There is none.</exception>
-    public void Allocate(long bytes, Action create)
+    public void Allocate(long bytes, SpacePriority priority, Action create)
     {
         lock (_gate)
         {
-            EnsureSpace(bytes);
+            EnsureSpace(bytes, priority);
             create();
         }
     }
 
-    /// <summary>Makes room for more bytes: deletes spare WAL, and then what is older than the retention time.</summary>
+    /// <summary>Makes room for more bytes: deletes spare WAL, then merged rows, and for a split then old data.</summary>
     /// <exception cref="BranchStorageException">They do not fit.</exception>
-    public void EnsureSpace(long bytes)
+    public void EnsureSpace(long bytes, SpacePriority priority = SpacePriority.Rows)
     {
         lock (_gate)
         {
-            while (BranchStorageException.Wrap(Root, () => FindShortage(bytes)) is { } shortage)
+            while (BranchStorageException.Wrap(Root, () => FindShortage(bytes, priority)) is { } shortage)
             {
-                if (!BranchStorageException.Wrap(Root, TryDeleteOldest))
+                if (!BranchStorageException.Wrap(Root, () => TryDeleteOldest(priority)))
                     throw new BranchStorageException(shortage);
             }
         }
     }
 
-    /// <summary>Returns the number of bytes that a new split could not take over.</summary>
+    public long MeasureAll() => Roots.Sum(Measure);
+
+    /// <summary>Returns the number of bytes that a new recording could not take over.</summary>
     public long MeasureProtected() =>
-        Entries.Where(entry => !IsOld(entry)).Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
+        Roots
+            .SelectMany(ListEntries)
+            .Where(entry => !IsMerged(entry))
+            .Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
     /// <summary>
     /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.
@@ -73,11 +152,14 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     public RecordedWal Find(InstanceId instance, WalServerInfo server) =>
         new(FindSegments(instance, server, withPartial: false), server.SegmentBytes);
 
-    /// <summary>Returns where a new recording of a postmaster can continue. Spare WAL may go at any time.</summary>
-    public Lsn? FindEnd(InstanceId instance, WalServerInfo server) =>
-        FindSegments(instance, server, withPartial: false)
-            .Where(segment => Path.GetDirectoryName(segment.Value) is { } entry && !IsSpare(entry))
-            .Max(segment => (Lsn?)new Lsn(segment.Key.Value + server.SegmentBytes));
+    /// <summary>Returns the segments that a new recording need not copy again. Spare WAL may go at any time.</summary>
+    public HashSet<Lsn> FindLasting(InstanceId instance, WalServerInfo server) =>
+        [
+            .. FindSegments(instance, server, withPartial: false)
+                .GroupBy(segment => Path.GetDirectoryName(segment.Value), segment => segment.Key)
+                .Where(entry => entry.Key is { } directory && !IsSpare(directory))
+                .SelectMany(starts => starts),
+        ];
 
     /// <summary>Returns the recorded files of a postmaster, by the position of their start.</summary>
     /// <param name="withPartial">True to include the last segment of a recording, which ends with zeros.</param>
@@ -124,10 +206,13 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
-    public static string[] List(string directory) =>
-        Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
+    /// <summary>Leaves out the directories of downloads.</summary>
+    static IEnumerable<string> ListEntries(string root) =>
+        List(root).Where(cluster => Path.GetFileName(cluster) is not ['.', ..]).SelectMany(List);
 
-    public static long Measure(string directory) =>
+    static string[] List(string directory) => Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
+
+    static long Measure(string directory) =>
         Directory.Exists(directory)
             ? new FileSystemEnumerable<long>(
                 directory,
@@ -137,6 +222,10 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             : 0;
 
     static bool IsSpare(string entry) => BranchDirectory.ReadManifest(entry) is { Spare: true };
+
+    /// <summary>WAL that is not spare has rows that no script has.</summary>
+    static bool IsMerged(string entry) =>
+        FindExport(entry) is { Summary.Merged: true } && BranchDirectory.ReadManifest(entry) is not { Spare: false };
 
     /// <summary>Leaves the rows that were decoded from it. The manifest goes last, in case of a crash.</summary>
     static void DeleteWal(string entry)
@@ -152,26 +241,35 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         && BranchDirectory.ReadManifest(entry) is not { State: BranchManifest.Recording };
 
     /// <summary>As much as is used has to stay free, so that a repair can still keep its branch.</summary>
-    string? FindShortage(long bytes)
+    string? FindShortage(long bytes, SpacePriority priority)
     {
         var (used, free) = (Measure(Root) + bytes, new DriveInfo(stateDirectory).AvailableFreeSpace - bytes);
-        if (used > options.BytesMax)
-            return $"{Root} is limited to {options.BytesMax >> 20} MiB. "
+        var reserved = priority is SpacePriority.Precaution ? options.BytesMax / 4 : 0;
+        if (MeasureAll() + bytes > options.BytesMax - reserved)
+            return $"Saved data in {Path.GetDirectoryName(Root)} is limited to {options.BytesMax >> 20} MiB. "
                 + "Delete what is no longer needed there, or raise 'maxMiB' of 'splits'.";
         return free < used + (long)WalSegmentWriter.ReserveBytes
             ? $"The rest of the disk of {Root} is reserved for the journal and for repairs."
             : null;
     }
 
-    bool TryDeleteOldest()
+    bool TryDeleteOldest(SpacePriority priority)
     {
-        var entries = Entries.OrderBy(Directory.GetLastWriteTimeUtc).ToList();
+        var entries = Roots.SelectMany(ListEntries).OrderBy(Directory.GetLastWriteTimeUtc).ToList();
         if (entries.Find(IsSpare) is { } spare)
         {
             DeleteWal(spare);
             return true;
         }
-        if (entries.Find(IsOld) is not { } old)
+        if (entries.Find(IsMerged) is { } merged)
+        {
+            Directory.Delete(merged, recursive: true);
+            return true;
+        }
+        if (
+            priority is not SpacePriority.Split
+            || Entries.Where(IsOld).MinBy(Directory.GetLastWriteTimeUtc) is not { } old
+        )
             return false;
         Directory.Delete(old, recursive: true);
         Displaced.Enqueue(old);

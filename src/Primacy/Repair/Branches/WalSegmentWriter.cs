@@ -126,6 +126,13 @@ internal static partial class DurableFile
         }
     }
 
+    /// <summary>Flushes all files and directories below a directory.</summary>
+    public static void SyncTree(string directory)
+    {
+        foreach (var path in Directory.EnumerateFileSystemEntries(directory, "*", SearchOption.AllDirectories))
+            SyncDirectory(path);
+    }
+
     /// <summary>Writes a file atomically and durably.</summary>
     public static void Write(string path, ReadOnlySpan<byte> content)
     {

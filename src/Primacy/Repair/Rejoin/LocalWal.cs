@@ -38,7 +38,7 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
         var last = FindLastRecord(cancellation);
         if (last < fork && control.ReplayEnd <= fork)
             return new(fork, fork, 0, 0, null, null);
-        var counter = new BranchCounter(SegmentOf(fork), fork, bookkeeping);
+        var counter = new BranchCounter(fork, control.SegmentBytes, bookkeeping);
         var files = ListFrom(counter.Reader.Start);
         while (files.TryReadInto(counter.Reader, NoEnd) && counter.Advance())
             cancellation.ThrowIfCancellationRequested();

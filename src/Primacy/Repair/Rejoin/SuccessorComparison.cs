@@ -103,7 +103,7 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
         var files = await new BookkeepingReader([], time).ReadAsync(server.Settings, server.Settings, cancellation);
         var own = _wal.Count(fork.At, files, cancellation);
         var bytes = own?.Bytes ?? Lsn.Max(control.ReplayEnd, _wal.FindLastRecord(cancellation)).BytesSince(fork.At);
-        var theirs = new BranchCounter(new(fork.At.Value - fork.At.Value % info.SegmentBytes), fork.At, files);
+        var theirs = new BranchCounter(fork.At, info.SegmentBytes, files);
         var state = bytes > 0 ? DivergenceState.Diverged : DivergenceState.Overlap;
         return new(Own, server.Instance, fork.At, IsExact: true, bytes, info.FlushedLsn.BytesSince(fork.At), state)
         {

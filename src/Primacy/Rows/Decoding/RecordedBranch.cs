@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Primacy.Evidence;
 using Primacy.Postgres;
+using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
@@ -11,7 +12,7 @@ using Primacy.Wal;
 namespace Primacy.Rows.Decoding;
 
 /// <summary>Writes the changes in the recorded WAL of a server that cannot be asked for its rows any more.</summary>
-/// <param name="presumedFork">The fork as it was known when the recording began; its start if it was unknown.</param>
+/// <param name="presumedFork">The fork as it was known during the recording.</param>
 internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, TimeProvider time)
 {
     /// <summary>Limits connecting and each query.</summary>
@@ -22,11 +23,17 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     /// <summary>Returns how many commits since a fork a complete export of the running server has.</summary>
     public Func<Lsn, long> CountExported { get; init; } = _ => 0;
 
+    /// <summary>True if the presumed fork is only a guess, so that the timeline histories decide.</summary>
+    public bool IsForkUnknown { get; init; }
+
+    /// <summary>True if the export has proven that the kept primary has all recorded commits.</summary>
+    public bool IsEmpty { get; private set; }
+
     List<string> Gaps => _databases.Gaps;
 
-    /// <summary>Writes a file per table and the merge scripts. Returns what they lack, one sentence each.</summary>
+    /// <summary>Writes a file per table and the merge scripts. Without a script, the result has no side.</summary>
     /// <param name="primary">It has the definitions of tables, and possibly the WAL before the recording.</param>
-    public async Task<IReadOnlyList<string>> ExportAsync(
+    public async Task<DataDivergence> ExportAsync(
         (InstanceId Instance, ConnectionSettings Settings) primary,
         ExportDirectory directory,
         CancellationToken cancellation
@@ -40,13 +47,21 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             Gaps.Add($"The WAL between {fork} and {recorded.Start} was not recorded.");
         if (Read(survey.Add, cancellation) is { } unread)
             Gaps.Add(unread);
+        var result = new DataDivergence { At = time.GetUtcNow(), Sides = [] };
+        IsEmpty = proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0;
+        if (IsEmpty)
+            return result;
         if (survey.Created.Count > 0)
             Gaps.Add($"{recorded.Instance} has created, truncated or rewritten tables or indexes.");
-        var known = survey.Changed.Except(survey.Created).ToHashSet();
+        var known = survey.Pages.Select(page => page.File).Except(survey.Created).ToHashSet();
         var tables = await StoredTableReader.ReadAsync(primary.Settings, known, Timeout, cancellation);
         var printer = new RowPrinter(tables);
         WriteChanges(
-            new RowDecoder((file, _) => known.Contains(file), Zstd.Decompress),
+            new RowDecoder(
+                (file, block) => known.Contains(file) && survey.Pages.Contains((file, block)),
+                Zstd.Decompress,
+                ForkValues.PageBytesMax
+            ),
             survey,
             printer,
             directory,
@@ -60,6 +75,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             );
         else if (await ReadBranchAsync(kept, fork, survey.End, cancellation) is { } branch)
         {
+            result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
             foreach (var (file, table) in tables.DistinctBy(table => table.Key.Database))
             {
                 await using var session = await DatabaseSession.OpenAsync(
@@ -79,15 +95,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 };
                 var side = new ExportedSide(branch, session, old);
                 using var script = new MergeScript(directory.Enter(session.Name), side, []);
-                await new RecordedDatabase(side, script, printer, Gaps).ExportAsync(
-                    all.Relations,
-                    table.Values,
-                    survey,
-                    cancellation
-                );
+                var database = new RecordedDatabase(side, script, printer, Gaps);
+                await database.ExportAsync(all.Relations, table.Values, survey, cancellation);
+                result = result with { Tables = [.. result.Tables, .. database.CountRows()] };
             }
         }
-        return Gaps;
+        return result with { Gaps = [.. Gaps] };
     }
 
     /// <summary>Returns the fork of the timeline histories; null if there is none, or WAL differs earlier.</summary>
@@ -98,10 +111,10 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             return null;
         if (kept.Error is { } error)
             throw new IOException(error);
-        var others = await DivergenceReader.ReadHistoryAsync(kept, cancellation);
+        var others = await kept.ReadHistoryAsync(cancellation);
         var own = others with { Timeline = recorded.Info.Timeline, Switches = recorded.Switches };
         var fork = TimelineHistories.FindFork(own, others)?.At;
-        return fork <= presumedFork || presumedFork == recorded.Start ? fork : null;
+        return fork <= presumedFork || IsForkUnknown ? fork : null;
     }
 
     /// <summary>Returns null if no script can be written, or if an earlier one has all rows.</summary>

@@ -51,6 +51,21 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
         script.Finish(side.Database, sequences, hasDefinitions);
     }
 
+    /// <summary>Returns the changed tables, including those whose rows are held back.</summary>
+    public IEnumerable<DivergedTable> CountRows() =>
+        from relation in side.Database.Relations
+        let rows = FindRows(relation)
+        where relation is { IsTable: true, IsOfRepmgr: false } && rows is not null
+        orderby (relation.Schema, relation.Name)
+        select new DivergedTable
+        {
+            Database = side.Database.Name,
+            Schema = relation.Schema,
+            Name = relation.Name,
+            Conflicts = null,
+            Sides = [DivergenceBuilder.Describe(side.Wal, TableChanges.Of(relation, TableChangeKind.Kept, rows))],
+        };
+
     RowChanges? FindRows(CatalogRelation relation) =>
         _changes.Files.GetValueOrDefault(relation.File) is { IsCreated: false, Rows: { IsEmpty: false } rows }
             ? rows

@@ -15,6 +15,9 @@ internal sealed class ForkValues
 {
     const int BytesPerEntry = 120;
 
+    /// <summary>The most memory that the rows of one page take in a <see cref="RowDecoder"/>.</summary>
+    const int BytesPerPage = 32 << 10;
+
     /// <summary>The rows of the fork, which either side's WAL may have.</summary>
     readonly Dictionary<(RelationFile, RowPosition), byte[]> _atFork = [];
     readonly Dictionary<(string Side, RowVersion), byte[]> _present = [];
@@ -25,6 +28,9 @@ internal sealed class ForkValues
 
     /// <summary>When this memory is used up, further rows stay unknown.</summary>
     long _bytesLeft = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4;
+
+    /// <summary>The memory for the pages that a replay keeps between their image and their last change.</summary>
+    public static long PageBytesMax { get; } = Math.Max(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
 
     /// <summary>Reads the WAL of a side again, for rows that it has changed.</summary>
     public async Task ReadAsync(
@@ -96,7 +102,7 @@ internal sealed class ForkValues
         table.Rows is { } source
         && FindVersion(table, at) is { } version
         && _present.TryGetValue((table.Side.Name, version), out var row)
-            ? StoredRow.Split(row, source.Storage.Select(column => column.Type))
+            ? StoredRow.TrySplit(row, source.Storage.Select(column => column.Type)) ?? []
             : [];
 
     /// <summary>Returns whether a row of the fork still has the same bytes in a column.</summary>
@@ -135,14 +141,27 @@ internal sealed class ForkValues
     static RowVersion? FindVersion(ExportedTable table, RowPosition? position) =>
         position is { } at && table.History?.Find(at) is { } row ? new RowVersion(table.File, at, row.Last) : null;
 
-    static Task ReplayAsync(
+    /// <summary>If the pages do not fit into memory together, the missing versions are read in parts.</summary>
+    static async Task ReplayAsync(
         ExportedSide side,
         HashSet<RowVersion> wanted,
         Action<RowVersion, StoredRow> add,
         CancellationToken cancellation
     )
     {
-        return side.Wal.ReplayAsync(() => new RowReplay(wanted, Take, Zstd.Decompress), cancellation);
+        var (last, hasOverflowed) = (default(RowReplay), false);
+        await side.Wal.ReplayAsync(() => Begin(wanted), cancellation);
+        if (!hasOverflowed && last is not { HasOverflowed: true })
+            return;
+        var pages = wanted.ToLookup(version => (version.File, version.Position.Block));
+        foreach (var part in pages.Chunk((int)(PageBytesMax / BytesPerPage)))
+            await side.Wal.ReplayAsync(() => Begin(part.SelectMany(page => page).Where(wanted.Contains)), cancellation);
+
+        RowReplay Begin(IEnumerable<RowVersion> versions)
+        {
+            hasOverflowed |= last is { HasOverflowed: true };
+            return last = new RowReplay(versions, Take, Zstd.Decompress, PageBytesMax);
+        }
 
         void Take(RowVersion version, StoredRow row)
         {
@@ -225,21 +244,16 @@ internal sealed class ForkValues
         )
             return null;
         var types = source.Storage.Select(column => column.Type);
-        return new(StoredRow.Split(fork, types), SplitPresent(table, table.FindPosition(origin)));
+        return StoredRow.TrySplit(fork, types) is { } values
+            ? new(values, SplitPresent(table, table.FindPosition(origin)))
+            : null;
     }
 
     /// <summary>Returns null if the type is not supported, or a chunk is missing.</summary>
-    public string? Print(ExportedSide side, StoredType type, ReadOnlySpan<byte> value)
-    {
-        if (!_printers.TryGetValue(side.Name, out var printer))
-            return null;
-        if (type.Length >= 0)
-            return printer.Print(type, value);
-        if (!StoredValue.IsPointer(value))
-            return printer.Print(type, StoredValue.Unpack(value));
-        var content = StoredValue.Fetch(value, (table, id, number) => _chunks.GetValueOrDefault((table, id, number)));
-        return content is null ? null : printer.Print(type, content);
-    }
+    public string? Print(ExportedSide side, StoredType type, ReadOnlySpan<byte> value) =>
+        _printers
+            .GetValueOrDefault(side.Name)
+            ?.PrintStored(type, value, (table, id, number) => _chunks.GetValueOrDefault((table, id, number)));
 
     /// <summary>The stored values of a row.</summary>
     /// <param name="Present">Empty if the row is deleted or was not found.</param>

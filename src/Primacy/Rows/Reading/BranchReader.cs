@@ -51,8 +51,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     public async Task ReadAsync(Lsn fork, Lsn? available, CancellationToken cancellation)
     {
         var segment = server.Info!.SegmentBytes;
-        var start = new Lsn(fork.Value - fork.Value % segment);
-        var readable = available ?? new Lsn(Server.FlushedLsn.Value - Server.FlushedLsn.Value % segment);
+        var start = fork.SegmentStart(segment);
+        var readable = available ?? Server.FlushedLsn.SegmentStart(segment);
         var (step, isLast, oldest) = (segment, false, segment);
         while (await TryReadAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
         {
@@ -128,7 +128,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             {
                 missing = back;
             }
-            catch (Exception e) when (e is IndexOutOfRangeException or ArgumentException)
+            catch (Exception e) when (MalformedData.HasCaused(e))
             {
                 // The server was built with another size of pages. The versions stay unknown.
                 read = missing;

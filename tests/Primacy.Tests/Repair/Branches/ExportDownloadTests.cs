@@ -1,5 +1,6 @@
 using Primacy.Configuration;
 using Primacy.Hosting;
+using Primacy.Repair.Branches;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Xunit;
@@ -83,6 +84,24 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         );
     }
 
+    [Fact]
+    public async Task Download_NewerExportsAreMergedOrShorter_AreStaleAndNotPointedTo()
+    {
+        (string, string, int)[] exports = [("whole", "0/2", 9), ("part", "0/2", 4), ("merged", "0/1", 1)];
+        foreach (var (name, fork, commits) in exports)
+        {
+            Write($"state/rows/orders/{name}/shop/merge.db1.sql", "-- Carries the transactions of db1");
+            var summary = new ExportSummary(default, [new("db1", fork, commits, [])], []) { Merged = name is "merged" };
+            summary.Write(_directory[$"state/rows/orders/{name}"]);
+        }
+
+        var run = await DownloadAsync("approve");
+
+        Assert.Contains("part, which is stale: It has 4 of the 9", run.Error, StringComparison.Ordinal);
+        Assert.Contains("merged, which is stale", run.Error, StringComparison.Ordinal);
+        Assert.Contains($"-f {_directory["export/rows/whole"]}", run.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("mute", "approve")]
     [InlineData("approve", "no rows or WAL of orders are saved")]
@@ -98,9 +117,10 @@ public sealed class ExportDownloadTests : IAsyncLifetime
     [Fact]
     public async Task SavedData_LargerThanTheFreeSpace_IsReported()
     {
-        var saved = new Primacy.Repair.Branches.SavedData(
+        var saved = new SavedData(
             _directory["state"],
             new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System),
+            null!,
             null!,
             null!,
             TimeProvider.System

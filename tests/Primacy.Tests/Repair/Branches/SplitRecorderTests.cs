@@ -258,7 +258,7 @@ public sealed class SplitRecorderTests : IDisposable
     }
 
     /// <summary>Writes segments with one row each, and returns the name of the last one.</summary>
-    static async Task<string> WriteSegmentsAsync(WalEvidenceLab servers, int side, int count)
+    internal static async Task<string> WriteSegmentsAsync(WalEvidenceLab servers, int side, int count)
     {
         var name = "";
         for (var i = 0; i < count; i++)

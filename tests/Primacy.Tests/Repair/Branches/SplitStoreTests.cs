@@ -82,13 +82,38 @@ public sealed class SplitStoreTests : IDisposable
 
         _store.EnsureSpace(5_000);
         Assert.Empty(Directory.GetFiles(decoded));
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000, SpacePriority.Split));
         Assert.Empty(_store.Displaced);
 
         _time.Advance(TimeSpan.FromDays(6));
-        _store.EnsureSpace(9_000);
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000));
+        _store.EnsureSpace(9_000, SpacePriority.Split);
         Assert.Equal([loser], _store.Displaced);
         Assert.Equal(["rows"], SavedRows);
+    }
+
+    [Fact]
+    public void EnsureSpace_RowsOfARepair_CountAndGoOnlyWhenAllAreMerged()
+    {
+        var rows = Directory.CreateDirectory(_state["rows/orders/db1-T"]).FullName;
+        File.WriteAllBytes($"{rows}/t.jsonl", new byte[6_000]);
+        new ExportSummary(default, [new("db1", "0/10", 5, [])], []).Write(rows);
+        _time.Advance(TimeSpan.FromDays(30));
+
+        _store.MarkMerged("orders", new("db1"), new Lsn(0x10), 4);
+        _store.MarkMerged("orders", new("db1"), new Lsn(0x20), 5);
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(5_000, SpacePriority.Split));
+
+        _store.MarkMerged("orders", new("db1"), new Lsn(0x10), 5);
+        _store.EnsureSpace(5_000);
+        Assert.False(Directory.Exists(rows));
+    }
+
+    [Fact]
+    public void EnsureSpace_Precaution_LeavesAQuarterForRows()
+    {
+        _store.EnsureSpace(7_500, SpacePriority.Precaution);
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(7_501, SpacePriority.Precaution));
     }
 
     string Record(string instance, bool isSpare)

@@ -1,0 +1,55 @@
+using Primacy.Incidents;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Repair;
+
+/// <summary>The decision to record the WAL of a primary.</summary>
+/// <param name="From">The start of the WAL that may be lost.</param>
+internal sealed record RecordingNeed(Lsn From)
+{
+    /// <summary>How long to wait for the exact fork, before an estimate is used.</summary>
+    static readonly TimeSpan ForkTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>True in a split; false if no standby receives the WAL.</summary>
+    public bool IsSplit { get; init; }
+
+    /// <summary>True if <see cref="From"/> is a fork that the analysis has found.</summary>
+    public bool IsFork { get; init; }
+
+    /// <summary>True while a standby seems to have caught up, so that earlier WAL is not worth fetching.</summary>
+    public bool IsEnding { get; init; }
+
+    /// <summary>Decides about a primary that answers; null if it is not to be recorded.</summary>
+    /// <param name="current">The need of its recording; null if it has none.</param>
+    /// <param name="split">The firing incident of multiple primaries; null if there is none.</param>
+    /// <param name="wal">Null where rows may not be exported.</param>
+    public static RecordingNeed? Decide(
+        RecordingNeed? current,
+        ClusterView view,
+        InstanceId primary,
+        Incident? split,
+        UnreplicatedWal? wal
+    )
+    {
+        // The recording of a kept primary ends with the split. If it lacks a standby, the next decision starts another.
+        if (current is { IsSplit: true })
+            return split is null ? null : current;
+        if (split is null || view.Primaries.Count < 2)
+            return ForUnreplicated(wal);
+        var pairs = split.Verdict.Divergences;
+        if (split.IsBeingCompared(view.At) || (pairs.Any(pair => !pair.IsExact) && view.At - split.Since < ForkTimeout))
+            return current ?? ForUnreplicated(wal);
+        var fork = pairs.Where(pair => pair.Older == primary || pair.Newer == primary).Min(pair => pair.Fork);
+        return (fork ?? current?.From ?? view[primary]?.State?.Lsn) is { } from
+            ? new(from) { IsSplit = true, IsFork = fork is not null }
+            : null;
+    }
+
+    /// <summary>Checks whether a recording without a stream is over: its server was restarted or replaced.</summary>
+    public static bool IsGone(ClusterView view, InstanceId primary, DateTimeOffset startedAt) =>
+        view[primary]?.State is { } state ? state.StartedAt != startedAt : view.Primaries.Count > 0;
+
+    static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal) =>
+        wal is { IsEndangered: true } ? new(wal.From) { IsEnding = !wal.IsLate } : null;
+}

@@ -1,0 +1,158 @@
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Branches;
+
+/// <summary>Runs a recording in the background, and connects again as long as its server may return.</summary>
+internal sealed partial class RecordingRun(
+    SplitRecording recording,
+    SnapshotFeed feed,
+    ServerLookup lookup,
+    TimeProvider time,
+    ILogger logger
+) : IAsyncDisposable
+{
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    static readonly TimeSpan RetryIntervalMax = TimeSpan.FromSeconds(10);
+
+    readonly RepairTarget _target = recording.Target;
+    readonly CancellationTokenSource _stop = new();
+    Task _run = Task.CompletedTask;
+
+    public SplitRecording Recording => recording;
+
+    public bool HasEnded => _run.IsCompleted;
+
+    /// <summary>Why WAL is not recorded although the server answers; null if it is.</summary>
+    public string? Failure { get; private set; }
+
+    /// <summary>The key of the incident whose receivers know of the failure.</summary>
+    public string? NotifiedIncident { get; set; }
+
+    /// <summary>True if it has ended because its server had vanished. One that returns gets a new recording.</summary>
+    public bool IsServerGone { get; private set; }
+
+    ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
+
+    /// <param name="ended">Gets the directory when the recording has ended.</param>
+    public void Start(Action<string> ended) => _run = Task.Run(() => RunAsync(ended));
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _run;
+        _stop.Dispose();
+    }
+
+    async Task RunAsync(Action<string> ended)
+    {
+        using var files = recording;
+        using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
+        using var timer = new PeriodicTimer(PollInterval, time);
+        var earlier = RecordEarlierAsync(timer, stopEarlier.Token);
+        var (state, why) = ("incomplete", "The recording ended before the server shut down.");
+        try
+        {
+            IsServerGone = !await RecordWithRetriesAsync(_stop.Token);
+            if (!IsServerGone)
+                (state, why) = ("complete", BranchManifest.CompleteReason);
+            await stopEarlier.CancelAsync();
+        }
+        catch (Exception) when (_stop.IsCancellationRequested) { }
+        // Whatever has failed, monitoring continues.
+        catch (Exception fault)
+        {
+            Failure = why = fault.Message;
+            LogEnded(_target.Cluster, _target.Instance, why);
+        }
+        timer.Dispose();
+        await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        try
+        {
+            recording.End(state, why);
+        }
+        catch (BranchStorageException fault)
+        {
+            LogEnded(_target.Cluster, _target.Instance, fault.Message);
+        }
+        if (recording.Directory is { } directory)
+            ended(directory);
+    }
+
+    /// <summary>Returns true at the server's shutdown, and false if it is gone without one.</summary>
+    async Task<bool> RecordWithRetriesAsync(CancellationToken stop)
+    {
+        var (failedAt, pause) = (time.GetTimestamp(), TimeSpan.Zero);
+        for (; ; await Task.Delay(PollInterval, time, stop))
+        {
+            if (View is not { } view || RecordingNeed.IsGone(view, _target.Instance, _target.StartedAt))
+                return false;
+            if (time.GetElapsedTime(failedAt) < pause || FindConnection() is not { } settings)
+                continue;
+            var startedAt = time.GetTimestamp();
+            try
+            {
+                Failure = null;
+                await recording.RecordAsync(settings, stop);
+                return true;
+            }
+            catch (Exception fault) when (IsTransient(fault))
+            {
+                stop.ThrowIfCancellationRequested();
+                if (pause == TimeSpan.Zero)
+                    LogInterrupted(_target.Cluster, _target.Instance, ConnectionErrors.Describe(fault));
+                pause = time.GetElapsedTime(startedAt) > 2 * BranchSource.Timeout ? PollInterval : Lengthen(pause);
+                if (fault is BranchStorageException || (pause == RetryIntervalMax && recording.Directory is { }))
+                    Failure = fault.Message;
+                failedAt = time.GetTimestamp();
+            }
+        }
+    }
+
+    /// <summary>A failure here never ends the recording. The export names the rows that it costs.</summary>
+    async Task RecordEarlierAsync(PeriodicTimer timer, CancellationToken stop)
+    {
+        var (failedAt, pause) = (time.GetTimestamp(), TimeSpan.Zero);
+        while (await timer.WaitForNextTickAsync(stop))
+        {
+            try
+            {
+                recording.UpdateManifest();
+                if (time.GetElapsedTime(failedAt) < pause)
+                    continue;
+                while (FindConnection() is { } settings && await recording.TryRecordEarlierAsync(settings, stop))
+                    pause = TimeSpan.Zero;
+            }
+            catch (Exception fault) when (fault is BranchStorageException || ReplicationErrors.IsExpected(fault))
+            {
+                var isFinal = fault is BranchStorageException || ReplicationErrors.IsWalRemoved(fault);
+                (failedAt, pause) = (time.GetTimestamp(), isFinal ? TimeSpan.MaxValue : Lengthen(pause));
+            }
+        }
+    }
+
+    static TimeSpan Lengthen(TimeSpan pause) =>
+        TimeSpan.FromTicks(Math.Clamp(pause.Ticks, PollInterval.Ticks, RetryIntervalMax.Ticks / 2) * 2);
+
+    bool IsTransient(Exception fault) =>
+        fault is BranchStorageException
+            ? recording.AwaitedBytes > 0
+            : ConnectionErrors.IsExpected(fault) && !ReplicationErrors.IsWalRemoved(fault);
+
+    /// <summary>A server that does not answer its probe gets no further connection.</summary>
+    ConnectionSettings? FindConnection() =>
+        View?[_target.Instance]?.State?.StartedAt == _target.StartedAt ? lookup.FindConnection(_target) : null;
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: recording the WAL of {Instance} failed, will retry: {Reason}"
+    )]
+    partial void LogInterrupted(string cluster, InstanceId instance, string reason);
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: the WAL of {Instance} is no longer recorded: {Reason}"
+    )]
+    partial void LogEnded(string cluster, InstanceId instance, string reason);
+}

@@ -1,0 +1,81 @@
+using Primacy.Repair;
+using Primacy.Scenarios;
+using Primacy.Topology;
+using Xunit;
+
+namespace Primacy.Wal;
+
+/// <summary>The decision to record a primary, with five checks a second.</summary>
+public sealed class UnreplicatedWalTests
+{
+    PollingSequence _cluster = new("a,b,c");
+    DateTimeOffset _now = DateTimeOffset.UnixEpoch;
+    UnreplicatedWal? _wal;
+
+    [Fact]
+    public void Decide_OneStandbyIsOneCheckBehind_RecordsNothing()
+    {
+        for (var at = 1001; at < 1050; at++)
+            Assert.Null(Check(at, Standby(at - 1), "c refused"));
+        Assert.True(_wal?.IsReplicated);
+    }
+
+    [Fact]
+    public void Decide_SingleServer_RecordsNothing()
+    {
+        _cluster = new("a");
+        for (var at = 1001; at < 1010; at++)
+            Assert.Null(Check(at));
+    }
+
+    [Fact]
+    public void Decide_StandbyIsGoneAndNothingIsWritten_RecordsNothing()
+    {
+        Check(1000, Standby(1000));
+        for (var i = 0; i < 10; i++)
+            Assert.Null(Check(1000, "b refused"));
+    }
+
+    [Theory]
+    [InlineData("b refused")]
+    [InlineData("b standby tl=3 lsn=0/1000 of=a")]
+    [InlineData("b standby tl=4 lsn=0/9000 of=c")]
+    [InlineData("b primary tl=4 lsn=0/9000")]
+    public void Decide_NoStandbyReceives_RecordsFromWhatOneHas(string other)
+    {
+        Check(1000, Standby(1000));
+        Assert.Null(Check(1001, other));
+        Assert.Null(Check(1002, other));
+        Assert.Equal(new RecordingNeed(new Lsn(0x1000)), Check(1003, other));
+    }
+
+    [Fact]
+    public void Decide_StandbyLags_RecordsWithoutAPauseUntilItHasCaughtUp()
+    {
+        var needs = Enumerable.Range(1020, 70).Select(at => Check(at, Standby(at - 20))).ToArray();
+        Assert.All(needs[2..], need => Assert.NotNull(need));
+        Assert.Equal(new Lsn(0x1069), needs[^1]?.From);
+
+        needs = [.. Enumerable.Range(0, 15).Select(_ => Check(1090, Standby(1090)))];
+        Assert.All(needs[..^1], need => Assert.True(need?.IsEnding));
+        Assert.Null(needs[^1]);
+    }
+
+    [Fact]
+    public void Step_StandbyIsBehindAtTheFirstCheck_IsNotReplicated()
+    {
+        Check(1001, Standby(1000));
+        Assert.False(_wal?.IsReplicated);
+    }
+
+    static string Standby(int at) => $"b standby tl=3 lsn=0/{at} of=a";
+
+    RecordingNeed? Check(int at, params string[] others)
+    {
+        var seen = _cluster.Look([$"a primary tl=3 lsn=0/{at}", .. others]).View;
+        _now += TimeSpan.FromMilliseconds(200);
+        var view = new ClusterView(seen.Cluster, _now, seen.System, seen.Members, seen.Evidence, seen.DivergedMembers);
+        _wal = UnreplicatedWal.Step(_wal, view, view.Members[0].State!);
+        return RecordingNeed.Decide(null, view, new("a"), null, _wal);
+    }
+}

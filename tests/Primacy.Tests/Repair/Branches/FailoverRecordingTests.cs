@@ -1,0 +1,134 @@
+using Primacy.Lab;
+using Primacy.Repair.Branches;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
+using Xunit;
+
+namespace Primacy.Tests.Repair.Branches;
+
+/// <summary>The commits that reach no standby before a failover, with nothing of Primacy on the servers.</summary>
+[Trait("Category", "Slow")]
+public sealed class FailoverRecordingTests : IDisposable
+{
+    const string Readers = "FROM pg_stat_replication WHERE application_name = 'primacy examination'";
+    const string Large = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(1, 500))";
+
+    readonly TemporaryDirectory _files = new();
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _files.Dispose();
+
+    /// <summary>The images of the pages are older than the fork, and the successor has removed them.</summary>
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Failover_PrimaryDiesWithUnreplicatedCommits_ExportBringsThemBack(int? major)
+    {
+        const string Dump = "SELECT md5(string_agg(a::text, ',' ORDER BY id)) FROM accounts AS a";
+        await using var servers = await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1);
+        await servers.RunAsync(2, "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()");
+        await servers.RunAsync(
+            1,
+            "CREATE TABLE accounts (id int PRIMARY KEY, balance int, filler char(84), note text) WITH (fillfactor = 30)",
+            $"INSERT INTO accounts SELECT n, 0, '', {Large} FROM generate_series(1, 9) AS n"
+        );
+        var images = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+        await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 4);
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await DetachAsync(servers);
+        await servers.RunAsync(
+            1,
+            "UPDATE accounts SET balance = balance + 50 WHERE id < 5",
+            $"UPDATE accounts SET note = {Large} WHERE id = 5",
+            $"INSERT INTO accounts VALUES (10, 0, '', {Large})",
+            "DELETE FROM accounts WHERE id = 6"
+        );
+        var last = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+        var expected = await servers.QueryAsync(1, Dump);
+        await Eventually.Holds(() => service.HasRecorded(images) && service.HasRecorded(last), "the WAL is recorded");
+
+        await servers.Lab.KillAsync(1, Cancellation);
+        await service.StopAsync();
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await servers.RunAsync(2, "CHECKPOINT");
+        await service.RestartAsync();
+
+        Assert.Contains(
+            "may lack what was committed after",
+            await MergeAsync(servers, service),
+            StringComparison.Ordinal
+        );
+        Assert.Equal(expected, await servers.QueryAsync(2, Dump));
+    }
+
+    [Fact]
+    public async Task SmartShutdown_ClientCommitsIntoASplit_ExportBringsAllBack()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await DetachAsync(servers);
+        await using (var client = await servers.ConnectAsync(1))
+        {
+            var first = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+            await Eventually.Holds(() => service.HasRecorded(first), "the WAL is recorded");
+            await WalEvidenceLab.RunAsync(
+                client,
+                "COPY (SELECT WHERE false) TO PROGRAM 'kill $(head -1 postmaster.pid)'"
+            );
+            await WalEvidenceLab.RunAsync(client, "INSERT INTO t VALUES (20)");
+            await servers.Lab.PromoteAsync(2, Cancellation);
+            await service.NotifiedAsync("multiple-primaries");
+            await WalEvidenceLab.RunAsync(client, "INSERT INTO t VALUES (30)");
+        }
+
+        await MergeAsync(servers, service);
+
+        Assert.Equal("{1,20,30}", await servers.QueryAsync(2, "SELECT array_agg(x ORDER BY x)::text FROM t"));
+    }
+
+    [Fact]
+    public async Task FrozenStandby_IsStillListed_RecordingIsAsynchronousAndEndsWhenItHasCaughtUp()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(
+            1,
+            "ALTER ROLE postgres SET synchronous_commit = local",
+            "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'",
+            "SELECT pg_reload_conf()"
+        );
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+
+        servers.Lab.Freeze(2);
+        var segment = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+        await Eventually.Holds(() => service.HasRecorded(segment), "the WAL is recorded");
+        await UntilAsync(servers, 1, $"SELECT bool_and(sync_state = 'async') {Readers} AND write_lsn IS NOT NULL");
+        servers.Lab.Thaw(2);
+
+        await Eventually.Holds(() => !service.HasRecorded(BranchManifest.FileName), "the recording is deleted");
+        await UntilAsync(servers, 1, $"SELECT count(*) = 0 {Readers}");
+    }
+
+    static async Task DetachAsync(WalEvidenceLab servers)
+    {
+        await servers.CatchUpAsync(1, 2);
+        await servers.RunAsync(2, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()");
+        await UntilAsync(servers, 2, "SELECT count(*) = 0 FROM pg_stat_wal_receiver");
+    }
+
+    static Task UntilAsync(WalEvidenceLab servers, int number, string condition) =>
+        LabPolling.UntilAsync(async () =>
+            await servers.QueryAsync(number, $"SELECT (({condition}) IS TRUE)::text") == "true"
+        );
+
+    /// <summary>Runs the script that the first export after the failover names.</summary>
+    async Task<string> MergeAsync(WalEvidenceLab servers, ConfiguredRepairService service)
+    {
+        await Eventually.Holds(() => service.Primaries is ["node-2"], "the failover is seen");
+        var run = await service.CommandAsync("divergence", "--export", _files["export"]);
+        Assert.True(run.Error.Contains("dry_run=1 -f ", StringComparison.Ordinal), run.ToString());
+        var script = run.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
+        var merge = await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        Assert.True(merge.IsSuccess, merge.StandardError);
+        return merge.StandardOutput;
+    }
+}
