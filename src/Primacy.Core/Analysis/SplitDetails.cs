@@ -67,6 +67,11 @@ internal sealed record SplitSide
 
     public bool AcceptsWrites => !IsFenced || IsLeaking;
 
+    /// <summary>A count is final only behind a fence: otherwise clients may have committed after it.</summary>
+    public bool IsCountFinal => !AcceptsWrites && !IsCountBehind && ClientCommits is not null;
+
+    public bool HasNoCommits => NothingLost || ClientCommits == 0;
+
     /// <summary>True if discarding this side is proven to lose no client transactions.</summary>
     public bool NothingLost { get; init; }
 }

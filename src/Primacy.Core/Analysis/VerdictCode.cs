@@ -19,9 +19,13 @@ internal enum VerdictCode
     WritesBlocked,
     ConfigurationFault,
     UnexpectedPrimary,
+    OutdatedPrimary,
 
     /// <summary>The record of a completed change of the primary. No cluster is ever in this state.</summary>
     Failover,
+
+    /// <summary>Commits that a failover or a split has left behind. The cluster may be healthy meanwhile.</summary>
+    LostCommits,
 }
 
 /// <summary>Urgency of a verdict.</summary>
@@ -42,6 +46,12 @@ internal static class VerdictCodes
         Title = (verdict, name) => $"{name(verdict.Primaries[0])} took over from {name(verdict.Subjects[0])}",
     };
 
+    static readonly VerdictDescriptor LostCommits = VerdictDescriptor.OfState("lost-commits", Severity.Critical, null);
+
+    /// <summary>The codes that are notified by default.</summary>
+    public static IEnumerable<VerdictCode> Alerting =>
+        Enum.GetValues<VerdictCode>().Where(code => code.Severity >= Severity.Warning);
+
     /// <summary>The states of a cluster.</summary>
     public static IReadOnlyList<VerdictCode> All { get; } =
     [.. Enum.GetValues<VerdictCode>().Where(code => code.Descriptor.Detect is not null)];
@@ -56,6 +66,7 @@ internal static class VerdictCodes
             VerdictCode.MultiplePrimaries => (10, MultiplePrimaries.Descriptor),
             VerdictCode.ForeignPrimary => (20, ForeignPrimary.Descriptor),
             VerdictCode.UnexpectedPrimary => (30, UnexpectedPrimary.Descriptor),
+            VerdictCode.OutdatedPrimary => (35, OutdatedPrimary.Descriptor),
             VerdictCode.SwitchoverInProgress => (40, SwitchoverInProgress.Descriptor),
             VerdictCode.IsolatedPrimarySuspected => (50, IsolatedPrimarySuspected.Descriptor),
             VerdictCode.NoPrimary => (60, NoPrimary.Descriptor),
@@ -68,6 +79,7 @@ internal static class VerdictCodes
             VerdictCode.ConfigurationFault => (130, ConfigurationFault.Descriptor),
             VerdictCode.Healthy => (140, Healthy.Descriptor),
             VerdictCode.Failover => (150, Failover),
+            VerdictCode.LostCommits => (160, LostCommits),
         };
 
     // Stryker restore all

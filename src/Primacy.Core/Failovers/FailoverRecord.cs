@@ -10,15 +10,15 @@ namespace Primacy.Failovers;
 /// </summary>
 internal static class FailoverRecord
 {
-    public static Incident Of(PrimarySuccession succession, ClusterView view, Member successor)
+    /// <param name="loss">The branch of the former primary; null after a split.</param>
+    public static Incident Of(PrimarySuccession succession, ClusterView view, Member successor, Loss? loss)
     {
         var former = succession.Primary!;
         var at = successor.LastKnown!.RoleSince > former.SeenAt ? successor.LastKnown.RoleSince : view.At;
         var since = former.SeenAt < at ? former.SeenAt : at;
-        var course = succession.WasSplit
+        var course = loss is null
             ? "after both had accepted writes; the incident of the split has the details"
-            : $"after at most {HumanReadable.Elapsed(at - since)} without a primary; "
-                + DescribeLoss(former, view, successor);
+            : $"after at most {HumanReadable.Elapsed(at - since)} without a primary; " + DescribeLoss(loss);
         return new Incident
         {
             Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
@@ -39,15 +39,15 @@ internal static class FailoverRecord
         };
     }
 
-    /// <summary>The former primary may have written more after its last answer, so a loss is never ruled out.</summary>
-    static string DescribeLoss(LastKnownState former, ClusterView view, Member successor)
-    {
-        var fork = former.Timeline is { } timeline ? view.HistoryOf(successor)?.SwitchPointOf(timeline) : null;
-        fork ??= successor.State!.PromotionLsn;
-        return fork is not { } end ? "the loss is not known"
-            : former.Lsn > end ? $"at least {HumanReadable.Bytes(former.Lsn.BytesSince(end))} of WAL were lost"
-            : "no loss was observed";
-    }
+    /// <summary>The former primary may have written more after its last answer, so positions rule out no loss.</summary>
+    static string DescribeLoss(Loss loss) =>
+        loss switch
+        {
+            { Outcome: not null } => "it has all synchronous commits",
+            { Fork: null } => "the loss is not known",
+            { Bytes: > 0 } => $"at least {HumanReadable.Bytes(loss.Bytes)} of WAL were lost",
+            _ => $"it has the WAL that {loss.Instance} had at its last answer",
+        };
 
     static IEnumerable<EvidenceItem> EvidenceOf(PrimarySuccession succession, ClusterView view, Member successor)
     {

@@ -26,6 +26,15 @@ internal sealed record PrimarySuccession
     /// </summary>
     public string? FirstFailure { get; private init; }
 
+    /// <summary>The timeline history of <see cref="Primary"/>; null if it was not read.</summary>
+    public TimelineHistory? History { get; private init; }
+
+    /// <summary>The synchronous commits of <see cref="Primary"/>; null if they are not known to be.</summary>
+    public SynchronousCommits? Synchronous { get; private init; }
+
+    /// <summary>The branch that a failover in the last step has left behind; null after any other step.</summary>
+    public Loss? Abandoned { get; private init; }
+
     /// <summary>The latest failover, whose cause may still be reported.</summary>
     FailoverAttribution? Latest { get; init; }
 
@@ -53,23 +62,28 @@ internal sealed record PrimarySuccession
                 { Role: ServerRole.Standby, OtherRoleSeenAt: { } seen } => Primary! with { SeenAt = seen },
                 _ => Primary,
             },
+            Abandoned = null,
             WasSplit = WasSplit || IsSplit(step.State),
             FirstFailure = FirstFailure ?? (former?.Newest?.Failure is null ? null : former.NoAnswerReason),
         };
-        if (IsSplit(step.State) || view.Primaries is not [var only] || !current.IsSuccessor(view, only))
+        var isDisputed = IsSplit(step.State) || step.Assessment.Of(VerdictCode.OutdatedPrimary) is Detection.Present;
+        if (isDisputed || view.Primaries is not [var only] || !current.IsSuccessor(view, only))
             return current.WithCause(view);
         var next = new PrimarySuccession
         {
             Primary = only.LastKnown,
             Failovers = Failovers,
             Latest = Latest,
+            History = view.HistoryOf(only),
+            Synchronous = SynchronousCommits.After(IsOtherServer(only) ? null : Synchronous, only.State),
         };
-        if (!IsOtherServer(only))
+        if (!IsOtherServer(only) || current.Primary is not { } last)
             return next.WithCause(view);
-        var observed = FailoverRecord.Of(current, view, only);
-        var latest = new FailoverAttribution(observed, current.Primary!, only.LastKnown!).After(view);
+        var loss = current.WasSplit ? null : AbandonedBranches.OfFailover(current, last, view, only);
+        var observed = FailoverRecord.Of(current, view, only, loss);
+        var latest = new FailoverAttribution(observed, last, only.LastKnown!).After(view);
         var failover = new IncidentEvent(IncidentEventKind.Resolved, view.At, latest.Record);
-        return (next with { Failovers = Failovers + 1, Latest = latest }, failover);
+        return (next with { Failovers = Failovers + 1, Latest = latest, Abandoned = loss }, failover);
     }
 
     (PrimarySuccession Next, IncidentEvent? Change) WithCause(ClusterView view) =>

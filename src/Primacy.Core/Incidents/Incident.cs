@@ -51,6 +51,12 @@ internal sealed record Incident
     /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
     public InstanceId? Kept { get; init; }
 
+    /// <summary>The lost commits; null unless that is its code. A cluster can have several such incidents.</summary>
+    public Loss? Loss { get; init; }
+
+    /// <summary>Distinguishes the incidents that a cluster can have at the same time.</summary>
+    public string Topic => Loss is null ? Code.Slug : $"{Code.Slug}/{Loss.Branch}";
+
     /// <summary>Notes which of the primaries of a split is left in a view.</summary>
     public Incident WithKept(ClusterView view) =>
         Verdict.Split is not null && view.Primaries is [var only] && Verdict.Subjects.Contains(only.Id)
@@ -100,8 +106,11 @@ internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, 
 
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>
     public bool IsNotified =>
-        Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved
-        || (Kind is IncidentEventKind.Changed && Incident.Code is not VerdictCode.Failover);
+        Incident.Loss is not { IsQuiet: true }
+        && (
+            Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved
+            || (Kind is IncidentEventKind.Changed && Incident.Code is not VerdictCode.Failover)
+        );
 }
 
 /// <summary>The kinds of incident events. Receivers are notified of Fired, Changed and Resolved.</summary>

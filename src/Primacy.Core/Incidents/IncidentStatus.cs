@@ -22,9 +22,20 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         new($"{CountPrimaries(split)} Fencing {loser}.", NextAction.None, "Wait a few seconds") { Fencing = loser };
 
     public static IncidentStatus Of(Incident incident) =>
-        incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved }
-            ? AfterSplit(incident)
-            : Of(incident.Cluster, incident.Verdict, incident.Repair);
+        incident.Loss is { } loss ? LossDescription.StatusOf(incident.Cluster, loss)
+        : incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved } ? AfterSplit(incident)
+        : Of(incident.Cluster, incident.Verdict, incident.Repair);
+
+    /// <summary>Adds the newest loss to a verdict that is not critical. Its rows come before any rejoin.</summary>
+    public static IncidentStatus Of(string cluster, Verdict verdict, EquatableArray<Incident> losses)
+    {
+        if (verdict.Severity is Severity.Critical || losses.Count == 0)
+            return Of(cluster, verdict);
+        var loss = Of(losses[^1]);
+        var others = losses.Count > 1 ? $" {losses.Count} losses are open." : "";
+        var fault = verdict.Code is VerdictCode.Healthy ? "" : $" {verdict.Summary}";
+        return loss with { Headline = $"{loss.Headline}{others}{fault}" };
+    }
 
     public static IncidentStatus Of(string cluster, Verdict verdict, RepairProgress? repair = null)
     {
@@ -109,14 +120,13 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         };
     }
 
-    /// <summary>A count is final only behind a fence: otherwise clients may have committed after it.</summary>
     static IncidentStatus AfterSplit(Incident incident)
     {
         var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
         var names = HumanReadable.List(lost.Select(side => side.Instance));
         var count = lost.Sum(side => side.ClientCommits ?? 0);
-        var isFinal = lost.All(side => side is { AcceptsWrites: false, IsCountBehind: false, ClientCommits: not null });
-        var isLossless = incident.Kept is not null && lost.All(side => side.NothingLost || side.ClientCommits == 0);
+        var isFinal = lost.All(side => side.IsCountFinal);
+        var isLossless = incident.Kept is not null && lost.All(side => side.HasNoCommits);
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."
             : isLossless ? $"{(isFinal ? "Nothing was lost" : "No loss was observed")} with {names}."

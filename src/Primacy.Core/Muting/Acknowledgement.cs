@@ -24,15 +24,17 @@ internal sealed record Acknowledgement
 
     /// <summary>Checks whether the acknowledgement still applies to the current state of the incident.</summary>
     public bool Covers(Incident incident) =>
-        IsOf(incident) && !VerdictEscalation.IsWorse(Incident.Verdict, incident.Verdict);
+        IsOf(incident)
+        && incident.Loss?.IsCertain == Incident.Loss?.IsCertain
+        && !VerdictEscalation.IsWorse(Incident.Verdict, incident.Verdict);
 
     /// <summary>
     /// Checks whether the acknowledgement belongs to the incident. Replicas use different keys for the same incident,
-    /// so it also matches if cluster and code are equal and the incident had started by then.
+    /// so it also matches if cluster and topic are equal and the incident had started by then.
     /// </summary>
     public bool IsOf(Incident incident) =>
         incident.Key == Incident.Key
-        || (incident.Cluster == Incident.Cluster && incident.Code == Incident.Code && incident.Since <= At);
+        || (incident.Cluster == Incident.Cluster && incident.Topic == Incident.Topic && incident.Since <= At);
 
     /// <summary>Returns all problems of a new acknowledgement, one sentence each.</summary>
     public EquatableArray<string> Validate(DateTimeOffset now)

@@ -55,6 +55,7 @@ internal static class CommandLine
             RejoinCommand.Create(services),
             GuardCommand.Create(services),
             AckCommand.Create(services),
+            DismissCommand.Create(services),
             SilenceCommand.Create(services),
             MaintenanceCommand.Create(services),
             NotifyCommand.Create(services),

@@ -40,7 +40,7 @@ internal static class StatusCommand
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "STATE"], clusters.Select(Row));
         foreach (var state in clusters.Select(one => one.State).Where(state => state?.Command is not null))
         {
-            screen.Section("Repair", state!.Detail is { } detail ? [detail] : []);
+            screen.Section("Details", state!.Detail is { } detail ? [detail] : []);
             screen.Next(state.Next, state.Command);
         }
     }

@@ -18,8 +18,20 @@ internal static class JournalServices
             journal,
             provider.GetRequiredService<Outbox>().DeliverUnjournaled,
             provider.GetRequiredService<TimeProvider>(),
-            provider.GetRequiredService<ILogger<JournalWriter>>()
+            provider.GetRequiredService<ILogger<JournalWriter>>(),
+            provider.GetRequiredService<LossRegistry>()
         ));
+        services.AddSingleton(provider =>
+        {
+            var losses = new LossRegistry(
+                journal,
+                events => provider.GetRequiredService<Outbox>().DeliverUnjournaled(events),
+                provider.GetRequiredService<TimeProvider>(),
+                provider.GetRequiredService<ILogger<LossRegistry>>()
+            );
+            losses.Synchronize();
+            return losses;
+        });
         services.AddSingleton<IDeliveryStore>(journal.Deliveries);
         services.AddSingleton<IncidentHistory>(journal.Incidents);
         services.AddSingleton<IncidentLookup>(journal.Incident);

@@ -299,6 +299,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
         services.AddLoop<Outbox>((outbox, stop) => outbox.RunAsync(stop));
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
+        services.AddSingleton<LossMonitor>();
+        services.AddLoop<LossMonitor>((monitor, stop) => monitor.RunAsync(stop));
         services.AddLoop<DivergenceMonitor>((monitor, stop) => monitor.RunAsync(stop));
         services.AddSingleton(provider =>
         {

@@ -85,6 +85,8 @@ internal static class WebServices
         services.AddSingleton<IncidentRoutes>();
         services.AddSingleton<PostmortemRoutes>();
         services.AddSingleton<AcknowledgementRoutes>();
+        services.AddSingleton<LossRoutes>();
+        services.AddSingleton<RescueRoutes>();
         services.AddSingleton<SilenceRoutes>();
         services.AddSingleton<MaintenanceRoutes>();
         services.AddSingleton<ReceiverRoutes>();

@@ -4,7 +4,7 @@ using Primacy.Monitoring;
 
 namespace Primacy.Metrics;
 
-/// <summary>Exports the number of failovers and the readiness for the next. Unknown values are absent.</summary>
+/// <summary>Exports the failovers, their losses and the readiness for the next. Unknown values are absent.</summary>
 internal static class FailoverMetrics
 {
     public static void Write(ExpositionWriter writer, IEnumerable<ClusterSnapshot> snapshots)
@@ -16,6 +16,12 @@ internal static class FailoverMetrics
             writer.Sample(snapshot.Succession.Failovers, ("cluster", snapshot.Cluster));
             all.Add((snapshot.Cluster, FailoverReadiness.Of(snapshot.View)));
         }
+        writer.Gauge("primacy_losses", "Losses of commits that are neither merged nor dismissed, also unknown ones.");
+        foreach (var snapshot in snapshots)
+            writer.Sample(snapshot.Losses.Count, ("cluster", snapshot.Cluster));
+        writer.Gauge("primacy_lost_transactions", "Lower bound of the transactions in those losses.");
+        foreach (var snapshot in snapshots)
+            writer.Sample(snapshot.Losses.Sum(one => (double)(one.Loss?.Commits ?? 0)), ("cluster", snapshot.Cluster));
         writer.Gauge("primacy_failover_ready", "1 if it is known that a standby can take over without obstacles.");
         foreach (var (cluster, readiness) in all)
             writer.Sample(readiness.Status is ReadinessStatus.Ready, ("cluster", cluster));

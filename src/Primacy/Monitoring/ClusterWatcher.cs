@@ -60,6 +60,7 @@ internal sealed partial class ClusterWatcher(
                     View = step.View,
                     Assessment = step.Assessment,
                     Incidents = state.Incidents,
+                    Losses = journal.Losses?.FiringOf(cluster.Name) ?? default,
                     IsComplete = observer.IsComplete,
                     AttentionInterval = isFast ? step.FastInterval : null,
                     JournalError = journal.Error,

@@ -46,6 +46,9 @@ internal sealed partial class JournalWriter(
     /// </summary>
     public SemaphoreSlim Queue { get; init; } = new(1);
 
+    /// <summary>Receives the branches that failovers and splits leave behind.</summary>
+    public LossRegistry? Losses { get; init; }
+
     /// <summary>The reason why the journal cannot be written; null if it can.</summary>
     public string? Error { get; private set; }
 
@@ -115,6 +118,11 @@ internal sealed partial class JournalWriter(
             events = [.. events, failover];
             LogFailover(cluster, failover.Incident.Verdict.Summary);
         }
+        // Before the state: after a crash in between, the same branch is found again.
+        foreach (var loss in events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident)))
+            Losses?.Add(cluster, loss);
+        if (Succession.Abandoned is { } abandoned)
+            Losses?.Add(cluster, abandoned);
         try
         {
             journal.Append(cluster, state.LastKnown, state.Incidents, [.. _waiting, .. events], step.View);
@@ -177,7 +185,8 @@ internal sealed class JournalWriterRegistry(
     IJournal journal,
     Action<EquatableArray<IncidentEvent>> notify,
     TimeProvider time,
-    ILogger<JournalWriter> logger
+    ILogger<JournalWriter> logger,
+    LossRegistry? losses = null
 ) : IDisposable
 {
     readonly Dictionary<string, JournalWriter> _writers = [];
@@ -186,7 +195,11 @@ internal sealed class JournalWriterRegistry(
     public JournalWriter Get(string cluster)
     {
         if (!_writers.TryGetValue(cluster, out var writer))
-            _writers[cluster] = writer = new JournalWriter(cluster, journal, notify, time, logger) { Queue = _queue };
+            _writers[cluster] = writer = new JournalWriter(cluster, journal, notify, time, logger)
+            {
+                Queue = _queue,
+                Losses = losses,
+            };
         return writer;
     }
 

@@ -92,6 +92,9 @@ internal sealed record ClusterSnapshot
 
     public required EquatableArray<Incident> Incidents { get; init; }
 
+    /// <summary>The firing losses, oldest first. They affect neither the verdict, nor routing, nor repairs.</summary>
+    public EquatableArray<Incident> Losses { get; init; }
+
     /// <summary>Whether every member has been probed since the start of the process.</summary>
     public required bool IsComplete { get; init; }
 

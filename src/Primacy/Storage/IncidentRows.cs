@@ -9,7 +9,7 @@ namespace Primacy.Storage;
 
 /// <summary>
 /// Reads and writes the current state of incidents. Open incidents have a position, which is their order in the
-/// cluster's state.
+/// cluster's state. Losses are not part of that state, and are written one by one.
 /// </summary>
 internal static class IncidentRows
 {
@@ -21,7 +21,10 @@ internal static class IncidentRows
     )
     {
         connection.Execute(
-            $"UPDATE incident SET open_position = NULL WHERE cluster = {cluster} AND open_position IS NOT NULL"
+            $"""
+            UPDATE incident SET open_position = NULL
+            WHERE cluster = {cluster} AND open_position IS NOT NULL AND code <> 'lost-commits'
+            """
         );
         foreach (var ended in events.Where(e => e.Incident.Phase is IncidentPhase.Resolved))
             Upsert(connection, ended.Incident, null);
@@ -33,14 +36,23 @@ internal static class IncidentRows
         connection
             .Query(
                 $"""
-                SELECT body FROM incident WHERE cluster = {cluster} AND open_position IS NOT NULL ORDER BY open_position
+                SELECT body FROM incident
+                WHERE cluster = {cluster} AND open_position IS NOT NULL AND code <> 'lost-commits'
+                ORDER BY open_position
                 """,
                 Read
             )
             .ToEquatableArray();
 
+    public static void WriteLoss(SqliteConnection connection, Incident loss) =>
+        Upsert(connection, loss, loss.Phase is IncidentPhase.Resolved ? null : 0);
+
+    public static IReadOnlyList<Incident> Losses(SqliteConnection connection) =>
+        connection.Query($"SELECT body FROM incident WHERE code = 'lost-commits' ORDER BY since", Read);
+
     /// <summary>
-    /// Returns the newest incidents first. Incidents that were withdrawn before they fired are not included.
+    /// Returns the newest incidents first. Incidents that were withdrawn before they fired are not included, nor are
+    /// losses without notifications of their own.
     /// </summary>
     public static IReadOnlyList<Incident> Newest(
         SqliteConnection connection,
@@ -59,6 +71,7 @@ internal static class IncidentRows
                     OR ({includesOver} AND open_position IS NULL AND fired_at IS NOT NULL))
                 AND ({phase} IS NULL OR phase = {phase}) AND ({filter.Cluster} IS NULL OR cluster = {filter.Cluster})
                 AND (code = 'failover') = {filter.IsForFailovers}
+                AND (code <> 'lost-commits' OR (fired_at IS NOT NULL AND NOT json_extract(body, '$.loss.is_quiet')))
                 AND ({after} IS NULL
                     OR since < (SELECT since FROM incident WHERE key = {after})
                     OR (since = (SELECT since FROM incident WHERE key = {after}) AND key > {after}))

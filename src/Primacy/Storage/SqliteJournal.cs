@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
@@ -7,7 +8,7 @@ using Primacy.Topology;
 namespace Primacy.Storage;
 
 /// <summary>The journal in a SQLite file of the state directory. Thread-safe.</summary>
-internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJournal, IDisposable
+internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJournal, ILossStore, IDisposable
 {
     Routing _routing = Routing.None;
     long _prunedAt = long.MinValue;
@@ -63,12 +64,8 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
             IncidentRows.Write(connection, cluster, open, events);
             if (view is not null)
                 ClusterViewRows.Insert(connection, view);
-            foreach (var incidentEvent in events.Where(one => !file.HasHung || !EventRows.Contains(connection, one)))
-            {
-                var id = EventRows.Insert(connection, incidentEvent);
-                if (incidentEvent.IsNotified)
-                    SqliteDeliveries.Insert(connection, id, incidentEvent, routing, now);
-            }
+            foreach (var incidentEvent in events)
+                Insert(connection, incidentEvent, routing, now);
             if (isPruning)
                 JournalRetention.Apply(connection, now);
             else if (++_appends % JournalRetention.AppendsBetweenViewDeletions == 0)
@@ -92,6 +89,20 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
             Deliveries.Announce();
     }
 
+    public IReadOnlyList<Incident> LoadLosses() => file.Read(IncidentRows.Losses);
+
+    public void Append(LossChange change)
+    {
+        file.Write(connection =>
+        {
+            IncidentRows.WriteLoss(connection, change.Incident);
+            if (change.Event is { } incidentEvent)
+                Insert(connection, incidentEvent, Routing, time.GetUtcNow());
+        });
+        if (change.Event is { IsNotified: true })
+            Deliveries.Announce();
+    }
+
     /// <summary>Returns the incidents that match a filter, newest first.</summary>
     public IReadOnlyList<Incident> Incidents(IncidentFilter filter, int limit, string? after = null) =>
         file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));
@@ -103,6 +114,15 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
         file.Read(connection => ClusterViewRows.At(connection, cluster, at));
 
     public void Dispose() => file.Dispose();
+
+    void Insert(SqliteConnection connection, IncidentEvent incidentEvent, Routing routing, DateTimeOffset now)
+    {
+        if (file.HasHung && EventRows.Contains(connection, incidentEvent))
+            return;
+        var id = EventRows.Insert(connection, incidentEvent);
+        if (incidentEvent.IsNotified)
+            SqliteDeliveries.Insert(connection, id, incidentEvent, routing, now);
+    }
 
     bool IsPruningDue()
     {

@@ -21,7 +21,8 @@ internal sealed record StoredIncident(
     StoredVerdict Verdict,
     [property: JsonPropertyName("observed")] TimeSpan ObservedFor = default,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null
 )
 {
     public static string Write(Incident incident) =>

@@ -28,7 +28,7 @@ internal static class RecordedEntries
             IncidentEventKind.Fired => ($"Firing: {summary}", firing),
             IncidentEventKind.Changed => ($"Findings changed: {summary}", firing),
             IncidentEventKind.Withdrawn => ("Ended while pending; no notification was due.", ExplanationMark.Good),
-            IncidentEventKind.Resolved => ("Resolved.", ExplanationMark.Good),
+            IncidentEventKind.Resolved => (incidentEvent.Incident.Loss?.Outcome ?? "Resolved.", ExplanationMark.Good),
             _ => throw new UnreachableException(),
         };
         return Entry(incidentEvent.At, TimelineEntryKind.Phase, text, mark);
@@ -45,6 +45,7 @@ internal static class RecordedEntries
                 "incident.acknowledge" => $"{user} acknowledged the incident: {entry.Reason}",
                 "incident.unacknowledge" =>
                     $"{user} withdrew the acknowledgement{(entry.Reason is { } reason ? $": {reason}" : "")}",
+                "loss.dismiss" => $"{user} dismissed the loss: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",
                 var action when action.StartsWith("repair.", StringComparison.Ordinal) => $"Repair: {entry.Reason}",
                 "configuration.reload" => $"{user} reloaded the configuration",

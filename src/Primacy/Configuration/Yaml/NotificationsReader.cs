@@ -111,10 +111,7 @@ internal sealed class RouteReader(IReadOnlyList<string> receivers, Problems prob
                 and ({ Severity: >= Severity.Warning } or VerdictCode.Failover)
         )
             return code;
-        var known = VerdictCodes
-            .All.Where(one => one.Severity >= Severity.Warning)
-            .Append(VerdictCode.Failover)
-            .Select(one => one.Slug);
+        var known = VerdictCodes.Alerting.Append(VerdictCode.Failover).Select(one => one.Slug);
         problems.Add(
             setting.At,
             $"'{setting.Value}' is not a verdict that sends notifications.{Spelling.Suggest(setting.Value, known)}"

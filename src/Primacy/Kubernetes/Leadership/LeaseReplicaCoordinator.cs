@@ -167,7 +167,7 @@ internal sealed class LeaseReplicaCoordinator(
         new(
             receiver,
             incident.Cluster,
-            incident.Code.Slug,
+            incident.Topic,
             KeyOf(receiver, incident),
             NotificationFingerprint.Of(incident),
             ReplicaNotificationPolicy.KindOf(incident),

@@ -202,14 +202,14 @@ internal readonly record struct NotificationSubject(string Receiver, string Clus
     public const string UpdateSuffix = "/update";
 
     public static NotificationSubject Of(string receiver, Incident incident) =>
-        new(receiver, incident.Cluster, incident.Code.Slug);
+        new(receiver, incident.Cluster, incident.Topic);
 
     /// <summary>
     /// Returns the subject under which changes and the resolution are claimed. The incident's own entry must keep
     /// saying what the receiver knows.
     /// </summary>
     public static NotificationSubject OfUpdate(string receiver, Incident incident) =>
-        new(receiver, incident.Cluster, incident.Code.Slug + UpdateSuffix);
+        new(receiver, incident.Cluster, incident.Topic + UpdateSuffix);
 }
 
 /// <summary>
@@ -232,6 +232,7 @@ internal static class NotificationFingerprint
                 ? "-"
                 : string.Join(',', verdict.Divergences.Select(one => one.State)),
             .. incident.Repair is { } repair ? (string[])[repair.Summary] : [],
+            .. incident.Loss is { } loss ? (string[])[$"{loss.News}"] : [],
         ];
         // While most of a cluster is unreachable, its visible members keep changing, which is not worth a notification.
         var text = verdict.Code == VerdictCode.Blind ? "" : string.Join('\n', parts);

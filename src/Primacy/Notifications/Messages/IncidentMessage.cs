@@ -118,7 +118,7 @@ internal sealed record IncidentMessage
         var resolved = incident is { Phase: IncidentPhase.Resolved, Code: not VerdictCode.Failover }
             ? "Resolved. Last finding: "
             : "";
-        var news = incident.Repair?.Summary ?? (resolved.Length > 0 ? Headline.OfSplit(incident)?.Headline : null);
+        var news = incident.Repair?.Summary ?? (resolved.Length > 0 ? Headline.StateOf(incident)?.Headline : null);
         return new IncidentMessage
         {
             Status = StatusOf(delivery),
@@ -250,12 +250,13 @@ internal static class Headline
 
     public static string Of(Incident incident) =>
         incident.Cluster == TestIncident.Cluster ? "nothing is broken, this tests notifications"
-        : OfSplit(incident) is { } status ? TextSanitizer.ToSingleLine(status.Headline, SplitMax)
+        : StateOf(incident) is { } status ? TextSanitizer.ToSingleLine(status.Headline, SplitMax)
         : incident.Code.Descriptor.Title(incident.Verdict, one => TextSanitizer.ToSingleLine(one.Name, NameMax));
 
-    /// <summary>Returns the state of a split; null for other incidents.</summary>
-    public static IncidentStatus? OfSplit(Incident incident) =>
-        incident.Code is VerdictCode.MultiplePrimaries && incident.Cluster != TestIncident.Cluster
+    /// <summary>Returns the state of a split or a loss; null for other incidents.</summary>
+    public static IncidentStatus? StateOf(Incident incident) =>
+        incident.Code is VerdictCode.MultiplePrimaries or VerdictCode.LostCommits
+        && incident.Cluster != TestIncident.Cluster
             ? IncidentStatus.Of(incident)
             : null;
 

@@ -91,6 +91,6 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
     static bool IsEarlierEnd(Incident ended, Incident newer) =>
         ended.Phase is IncidentPhase.Resolved
         && ended.Cluster == newer.Cluster
-        && ended.Code == newer.Code
+        && ended.Topic == newer.Topic
         && ended.Since < newer.Since;
 }

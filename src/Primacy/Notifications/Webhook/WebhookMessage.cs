@@ -122,7 +122,17 @@ internal static class AlertFingerprint
 
     public static string Of(WebhookLabels labels)
     {
-        string[] texts = ["alertname", labels.Alertname, "cluster", labels.Cluster, "severity", labels.Severity];
+        string[] branch = labels.Branch is null ? [] : ["branch", labels.Branch];
+        string[] texts =
+        [
+            "alertname",
+            labels.Alertname,
+            .. branch,
+            "cluster",
+            labels.Cluster,
+            "severity",
+            labels.Severity,
+        ];
         var hash = Offset;
         foreach (var one in texts.SelectMany(text => Encoding.UTF8.GetBytes(text).Append(End)))
             hash = unchecked((hash ^ one) * Prime);
@@ -175,9 +185,11 @@ internal sealed record WebhookAnnotations(
     {
         var verdict = incident.Verdict;
         string[] lines = [verdict.Summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
-        var outcome = incident.Phase is IncidentPhase.Resolved ? Headline.OfSplit(incident)?.Headline : null;
+        var outcome = incident.Phase is IncidentPhase.Resolved ? Headline.StateOf(incident)?.Headline : null;
         if (outcome is not null)
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. lines];
+        else if (incident.Loss is not null)
+            lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
         return new(
             outcome ?? verdict.Summary,
             string.Join('\n', lines),
@@ -189,7 +201,7 @@ internal sealed record WebhookAnnotations(
             VotesOf(verdict.Split),
             incident.Repair?.Summary,
             IncidentMessage.RunbookOf(incident.Code, page)?.AbsoluteUri,
-            Headline.OfSplit(incident)?.Headline
+            Headline.StateOf(incident)?.Headline
         );
     }
 
@@ -224,8 +236,9 @@ internal sealed partial class WebhookJson : JsonSerializerContext;
 /// Labels that identify an alert. The incident's key is an annotation instead: as a label it would make every split
 /// brain of a cluster a different alert, which existing silences, routes and groups would not match.
 /// </summary>
-internal sealed record WebhookLabels(string Alertname, string Cluster, string Severity)
+/// <param name="Branch">Distinguishes the losses of a cluster; null for other incidents.</param>
+internal sealed record WebhookLabels(string Alertname, string Cluster, string Severity, string? Branch = null)
 {
     public static WebhookLabels Of(Incident incident) =>
-        new(incident.Code.AlertName, incident.Cluster, incident.Code.SeverityLabel);
+        new(incident.Code.AlertName, incident.Cluster, incident.Code.SeverityLabel, incident.Loss?.Branch);
 }

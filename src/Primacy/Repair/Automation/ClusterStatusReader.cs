@@ -5,13 +5,14 @@ using Primacy.Notifications.Muting;
 
 namespace Primacy.Repair.Automation;
 
-/// <summary>Combines the verdict on a cluster with its repair into one state.</summary>
+/// <summary>Combines the verdict on a cluster with its repair and its losses into one state.</summary>
 internal sealed class ClusterStatusReader(
     RepairLog log,
     RepairWorkers automation,
     ServerLookup lookup,
     IncidentLookup incidents,
-    TimeProvider time
+    TimeProvider time,
+    LossRegistry? losses = null
 )
 {
     /// <summary>The period during which the outcome of a repair is shown.</summary>
@@ -29,11 +30,24 @@ internal sealed class ClusterStatusReader(
             if (open is not null && headline.Split is not null && automation.FindFencing(snapshot.Cluster) is { } loser)
                 return (IncidentStatus.WhileFencing(headline, loser), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
-                return (IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) }), split, run);
+                return (
+                    WithOutcome(IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) }), split),
+                    split,
+                    run
+                );
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
-        return (IncidentStatus.Of(snapshot.Cluster, headline), null, null);
+        return (IncidentStatus.Of(snapshot.Cluster, headline, snapshot.Losses), null, null);
+    }
+
+    /// <summary>The rows of a split are no longer asked for once they are merged or dismissed.</summary>
+    IncidentStatus WithOutcome(IncidentStatus status, Incident split)
+    {
+        var own = (losses?.Of(split.Cluster) ?? []).Where(one => one.Loss?.Split == split.Key).ToArray();
+        return status.Action is NextAction.Recover && own.Length > 0 && own.All(one => one.ResolvedAt is not null)
+            ? new($"One primary again. {own[^1].Verdict.Summary}", NextAction.None) { IsContained = true }
+            : status;
     }
 
     /// <summary>Another critical verdict hides a split. One that has just ended is not resolved yet.</summary>
@@ -47,6 +61,13 @@ internal sealed class ClusterStatusReader(
                 {
                     Phase = IncidentPhase.Resolved,
                 },
+            // A later incident, or another loss, matters more than the outcome of a repair.
+            _ when split is { ResolvedAt: { } end }
+                    && run is { State: not RepairRunState.Running }
+                    && (
+                        snapshot.Incidents.Any(one => one.Since > end && one.Since > run.EndedAt)
+                        || snapshot.Losses.Any(one => one.Loss?.Split != split.Key)
+                    ) => null,
             _ => run is null ? null : split,
         };
 

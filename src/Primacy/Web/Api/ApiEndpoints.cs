@@ -9,6 +9,8 @@ internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
     [
         .. ClusterRoutes.All,
         .. FailoverRoutes.All,
+        .. LossRoutes.All,
+        .. RescueRoutes.All,
         .. DivergenceRoutes.All,
         .. ExportRoutes.All,
         .. PlanRoutes.All,

@@ -9,8 +9,7 @@ namespace Primacy.Web.Pages;
 internal sealed record SilencesPage
 {
     /// <summary>The verdicts that cause notifications.</summary>
-    public static IReadOnlyList<string> Verdicts { get; } =
-    [.. VerdictCodes.All.Where(code => code.Severity >= Severity.Warning).Select(code => code.Slug)];
+    public static IReadOnlyList<string> Verdicts { get; } = [.. VerdictCodes.Alerting.Select(code => code.Slug)];
 
     /// <summary>Limits of the lists, which keep the page small.</summary>
     const int LinesMax = 40;

@@ -1,0 +1,95 @@
+using Primacy.Analysis;
+
+namespace Primacy.Incidents;
+
+/// <summary>Describes a loss: how much is missing, where the last copy is, and the one next command.</summary>
+internal static class LossDescription
+{
+    const int TablesMax = 8;
+
+    public static IncidentStatus StatusOf(string cluster, Loss loss)
+    {
+        if (loss.Outcome is { } outcome)
+            return new(outcome, NextAction.None);
+        var (next, command) = NextOf(cluster, loss);
+        return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = CopyOf(loss) };
+    }
+
+    public static Verdict VerdictOf(Loss loss) =>
+        new()
+        {
+            Code = VerdictCode.LostCommits,
+            Summary = loss.Outcome ?? $"{AmountOf(loss)} {CopyOf(loss)}",
+            Primaries = [loss.Kept],
+            Subjects = [loss.Instance],
+            Evidence = [.. EvidenceOf(loss).Select(text => new EvidenceItem(loss.Instance, text))],
+        };
+
+    public static string AmountOf(Loss loss) =>
+        loss switch
+        {
+            { Commits: > 0 and var count } =>
+                $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
+                    + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
+            { Bytes: > 0 } =>
+                $"At least {HumanReadable.Bytes(loss.Bytes)} of the WAL of {loss.Instance} is missing on {loss.Kept}.",
+            _ => $"The last commits of {loss.Instance} may be missing on {loss.Kept}: the loss is unknown.",
+        };
+
+    static string CopyOf(Loss loss)
+    {
+        var holders = HumanReadable.List(loss.Holders);
+        var copy = loss switch
+        {
+            { Export: { } export } => $"The export in {export.Path} on {export.Host ?? "the host of Primacy"} has "
+                + $"{HumanReadable.Count(export.Commits, "transaction")}{(export.Gaps.Count > 0 ? ", with gaps" : "")}."
+                + (loss.Holders.Count > 0 && !IsSaved(loss) ? $" More may be on {holders}." : ""),
+            { Holders.Count: > 0 } => $"The last copy is on {holders}, and a rewind or a new clone destroys it.",
+            _ => $"No copy is known: {loss.Instance} has rejoined, and no export was reported.",
+        };
+        return loss.Failure is { } failure && loss.Export?.Host is null ? $"{copy} {failure}" : copy;
+    }
+
+    static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
+
+    static (string Next, string Command) NextOf(string cluster, Loss loss)
+    {
+        var dismiss = $"primacy dismiss {cluster} --comment TEXT";
+        if (loss.Merges.Sum(merge => merge.Held) is > 0 and var held)
+            return (
+                $"Decide on {HumanReadable.Count(held, "held transaction")} and merge again, or accept the loss",
+                dismiss
+            );
+        return loss switch
+        {
+            { Export.Host: { } host } => (
+                $"Rehearse each merge script of the export on {host}",
+                "psql CONNINFO -v dry_run=1 -f SCRIPT"
+            ),
+            { Export: not null } or { IsReadable: true } => (
+                "Get the rows back",
+                $"primacy divergence {cluster} --export DIR"
+            ),
+            { Holders: [var holder, ..] } => (
+                $"Save the rows on the host of {holder}, while that server is stopped",
+                "primacy rescue -D DIR --primary CONNINFO --export OUT"
+            ),
+            _ => ("Look for a copy of its WAL, such as an archive, or accept the loss", dismiss),
+        };
+    }
+
+    static IEnumerable<string> EvidenceOf(Loss loss)
+    {
+        if (loss.Fork is { } fork)
+            yield return $"The branch of {loss.Instance} on {HumanReadable.Timeline(loss.Timeline)} begins at {fork}.";
+        if (loss.Reached is { } reached)
+            yield return $"It was last observed at {reached}.";
+        foreach (var table in loss.Tables.Take(TablesMax))
+            yield return $"{table.Name} in {table.Database}: "
+                + $"{table.Inserted} inserted, {table.Updated} updated, {table.Deleted} deleted.";
+        foreach (var gap in loss.Export?.Gaps ?? [])
+            yield return gap;
+        foreach (var merge in loss.Merges)
+            yield return $"The merge in {merge.Database} has carried {merge.Carried} and held back {merge.Held}.";
+    }
+}

@@ -1,0 +1,104 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Incidents;
+
+/// <summary>Adds evidence to a loss. Its amount never shrinks, and only a proof, a merge or a person closes it.</summary>
+internal static class LossEvidence
+{
+    /// <summary>Combines two accounts of one branch.</summary>
+    public static Loss With(this Loss loss, Loss other)
+    {
+        var reached = loss.Reached is null || other.Reached > loss.Reached ? other.Reached : loss.Reached;
+        var combined = loss with
+        {
+            Instance = other.Instance,
+            Kept = other.Kept,
+            Fork = other.Fork ?? loss.Fork,
+            Reached = reached,
+            Split = other.Split ?? loss.Split,
+            // A server that has returned as a primary may have written more since it was counted.
+            IsExact = loss.IsExact && other.Split is null,
+            Holders = [.. loss.Holders.Union(other.Holders)],
+            Failure = other.Failure ?? loss.Failure,
+            Outcome = loss.Commits > 0 ? null : other.Outcome,
+        };
+        if (other.Export is { } export)
+            combined = combined.WithExport(export, other.Tables);
+        return other.Commits is { } commits ? combined.WithCount(commits, other.IsExact, other.Tables) : combined;
+    }
+
+    /// <param name="isExact">True if the count has reached the end of the branch.</param>
+    public static Loss WithCount(this Loss loss, long commits, bool isExact, EquatableArray<LostTable> tables = default)
+    {
+        if (commits < loss.Commits || (commits == 0 && !isExact))
+            return loss.Tables.Count == 0 ? loss with { Tables = tables } : loss;
+        return loss with
+        {
+            Commits = commits,
+            IsExact = isExact || (loss.IsExact && commits == loss.Commits),
+            Tables =
+                tables.Count > 0 && (commits != loss.Commits || tables.Count > loss.Tables.Count)
+                    ? tables
+                    : loss.Tables,
+            Outcome = commits == 0 ? $"Nothing was lost: {loss.Instance} has no commit after the fork." : loss.Outcome,
+        };
+    }
+
+    /// <summary>Keeps the export with the most commits, and of those the one with the fewest gaps.</summary>
+    public static Loss WithExport(this Loss loss, LossExport export, EquatableArray<LostTable> tables)
+    {
+        var isBetter = loss.Export is { } known
+            ? (export.Commits, known.Gaps.Count).CompareTo((known.Commits, export.Gaps.Count)) > 0
+            : export.Commits > 0;
+        return isBetter ? loss.WithCount(export.Commits, isExact: false, tables) with { Export = export } : loss;
+    }
+
+    public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)
+    {
+        if (merges.Count == 0)
+            return loss;
+        var merged = loss.WithCount(merges.Max(merge => merge.Exported), isExact: false) with { Merges = merges };
+        if (!merged.IsMerged)
+            return merged;
+        var carried = HumanReadable.Count(merges.Sum(merge => merge.Carried), "transaction");
+        var rest = merged.IsExact ? "" : " Commits that the export lacks cannot be ruled out.";
+        return merged with { Outcome = $"The merge has brought back {carried} of {loss.Instance}.{rest}" };
+    }
+
+    /// <summary>Applies the finding that the last record before the fork is a shutdown checkpoint.</summary>
+    public static Loss WithShutdownAtFork(this Loss loss) =>
+        loss.MayBeSwitchover
+            ? loss with
+            {
+                Outcome = $"Nothing was lost: {loss.Kept} has all WAL up to the shutdown of {loss.Instance}.",
+            }
+            : loss;
+
+    /// <summary>Follows the members that have the branch.</summary>
+    /// <param name="primary">The undisputed primary; null if none is known.</param>
+    public static Loss WithView(this Loss loss, ClusterView view, InstanceId? primary)
+    {
+        if (view.Primaries is [var only] && only.Id == primary && only.Id == loss.Instance && IsOnBranch(loss, only))
+            return loss with { Outcome = $"{loss.Instance} is the primary again, and has its commits." };
+        var diverged = view
+            .DivergedMembers.Where(one => one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept)
+            .ToArray();
+        var history = view[loss.Kept] is { } kept && loss.Split is null ? view.HistoryOf(kept) : null;
+        var remaining = loss.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
+        return loss with
+        {
+            Fork = loss.Fork ?? (loss.Timeline is { } timeline ? history?.SwitchPointOf(timeline) : null),
+            Reached = diverged.Select(one => (Lsn?)one.ReachedLsn).Append(loss.Reached).Max(),
+            Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
+            IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
+        };
+    }
+
+    static bool IsOnBranch(Loss loss, Member member) =>
+        member.State is { } state && state.Timeline == loss.Timeline && state.Lsn >= loss.Reached;
+
+    static bool HasRejoined(Loss loss, Member member) =>
+        member.State is { Upstream.IsStreaming: true }
+        || (member.State is { Role: ServerRole.Primary } && !IsOnBranch(loss, member));
+}

@@ -1,0 +1,139 @@
+using Primacy.Evidence;
+using Primacy.Incidents;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>Collects the evidence about each open loss until it is closed. Without one, it asks no server.</summary>
+internal sealed partial class LossMonitor(
+    LossRegistry losses,
+    SnapshotFeed feed,
+    ServerLookup lookup,
+    DivergenceMonitor divergences,
+    TimeProvider time,
+    ILogger<LossMonitor> logger
+)
+{
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
+    static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>The pause between two readings is this part of the age of a loss.</summary>
+    const int PausesPerAge = 20;
+
+    readonly Dictionary<string, Task> _readers = [];
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            losses.Synchronize();
+            foreach (var incident in losses.All.Where(one => one.Phase is not IncidentPhase.Resolved))
+                Follow(incident, stop);
+            await Task.Delay(PollInterval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        await Task.WhenAll(_readers.Values);
+    }
+
+    /// <summary>A split decides again which branch is lost, so a loss rests during one.</summary>
+    void Follow(Incident incident, CancellationToken stop)
+    {
+        if (
+            feed.Newest.GetValueOrDefault(incident.Cluster) is not { IsComplete: true } snapshot
+            || snapshot.FindSplit() is not null
+        )
+            return;
+        // After a restart, the delay may be over before any evidence was read.
+        var hasRead = _readers.TryGetValue(incident.Key, out var reader) && reader.IsCompleted;
+        var report = divergences.GetLatest(snapshot);
+        incident = losses.Update(
+            incident,
+            loss =>
+                WithReport(loss.WithView(snapshot.View, snapshot.Succession.Primary?.Instance), report, snapshot.View),
+            mayFire: hasRead || incident.Loss is { IsCertain: true }
+        );
+        if (reader is null || hasRead)
+            _readers[incident.Key] = Task.Run(() => ReadAsync(incident, snapshot.View, stop), CancellationToken.None);
+    }
+
+    /// <summary>A former primary that runs as a standby has the whole branch, and adds nothing to it.</summary>
+    static Loss WithReport(Loss loss, RowComparisonReport? report, ClusterView view)
+    {
+        if (report is null)
+            return loss;
+        foreach (var side in report.Sides.Where(one => loss.IsBranchOf(new(one.Instance), one.Fork)))
+        {
+            var tables =
+                from table in report.Tables
+                from own in table.Sides
+                where own.Instance == side.Instance && own.Inserted + own.Updated + own.Deleted > 0
+                select new LostTable(
+                    table.Database,
+                    $"{table.Schema}.{table.Table}",
+                    own.Inserted,
+                    own.Updated,
+                    own.Deleted
+                );
+            var isExact =
+                report.Complete
+                && side.Instance == loss.Instance.Name
+                && view[loss.Instance]?.LastKnown is { Role: ServerRole.Standby } former
+                && report.At > former.RoleSince
+                && Lsn.Parse(side.To) >= loss.Reached;
+            loss = loss.WithCount(side.Commits, isExact, [.. tables]);
+        }
+        return loss;
+    }
+
+    async Task ReadAsync(Incident incident, ClusterView view, CancellationToken stop)
+    {
+        try
+        {
+            await ReadShutdownAsync(incident, view, stop);
+        }
+        // Whatever has failed, the loss is notified and stays open.
+        catch (Exception fault)
+        {
+            if (!stop.IsCancellationRequested)
+                LogUnread(incident.Cluster, fault.Message);
+        }
+        var pause = Math.Clamp(
+            (time.GetUtcNow() - incident.Since).Ticks / PausesPerAge,
+            PauseMin.Ticks,
+            PauseMax.Ticks
+        );
+        await Task.Delay(TimeSpan.FromTicks(pause), time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    async Task ReadShutdownAsync(Incident incident, ClusterView view, CancellationToken stop)
+    {
+        if (incident.Loss is not { MayBeSwitchover: true, Fork: { } fork } loss)
+            return;
+        bool? isShutdown = null;
+        if (
+            view.Primaries is [var primary]
+            && view.HistoryOf(primary) is { Switches: not null }
+            && FindConnection(view, primary.Id) is { } kept
+        )
+            isShutdown = await ShutdownEvidence.ReadWalAsync(primary.Id, kept, fork, time, stop);
+        if (
+            isShutdown is null
+            && view[loss.Instance] is { State.Upstream.IsStreaming: true }
+            && FindConnection(view, loss.Instance) is { } former
+        )
+            isShutdown = await ShutdownEvidence.ReadControlFileAsync(former, fork, time, stop) ? true : null;
+        if (isShutdown is { } found)
+            losses.Update(incident, one => found ? one.WithShutdownAtFork() : one with { EndsAbruptly = true });
+    }
+
+    ConnectionSettings? FindConnection(ClusterView view, InstanceId instance) =>
+        lookup.FindInstance(view.Cluster, instance)?.Connection;
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: reading the state of a loss failed, will retry: {Reason}"
+    )]
+    partial void LogUnread(string cluster, string reason);
+}

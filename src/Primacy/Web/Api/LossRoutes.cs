@@ -1,0 +1,101 @@
+using Primacy.Incidents;
+using Primacy.Monitoring;
+using Primacy.Muting;
+using Primacy.Notifications.Messages;
+using Primacy.Notifications.Muting;
+using Primacy.Repair;
+using Primacy.Web.Access;
+
+namespace Primacy.Web.Api;
+
+internal sealed class LossRoutes(LossRegistry losses, IRepairStore audit, TimeProvider time)
+{
+    public static IReadOnlyList<ApiOperation> All { get; } =
+    [
+        new ApiOperation("GET", "/api/v1/losses", "listLosses", "List the open losses of commits, newest first.")
+            .Takes(ApiParameter.Query("cluster", "Only losses of this cluster."))
+            .Returns((LossRoutes routes, ApiRequest request) => routes.List(request.Query("cluster"))),
+        new ApiOperation("POST", "/api/v1/dismissals", "dismissLoss", "Accept a loss, which resolves its incident.")
+            .Requires(Permission.Mute)
+            .Fails(404)
+            .Returns(
+                (LossRoutes routes, ApiRequest request, DismissalBody body) =>
+                    routes.Dismiss(body.Incident, body.Comment, request.Actor)
+            ),
+    ];
+
+    public LossReport Dismiss(string key, string comment, Actor actor)
+    {
+        if (MuteValidation.FindErrors("comment", comment).FirstOrDefault() is { } error)
+            throw new RequestException(422, error);
+        if (losses.All.FirstOrDefault(one => one.Key == key) is not { Loss: { Outcome: null } open } incident)
+            throw new RequestException(404, $"There is no open loss '{key}'. /api/v1/losses lists them.");
+        audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.dismiss", key, comment), null);
+        var reason = TextSanitizer.ToSingleLine(comment, TextSanitizer.ReasonLengthMax);
+        var outcome = $"{LossDescription.AmountOf(open)} Dismissed by {actor.Name}: {reason}";
+        return LossReport.Of([losses.Update(incident, loss => loss with { Outcome = outcome })])[0];
+    }
+
+    IReadOnlyList<LossReport> List(string? cluster) =>
+        LossReport.Of((cluster is null ? losses.All : losses.Of(cluster)).Where(one => one.ResolvedAt is null));
+}
+
+/// <param name="Incident">The key of the loss.</param>
+/// <param name="Comment">The reason, for the audit log and the receivers.</param>
+internal sealed record DismissalBody(string Incident, string Comment);
+
+/// <summary>The commits that a failover or a split has left behind.</summary>
+/// <param name="Key">The key of its incident.</param>
+/// <param name="Phase">pending, firing or resolved.</param>
+/// <param name="From">The former primary.</param>
+/// <param name="To">The primary that lacks the commits.</param>
+/// <param name="Commits">The number of transactions; null if unknown.</param>
+/// <param name="Exact">False if there may be more.</param>
+/// <param name="Bytes">The WAL that was observed after the fork.</param>
+/// <param name="Holders">The members that still have the branch.</param>
+/// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
+internal sealed record LossReport(
+    string Key,
+    string Cluster,
+    string Phase,
+    DateTimeOffset Since,
+    string From,
+    string To,
+    string? Fork,
+    long? Commits,
+    bool Exact,
+    ulong Bytes,
+    IReadOnlyList<string> Holders,
+    string? ExportHost,
+    string? ExportPath,
+    IReadOnlyList<LostTable> Tables,
+    IReadOnlyList<LossMerge> Merges,
+    StateReport State
+)
+{
+    /// <summary>Describes losses, newest first.</summary>
+    public static IReadOnlyList<LossReport> Of(IEnumerable<Incident> incidents) =>
+        [.. incidents.OrderByDescending(one => one.Since).Select(Describe).OfType<LossReport>()];
+
+    static LossReport? Describe(Incident incident) =>
+        incident.Loss is not { } loss
+            ? null
+            : new(
+                incident.Key,
+                incident.Cluster,
+                incident.Phase.Word,
+                incident.Since,
+                loss.Instance.Name,
+                loss.Kept.Name,
+                loss.Fork?.ToString(),
+                loss.Commits,
+                loss.IsExact,
+                loss.Bytes,
+                [.. loss.Holders.Select(one => one.Name)],
+                loss.Export?.Host,
+                loss.Export?.Path,
+                [.. loss.Tables],
+                [.. loss.Merges],
+                StateReport.From(IncidentStatus.Of(incident))
+            );
+}
