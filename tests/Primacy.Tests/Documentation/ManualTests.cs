@@ -51,6 +51,10 @@ public sealed partial class ManualTests
     }
 
     [Fact]
+    public void Commands_WithTheirOutput_AreFound() =>
+        Assert.Contains(ManualText.Commands("start"), command => command is ["init", .., "--apply"]);
+
+    [Fact]
     public void Links_InTheService_LeadToServedPages() =>
         Repository.AssertNone(
             from file in Manual.Files.Where(file => file.EndsWith(".md", StringComparison.Ordinal))
