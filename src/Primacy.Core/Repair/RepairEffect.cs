@@ -28,6 +28,9 @@ internal sealed record RepairEffect(
     public bool IsChangeOfFence =>
         Plan is null && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
 
+    /// <summary>True if it ends with the proof that clients no longer commit.</summary>
+    public bool IsVerified => IsChangeOfFence && Action is not (RepairAction.Hold or RepairAction.Lift);
+
     /// <summary>Returns the start of an automatic plan, as the gravest action in it.</summary>
     public static RepairEffect Of(RepairPlan plan, bool stops)
     {
@@ -53,6 +56,9 @@ internal enum RepairAction
 
     /// <summary>A fence after an announcement and the veto time.</summary>
     Fence,
+
+    /// <summary>Completing and verifying a fence that was found on a server: it may have been interrupted.</summary>
+    Confirm,
 
     /// <summary>Moving a router that still sends clients to a fenced server.</summary>
     MoveRouter,

@@ -33,6 +33,7 @@ internal static class RepairMessages
             RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
             RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
             _ when last is not null => null,
+            RepairAction.Confirm => new(FenceAction, $"Verifying the fence that was found on {server}."),
             RepairAction.MoveRouter => new(FenceAction, $"pgpool still sends clients to {server}. Moving it."),
             RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),
             RepairAction.MoveSequences => new(
@@ -61,6 +62,7 @@ internal static class RepairMessages
             RepairAction.UrgentFence or RepairAction.Fence => Fenced(result),
             RepairAction.Lift => Lifted(result, view),
             _ when result.Status == last?.Status => null,
+            RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result),
             RepairAction.Tighten => Tightened(result),
             RepairAction.MoveRouter => new(FenceAction, result.Text, isDone ? null : "Move pgpool by hand."),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),

@@ -15,6 +15,18 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
 
     /// <summary>The effects that have begun, and whose results are missing.</summary>
     public EquatableArray<RepairEffect> Pending { get; init; }
+
+    /// <summary>Returns the member whose fence may show already, but is not verified yet; null if there is none.</summary>
+    public InstanceId? FindUnverified() =>
+        Servers
+            .FirstOrDefault(one =>
+                one.Phase is LoserPhase.Fencing
+                || (
+                    one.Last(RepairAction.Tighten) is null
+                    && Pending.Any(effect => (effect.Action, effect.Server) == (RepairAction.Tighten, one.Server))
+                )
+            )
+            ?.Server.Instance;
 }
 
 /// <summary>The decisions of automation about one incident.</summary>
@@ -41,6 +53,12 @@ internal sealed record FollowedSplit(string Incident, bool IsShadow)
 internal sealed record ServerRepair(RepairTarget Server)
 {
     public LoserPhase Phase { get; init; }
+
+    /// <summary>True once a plan has had it as its loser.</summary>
+    public bool WasInPlan { get; init; }
+
+    /// <summary>True if this process has tried to set or verify its fence, and has reported the result.</summary>
+    public bool IsFenceTried => WasInPlan || Attempts.Any(one => one.Result.Effect.IsVerified);
 
     /// <summary>The last attempt of each action.</summary>
     public EquatableArray<Attempt> Attempts { get; init; }

@@ -57,11 +57,17 @@ internal sealed class RepairStateMachine
         if (Context.Order is { } order)
             FollowOrder(order);
         FollowSplit();
+        foreach (
+            var silent in _servers.FindAll(one =>
+                View[one.Server.Instance]?.State is null && FindChange(one.Server.Instance) is null
+            )
+        )
+            Save(silent with { Phase = LoserPhase.Open });
         foreach (var member in View.Members.Where(one => one.State is not null))
         {
             var server = Find(RepairCaseFinder.TargetOnAnyTimeline(View, member));
             Advance(member, server.Server, PhaseOf(member, server));
-            Save(server with { Phase = PhaseOf(member, server) });
+            Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
         return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
     }
@@ -70,7 +76,7 @@ internal sealed class RepairStateMachine
     {
         if (IsInPlan(member.Id))
             return LoserPhase.InPlan;
-        if (FindChange(member.Id) is { Action: RepairAction.UrgentFence or RepairAction.Fence })
+        if (FindChange(member.Id) is { Action: RepairAction.UrgentFence or RepairAction.Fence or RepairAction.Confirm })
             return LoserPhase.Fencing;
         if (FenceRelease.FindReason(View, member.Id, Context) is not null)
             return LoserPhase.Lifting;
@@ -80,17 +86,15 @@ internal sealed class RepairStateMachine
                 : LoserPhase.Open;
         if (SideOf(member.Id) is { IsLeaking: true } || IsOverridden(server))
             return LoserPhase.Leaking;
+        if (FindConfirmation(member, server) is not null)
+            return LoserPhase.Fencing;
         return FindMissingRows(member) is null ? LoserPhase.Saved : LoserPhase.Fenced;
     }
 
     /// <summary>Begins the effects of a phase. Fences and plans begin with a decision or an order instead.</summary>
     void Advance(Member member, RepairTarget server, LoserPhase phase)
     {
-        // Keeping up a fence is part of its approval, until a person takes that back.
-        var authority =
-            FenceRelease.IsChosen(member, Context) && Context.VetoedBy is null
-                ? RepairAuthority.Approval
-                : RepairAuthority.Automation;
+        var authority = AuthorityOver(member);
         switch (phase)
         {
             case LoserPhase.Open when NeedsGap(View, member, Context.Options):
@@ -101,6 +105,12 @@ internal sealed class RepairStateMachine
                 Begin(new(RepairAction.Lift, authority, server) { Reason = reason });
                 break;
             case LoserPhase.Fencing:
+                // Sessions must not end before it is known that no pgpool uses the server.
+                if (
+                    View.Evidence.ManagerReports.Count >= Context.Managers.Reports
+                    && FindConfirmation(member, Find(server)) is { } confirmation
+                )
+                    Begin(confirmation);
                 SaveRows(member, server);
                 break;
             case LoserPhase.Fenced or LoserPhase.Saved or LoserPhase.Leaking:
@@ -111,6 +121,27 @@ internal sealed class RepairStateMachine
                 KeepFence(member, new(RepairAction.Hold, authority, server), tightens: IsOverridden(Find(server)));
                 break;
         }
+    }
+
+    /// <summary>Keeping up a fence is part of its approval, until a person takes that back.</summary>
+    RepairAuthority AuthorityOver(Member member) =>
+        FenceRelease.IsChosen(member, Context) && Context.VetoedBy is null
+            ? RepairAuthority.Approval
+            : RepairAuthority.Automation;
+
+    /// <summary>Returns the effect that completes a fence which was only found; null if none is needed or allowed.</summary>
+    RepairEffect? FindConfirmation(Member member, ServerRepair server)
+    {
+        if (
+            server.IsFenceTried
+            || member.State is not { } state
+            || !FenceRelease.IsOwned(state)
+            || IsUsedByRouter(server.Server)
+            || FindOpenPrimary() is not { } keep
+        )
+            return null;
+        RepairEffect effect = new(RepairAction.Confirm, AuthorityOver(member), server.Server, keep);
+        return RepairGate.Check(effect, Context, View).Any() ? null : effect;
     }
 
     void KeepFence(Member member, RepairEffect hold, bool tightens)

@@ -57,6 +57,7 @@ internal sealed partial class EffectExecutor(
                 effect,
                 await fence.MaintainAsync(server, objection, stop) ? EffectStatus.Overridden : EffectStatus.Done
             ),
+            (RepairAction.Confirm, _, _) => ResultOf(effect, await fence.ConfirmAsync(server, objection, stop)),
             (RepairAction.Tighten, _, _) => ResultOf(effect, await fence.TightenAsync(server, objection, stop)),
             (RepairAction.Lift, _, _) => ResultOf(effect, await LiftAsync(effect, view, objection, stop)),
             (RepairAction.Export, { } keep, _) => ResultOf(effect, await ExportAsync(effect, keep, snapshot, stop)),

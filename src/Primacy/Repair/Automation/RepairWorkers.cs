@@ -36,14 +36,8 @@ internal sealed partial class RepairWorkers(
     /// <inheritdoc cref="RepairWorker.Rearm"/>
     public void Rearm(string cluster) => _workers.GetValueOrDefault(cluster)?.Rearm();
 
-    /// <summary>Returns the member whose fence is being set and is not verified yet; null if there is none.</summary>
-    public InstanceId? FindFencing(string cluster) =>
-        _workers
-            .GetValueOrDefault(cluster)
-            ?.State.Pending.FirstOrDefault(one =>
-                one is { Plan: null, Action: RepairAction.UrgentFence or RepairAction.Fence }
-            )
-            ?.Server.Instance;
+    /// <inheritdoc cref="RepairState.FindUnverified"/>
+    public InstanceId? FindFencing(string cluster) => _workers.GetValueOrDefault(cluster)?.State.FindUnverified();
 
     /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
     public AutomationStatus? GetStatus(ClusterOptions cluster)

@@ -79,6 +79,21 @@ internal sealed class SqlFence(
         RepairTarget loser,
         ObjectionCheck objection,
         CancellationToken cancellation
+    ) => ContinueAsync(loser, objection, attempt => attempt.TightenAsync(), cancellation);
+
+    /// <summary>Repeats the steps of a fence that the server has, and verifies it.</summary>
+    public Task<FenceResult> ConfirmAsync(
+        RepairTarget loser,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) => ContinueAsync(loser, objection, attempt => attempt.FenceAsync(), cancellation);
+
+    /// <summary>A fence that was lifted since the last probe must not come back.</summary>
+    Task<FenceResult> ContinueAsync(
+        RepairTarget loser,
+        ObjectionCheck objection,
+        Func<FenceAttempt, Task<FenceResult>> steps,
+        CancellationToken cancellation
     ) =>
         ChangeAsync(
             loser,
@@ -86,13 +101,10 @@ internal sealed class SqlFence(
             async (session, access, within) =>
             {
                 if (!await FenceMarks.HasFenceAsync(session))
-                    return new FenceResult.Refused($"{loser.Instance} has no fence that could be tightened.");
+                    return new FenceResult.Refused($"{loser.Instance} has no fence of Primacy.");
                 if (objection() is { } reason)
                     return new FenceResult.Refused(reason);
-                return await new FenceAttempt(session, loser, access, objection, time, within)
-                {
-                    Readers = ReadersOn(loser),
-                }.TightenAsync();
+                return await steps(new(session, loser, access, objection, time, within) { Readers = ReadersOn(loser) });
             },
             cancellation
         );

@@ -196,6 +196,26 @@ public sealed class FenceClientTests
         }
     }
 
+    [Fact]
+    public async Task Confirm_FenceWasInterrupted_EndsTheSessionsThatStillCommit()
+    {
+        await using var server = await InitializedServer.StartAsync();
+        Assert.IsType<FenceResult.Refused>(await server.Fence.ConfirmAsync(server.Target, () => null, Cancellation));
+        await using var client = await server.ConnectAsync("INSERT INTO sold VALUES (1)");
+        await server.Fence.FenceNowAsync(
+            server.Target,
+            () => null,
+            Cancellation,
+            moveRouter: () => Task.FromResult(StepResult.Failed("Interrupted."))
+        );
+        await WalEvidenceLab.RunAsync(client, WriteUnwaited);
+
+        Assert.IsType<FenceResult.Fenced>(await server.Fence.ConfirmAsync(server.Target, () => null, Cancellation));
+
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
+        await server.LiftAsync();
+    }
+
     [Theory]
     [InlineData("SELECT")]
     [InlineData("DROP SCHEMA primacy_fence CASCADE; ALTER ROLE primacy_repair SUPERUSER")]

@@ -1,0 +1,127 @@
+using Primacy.Topology;
+using Xunit;
+using static Primacy.Repair.ProtectedSplits;
+using static Primacy.Repair.RepairAction;
+using static Primacy.Repair.SplitCluster;
+
+namespace Primacy.Repair;
+
+/// <summary>The phases of a loser, step by step.</summary>
+public sealed class RepairStateMachineTests
+{
+    static readonly SplitCluster Closed = Returned.With(Fenced(Returned.Members[0]));
+
+    RepairState _state = RepairState.Initial;
+    DateTimeOffset _now = Noon;
+
+    LoserPhase Phase => _state.Servers.Single(one => one.Server.Instance.Name == "a").Phase;
+
+    [Fact]
+    public void OwnFence_IsSetOnce_ThenHeldWhileItsRowsAreSaved()
+    {
+        Assert.Equal([UrgentFence], Step(Returned));
+        Assert.Equal(new InstanceId("a"), _state.FindUnverified());
+
+        Assert.Equal([Hold, Export, MoveSequences], Step(Closed));
+        Assert.Equal(LoserPhase.Fenced, Phase);
+        Assert.Null(_state.FindUnverified());
+
+        Assert.Empty(Step(Closed));
+        Assert.Equal(LoserPhase.Saved, Phase);
+        Assert.Equal([Hold], Step(Closed));
+    }
+
+    [Fact]
+    public void FoundFence_IsNotReportedUntilItIsVerified()
+    {
+        Assert.Equal([Confirm, Export, MoveSequences], Step(Closed));
+        Assert.Equal(new InstanceId("a"), _state.FindUnverified());
+
+        Assert.Equal([Hold], Step(Closed));
+        Assert.Null(_state.FindUnverified());
+    }
+
+    [Fact]
+    public void FoundFence_EndsNoSessionWhilePgpoolMayUseTheServer()
+    {
+        var routed = Protect with { Managers = new(true, HaManagers.None, 1) };
+
+        Assert.Equal([Export, MoveSequences], Step(Closed, routed));
+        Assert.Equal([MoveRouter], Step(Closed with { Claims = [Pgpool with { CanBeMoved = true }] }, routed));
+    }
+
+    [Fact]
+    public void FoundFence_AfterAVeto_OnlyHasItsRowsSaved()
+    {
+        Assert.Equal([Export], Step(Closed, Protect with { VetoedBy = "operator" }));
+        Assert.Null(_state.FindUnverified());
+    }
+
+    [Fact]
+    public void FenceOfAPlan_IsNotVerifiedAgain()
+    {
+        Assert.Equal([Hold], Step(Closed, Protect with { Running = new(new("a"), false, false) }));
+        Assert.Equal(LoserPhase.InPlan, Phase);
+
+        Assert.DoesNotContain(Confirm, Step(Closed));
+    }
+
+    [Fact]
+    public void OverriddenFence_IsTightened_AndNotReportedMeanwhile()
+    {
+        Step(Returned);
+        Step(Closed);
+
+        Assert.Equal([Tighten], Step(Closed, ending: (Hold, EffectStatus.Overridden)));
+        Assert.Equal(LoserPhase.Leaking, Phase);
+        Assert.Equal(new InstanceId("a"), _state.FindUnverified());
+
+        Assert.Equal([Hold], Step(Closed));
+        Assert.Equal(LoserPhase.Saved, Phase);
+    }
+
+    [Fact]
+    public void FailedExport_KeepsTheLoserFromBeingSaved()
+    {
+        Step(Closed);
+        Step(Closed, ending: (Export, EffectStatus.Failed));
+
+        Assert.Equal(LoserPhase.Fenced, Phase);
+    }
+
+    [Fact]
+    public void LoserThatStopsAnswering_IsNoLongerBeingFenced()
+    {
+        Step(Returned);
+        Step(Returned.With(Silent("a")), ending: (UrgentFence, EffectStatus.Failed));
+
+        Assert.Null(_state.FindUnverified());
+    }
+
+    [Fact]
+    public void FenceOnAStandby_IsLifted() => Assert.Equal([Lift], Step(Both.With(Fenced(Standby("a", "b")))));
+
+    /// <summary>Ends all effects, successfully but for one, and returns those of the next step.</summary>
+    RepairAction[] Step(
+        SplitCluster cluster,
+        RepairContext? context = null,
+        (RepairAction Action, EffectStatus Status) ending = default
+    )
+    {
+        context = (context ?? Protect) with { Incident = Returned.Case().Incident };
+        var inputs = new RepairInputs(cluster.View, cluster.Assessment, cluster.Incidents, context, _ => Actions)
+        {
+            Results =
+            [
+                .. _state.Pending.Select(one => new EffectResult(
+                    one,
+                    one.Action == ending.Action ? ending.Status : EffectStatus.Done
+                )),
+            ],
+        };
+        _now += TimeSpan.FromMilliseconds(100);
+        var step = RepairStateMachine.Step(_state, inputs, _now);
+        _state = step.State;
+        return [.. step.Effects.Select(one => one.Action)];
+    }
+}
