@@ -47,8 +47,9 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
         }
         if (IsWalSender)
             yield return ("replication", Kind is SessionKind.Standby ? "true" : "database");
-        // The last value of a setting wins.
-        yield return ("options", $"{settings.Options} {OwnOptions()}".TrimStart());
+        // The last value of a setting wins. A database's owner could otherwise set "role" there: its functions would
+        // then pass as the session's own, and could switch back to Primacy's role.
+        yield return ("options", $"-c role=none {settings.Options} {OwnOptions()}");
     }
 
     /// <summary>The timeout ends abandoned queries on the server. Standbys reject serializable transactions.</summary>
