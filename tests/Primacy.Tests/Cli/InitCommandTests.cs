@@ -153,6 +153,19 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.DoesNotMatch("(?m)authorized: user=postgres .*application_name=primacy$", log);
     }
 
+    [Fact]
+    public async Task Init_RoleThatAnOrdinaryRoleAdministers_GrantsNothing()
+    {
+        await _lab.ExecuteAsync(1, "CREATE ROLE primacy_repair LOGIN ADMIN shop", Cancellation);
+        var roles = await _lab.QueryScalarAsync<string>(1, Roles, Cancellation);
+
+        var run = await InitAsync(Primary, null, "--yes", "--apply");
+
+        Assert.Equal(1, run.Exit);
+        Assert.Contains("shop administers the existing role primacy_repair", run.Error, StringComparison.Ordinal);
+        Assert.Equal(roles, await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
+    }
+
     async Task AssertChecklistTriesReceiverAsync()
     {
         var before = _receiver.Received.Count;

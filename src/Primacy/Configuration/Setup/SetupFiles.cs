@@ -10,7 +10,7 @@ using Primacy.Repair;
 namespace Primacy.Configuration.Setup;
 
 /// <summary>Writes a configuration and its secrets. It never replaces a file.</summary>
-/// <param name="isRoot">True to let the group of the directory read the files: it is that of the service.</param>
+/// <param name="isRoot">True to let the group of the service read the files, if it exists.</param>
 internal sealed class SetupFiles(string directory, bool isRoot, Action<string> report)
 {
     public string Configuration => Path.Combine(directory, "primacy.yaml");
@@ -77,7 +77,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             await file.WriteLineAsync(text ?? RandomNumberGenerator.GetHexString(48, lowercase: true));
         var share = new ProgramCall(
             "sh",
-            ["-c", """chgrp --reference="$0" "$1" && chmod 640 "$1" """, directory, path]
+            ["-c", """if getent group primacy; then chgrp primacy "$0" && chmod 640 "$0"; fi""", path]
         );
         if (isRoot && await share.RunAsync(CancellationToken.None) is { IsSuccess: false } result)
             throw new SetupException($"cannot let the service read {path}: {result.Errors}");

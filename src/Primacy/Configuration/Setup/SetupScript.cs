@@ -14,6 +14,13 @@ internal sealed class SetupScript(SurveyedServer primary)
         SELECT datname, has_database_privilege('public', d.oid, 'CONNECT') FROM pg_database AS d WHERE datallowconn ORDER BY 1
         """;
 
+    /// <summary>Returns an ordinary role that controls a role, as its creator does from PostgreSQL 16 on.</summary>
+    const string RoleSql = """
+        SELECT (SELECT min(quote_ident(m.rolname)) FROM pg_auth_members JOIN pg_roles AS m ON m.oid = member
+                 WHERE roleid = r.oid AND admin_option AND NOT m.rolsuper AND NOT r.rolreplication)
+          FROM pg_roles AS r
+        """;
+
     readonly List<(string Database, string Sql)> _statements = [];
 
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
@@ -56,7 +63,12 @@ internal sealed class SetupScript(SurveyedServer primary)
 
         async Task AddRoleAsync(ConnectionSettings login, string attributes, Func<string, bool> connectsTo)
         {
-            var found = await session.QueryAsync($"SELECT FROM pg_roles WHERE rolname = {QuoteLiteral(login.User)}");
+            var found = await session.QueryAsync($"{RoleSql} WHERE rolname = {QuoteLiteral(login.User)}");
+            if (found.Rows is [[{ } administrator]])
+                throw new SetupException(
+                    $"{administrator} administers the existing role {login.QuotedUser}, and would get its rights. Drop "
+                        + $"that role, or accept this with: ALTER ROLE {login.QuotedUser} REPLICATION;"
+                );
             var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
             var secret =
                 found.Rows is [] && password is not null ? $" PASSWORD '{ScramExchange.CreateVerifier(password)}'" : "";
