@@ -1,7 +1,9 @@
 using System.Text.RegularExpressions;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
 using Primacy.Tests.Tidy;
+using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;
 
@@ -85,6 +87,60 @@ public sealed partial class MergeSafetyTests
                 "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,tenant}'::name[]) r"
             )
         );
+    }
+
+    [Fact]
+    public async Task Export_OwnerSetsTheRoleOfItsDatabase_RunsNoneOfItsFunctions()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(
+            lab,
+            """
+            CREATE ROLE app; ALTER DATABASE shop OWNER TO app; SET ROLE app; ALTER DATABASE shop SET role = app;
+            CREATE FUNCTION mark() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+                IF current_setting('application_name') = 'primacy' THEN RAISE LOG 'it was called'; END IF;
+                RETURN true; END $$;
+            CREATE TABLE indexed (x int PRIMARY KEY); CREATE INDEX ON indexed (x) WHERE public.mark()
+            """,
+            ["INSERT INTO indexed VALUES (1)"],
+            "SELECT"
+        );
+
+        var export = await lab.ExportAsync("again");
+
+        var log = await File.ReadAllTextAsync(lab.Servers.Lab.Instances[Lost - 1].LogFile, Cancellation);
+        Assert.DoesNotContain("LOG:  it was called", log, StringComparison.Ordinal);
+        Assert.Contains(export.Gaps, gap => gap.Contains("could run public.mark()", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task MergeHistory_ShowsOnlyRealRunsOfItsBranchThatASuperuserRecorded(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        var fork = await lab.Servers.ForkByHistoryAsync(Kept);
+        var order = await lab.RunAsync(Lost, Database, "SELECT xmin FROM orders");
+
+        await lab.MergeAsync(Database, "dry_run=1");
+        Assert.Empty(await ReadAsync(fork, 1));
+        await lab.MergeAsync(Database, $"skip={order}");
+        Assert.Equal(["shop: 1 and 1 of 2"], await ReadAsync(fork, 1));
+        await lab.MergeAsync(Database);
+        await lab.Servers.RunAsync(Kept, "CREATE DATABASE copied TEMPLATE shop");
+        Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1));
+        Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1, "dropped", Database));
+        Assert.Empty(await ReadAsync(fork, 2));
+        Assert.Empty(await ReadAsync(new(fork.Value + 8), 1));
+        await lab.RunAsync(Kept, Database, "CREATE ROLE app; ALTER SCHEMA primacy_merge OWNER TO app");
+        Assert.Empty(await ReadAsync(fork, 1));
+
+        async Task<IEnumerable<string>> ReadAsync(Lsn at, uint timeline, params string[] databases)
+        {
+            var monitor = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
+            var merges = await MergeHistory.ReadAsync(monitor, databases, at, new TimelineId(timeline), Cancellation);
+            return merges.Select(one => $"{one.Database}: {one.Carried} and {one.Held} of {one.Exported}");
+        }
     }
 
     [Fact]

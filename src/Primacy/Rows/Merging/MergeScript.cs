@@ -129,6 +129,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     )
                 )
         );
+        Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(

@@ -48,9 +48,23 @@ CREATE FUNCTION is_of_extension(rel oid) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = rel AND deptype = 'e')
 $$;
 
+-- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
+-- no code. The OID distinguishes the database from its copies.
+CREATE PROCEDURE publish_result() LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
+        obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'),
+        (SELECT format('database=%s fork=%s timeline=%s time=%s carried=%s held=%s exported=%s', oid, fork, timeline,
+                       floor(date_part('epoch', clock_timestamp()))::int8, total - held, held, commits)
+           FROM merge_branch, merge_source JOIN pg_database ON datname = database,
+                (SELECT count(*), count(reason) FROM merge_transactions LEFT JOIN merge_held USING (g))
+                AS counts (total, held))));
+END $$;
+
 CREATE PROCEDURE record_run() LANGUAGE plpgsql AS $$
 BEGIN
     CALL create_history();
+    CALL publish_result();
     INSERT INTO primacy_merge.transactions
     SELECT id, committed FROM merge_transactions AS m WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = m.g);
     INSERT INTO primacy_merge.keys

@@ -3,6 +3,8 @@
 -- The losing side. "added" has the columns of the export's option --add.
 CREATE TEMP TABLE merge_source (
     database text, side text, system text, started timestamptz, timeline text, first_transaction xid, added text[]);
+-- The start of its branch, and the number of exported commits in all databases.
+CREATE TEMP TABLE merge_branch (fork text, commits int8);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The loser's last values; null for a sequence that was never used.

@@ -1,0 +1,72 @@
+using System.Globalization;
+using Primacy.Incidents;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Rows.Merging;
+
+/// <summary>Reads the results that merge scripts have left on a primary (History.sql).</summary>
+internal static class MergeHistory
+{
+    const string DatabasesSql = """
+        SELECT datname FROM pg_database
+         WHERE datallowconn AND datname <> 'template1' AND has_database_privilege(oid, 'CONNECT') ORDER BY 1
+        """;
+
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
+
+    /// <summary>Returns the last run of the fullest export of a branch, for each database that admits the role.</summary>
+    /// <param name="databases">The databases to read; empty for all.</param>
+    /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
+    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
+    public static async Task<IReadOnlyList<LossMerge>> ReadAsync(
+        ConnectionSettings primary,
+        IReadOnlyList<string> databases,
+        Lsn fork,
+        TimelineId? timeline,
+        CancellationToken cancellation
+    )
+    {
+        if (databases is [])
+            databases = [.. (await QueryAsync(primary.Database, DatabasesSql)).Select(row => row[0]).OfType<string>()];
+        List<LossMerge> merges = [];
+        foreach (var database in databases)
+        {
+            try
+            {
+                if (await QueryAsync(database, ResultSql(fork, timeline)) is not [var row])
+                    continue;
+                var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
+                merges.Add(new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3])));
+            }
+            // The database was dropped or refuses the role, so its merge remains unknown.
+            catch (ServerErrorException) { }
+        }
+        return merges;
+
+        async Task<IReadOnlyList<string?[]>> QueryAsync(string database, string sql)
+        {
+            var login = primary with { Database = database };
+            await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
+            return (await session.QueryAsync(sql)).Rows;
+        }
+    }
+
+    /// <summary>The owner of a database can create the schema, too. That must not close a loss.</summary>
+    static string ResultSql(Lsn fork, TimelineId? timeline)
+    {
+        var branch = $"fork={fork} timeline={(timeline is { } known ? $"(?:{known.Value:X8})?" : "[0-9A-F]*")}";
+        const string Result = "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)";
+        return $"""
+            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8
+              FROM pg_namespace AS n, pg_database AS d,
+                   regexp_matches(obj_description(n.oid, 'pg_namespace'), 'database=' || d.oid || ' {branch} {Result}', 'g')
+                   WITH ORDINALITY AS run (field, number)
+             WHERE nspname = 'primacy_merge' AND datname = current_database()
+               AND nspowner IN (SELECT oid FROM pg_roles WHERE rolsuper)
+             ORDER BY 4 DESC, number DESC LIMIT 1
+            """;
+    }
+
+    static long Parse(string? number) => long.Parse(number ?? "", CultureInfo.InvariantCulture);
+}
