@@ -8,6 +8,7 @@ public sealed class InputFileTests
     [Theory]
     [InlineData(null)]
     [InlineData("clusters: [{ name: orders, instances: [db1], passwordFile: huge }]")]
+    [InlineData("clusters: [{ name: orders, connection: host=db1 passfile=/dev/zero }]")]
     [InlineData("clusters: [{ name: orders, instances: [db1] }]\nweb: { tokens: [{ name: admin, file: /dev/zero }] }")]
     public async Task File_BeyondTheLimit_IsRefusedWithTheReason(string? configuration)
     {

@@ -70,7 +70,7 @@ internal sealed class CredentialCheck(ConnectionSettings settings, ConnectionLay
             return;
         try
         {
-            foreach (var (index, line) in File.ReadLines(path).Index())
+            foreach (var (index, line) in InputFile.ReadAllLines(path).Index())
             {
                 var at = new SourceLocation(path, index + 1, 1);
                 if (PassFile.FindMistake(line) is { } mistake)
