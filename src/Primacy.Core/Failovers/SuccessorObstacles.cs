@@ -31,6 +31,14 @@ internal static class SuccessorObstacles
                 $"{id} would refuse writes like {primary.Id}: the cause is in the catalog, which it replicates.",
                 $"Follow the advice of writes-blocked on {primary.Id}."
             );
+        if (state.Setup?.MissortedDatabase is { } database)
+            yield return new(
+                "collation-differs",
+                id,
+                $"{id} has another version of the collation of the database {database}, so its indexes may admit duplicates.",
+                $"Install the C library and ICU of {primary.Id} on {id}. If they are equal, run REINDEX and "
+                    + "ALTER DATABASE … REFRESH COLLATION VERSION."
+            );
         var followers = FindFollowers(view, primary, candidate.Member);
         if (state.CommitsWaitForStandbys && FindWaitingCommits(candidate.Member, followers, rules) is { } waiting)
             yield return waiting;

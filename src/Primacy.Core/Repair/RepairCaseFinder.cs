@@ -166,8 +166,8 @@ internal static class RepairCaseFinder
         return new(
             RefusalCode.NoSplit,
             $"{view.Cluster} has no split to repair: {assessment.Headline.Summary}",
-            view.Primaries.Any(one => one.State!.IsFenced)
-                ? $"Lift the fence: primacy plan {view.Cluster} --reopen"
+            view.Primaries.Any(one => one.State!.IsFenced) ? $"Lift the fence: primacy plan {view.Cluster} --reopen"
+                : assessment.Headline is { Severity: Severity.Critical } fault ? fault.Code.Descriptor.NextStep(fault)
                 : "Nothing has to be done. Plans only repair multiple-primaries."
         );
     }

@@ -106,6 +106,12 @@ internal sealed record ReplicationStatus(bool IsFollowing, string Reason, bool I
     {
         if (state.Upstream is { } upstream)
             return new(false, $"does not stream: its WAL receiver is {upstream.Status}");
+        if (state is { HasPrimaryConninfo: true, IsReplicationHidden: false })
+            return new(
+                false,
+                "is a standby without a source of WAL: streaming fails, and its log names the cause, "
+                    + "such as a missing slot, removed WAL or another timeline"
+            );
         return state.IsReplicationHidden
             ? new(false, "is a standby; the monitoring role may not see whether it streams", IsHidden: true)
             : new(

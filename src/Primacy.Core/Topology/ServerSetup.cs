@@ -25,6 +25,9 @@ internal sealed record ServerSetup
     /// <summary>True if recovery_min_apply_delay is set.</summary>
     public bool IsDelayed { get; init; }
 
+    /// <summary>On a standby, a database whose collation has another version there; null if none is known.</summary>
+    public string? MissortedDatabase { get; init; }
+
     /// <summary>The value of synchronized_standby_slots; empty before PostgreSQL 17.</summary>
     public string SynchronizedStandbySlots { get; init; } = "";
 

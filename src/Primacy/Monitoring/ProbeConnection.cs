@@ -40,6 +40,8 @@ internal sealed class ProbeConnection(
     /// <summary>Maximum age of the facts that change slowly, and cost a scan of a catalog or directory.</summary>
     static readonly TimeSpan SlowFactsAgeMax = TimeSpan.FromSeconds(30);
 
+    static readonly TimeSpan CollationAgeMax = TimeSpan.FromMinutes(5);
+
     /// <summary>By the identity of their text, which is a constant and may be long.</summary>
     readonly Dictionary<string, PreparedQuery> _prepared = new(ReferenceEqualityComparer.Instance);
     readonly RowReader _rows = new(connection);
@@ -48,6 +50,7 @@ internal sealed class ProbeConnection(
     readonly SenderTracker _senders = new(time);
     EquatableArray<string> _forbidden;
     SlowFacts? _slow;
+    (long? ReadAt, string? Database) _missorted;
     ServerPosition? _position;
     ServerState? _state;
     ClientUsage? _usage;
@@ -163,6 +166,7 @@ internal sealed class ProbeConnection(
         )
             usage = await ReadUsageAsync(state.Role);
         var slow = await ReadSlowFactsAsync(state);
+        var missorted = await ReadMissortedAsync(state);
         (_usage, _position, _detailsReadAt) = (usage, position, time.GetTimestamp());
         _areDetailsRequested = false;
         if (_state is null)
@@ -183,6 +187,7 @@ internal sealed class ProbeConnection(
             Setup = state.Setup! with
             {
                 SynchronousSince = synchronousSince,
+                MissortedDatabase = missorted,
                 Archiver = state.Setup.Archiver is { } archiver
                     ? archiver with
                     {
@@ -235,6 +240,24 @@ internal sealed class ProbeConnection(
             ReadOnlyDatabases = await ReadOptionalAsync(ProbeQuery.ReadOnlyDatabases),
             OverdueFile = state.Setup!.Archiver is null ? null : await ReadOptionalAsync(ProbeQuery.OverdueArchiveFile),
         };
+    }
+
+    /// <summary>Reads it on a standby, whose libraries change only with a restart.</summary>
+    async ValueTask<string?> ReadMissortedAsync(ServerState state)
+    {
+        if (state is not { Role: ServerRole.Standby, Version: >= 150000 })
+            return null;
+        if (_missorted.ReadAt is { } readAt && !IsOlder(readAt, CollationAgeMax))
+            return _missorted.Database;
+        _missorted.ReadAt = time.GetTimestamp();
+        try
+        {
+            _missorted.Database = await ReadOptionalAsync(ProbeQuery.MissortedDatabase);
+        }
+        // A locale that cannot be loaded must not make the member unreachable.
+        catch (ServerErrorException error) when (error.SqlState is ['2', '2', ..] or ['X', 'X', ..] or ['4', '2', ..])
+        { }
+        return _missorted.Database;
     }
 
     /// <summary>Returns the only value of a statement; null if the site has revoked the access that it needs.</summary>

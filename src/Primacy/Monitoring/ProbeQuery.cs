@@ -185,6 +185,12 @@ internal static class ProbeQuery
          WHERE name LIKE '%.ready' AND modification < now() - interval '10 s'
         """;
 
+    /// <summary>A database for whose collation this server has another version. It needs PostgreSQL 15.</summary>
+    public const string MissortedDatabase = """
+        SELECT min(quote_ident(datname)) FROM pg_database
+         WHERE datallowconn AND datcollversion <> pg_database_collation_actual_version(oid)
+        """;
+
     /// <summary>Indexes of the columns of <see cref="Details"/>.</summary>
     public enum Column
     {

@@ -49,6 +49,10 @@ public sealed class FailoverReadinessTests
             local.Summary
         );
         Assert.Equal("NotReady no-candidate", Describe(Of(Standby, Usual, Usual with { IsDelayed = true })));
+        Assert.Equal(
+            "AtRisk b 0 collation-differs",
+            Describe(Of(Standby, Usual, Usual with { MissortedDatabase = "shop" }))
+        );
     }
 
     [Theory]
