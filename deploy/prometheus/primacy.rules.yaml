@@ -128,6 +128,24 @@ groups:
             still runs, the data of the two sites diverges.
           runbook_url: http://primacy:9432/docs/paged#unexpected-primary
 
+      - alert: OutdatedPrimary
+        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="outdated-primary"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The primary of {{ $labels.cluster }} serves outdated data.'
+          description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+          runbook_url: http://primacy:9432/docs/paged#outdated-primary
+
+      - alert: LostCommits
+        expr: max by (job, cluster) (primacy_losses) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.cluster }} has lost commits, or may have.'
+          description: The command 'primacy status' shows how much is missing, the last copy and the next step.
+          runbook_url: http://primacy:9432/docs/paged#lost-commits
+
       - alert: NoPrimary
         expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="no-primary"} == 1
         for: 30s

@@ -71,7 +71,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsMerged =>
         Merges.Count > 0
         && Merges.All(merge => merge.Held == 0)
-        && (Merges.Sum(merge => merge.Carried) >= Commits || (Tables.Count > 0 && Tables.All(IsMergedTable)));
+        && (
+            Merges.Sum(merge => merge.Carried) >= Commits
+            || (Tables.Count > 0 && Export is not { Gaps.Count: > 0 } && Tables.All(IsMergedTable))
+        );
 
     /// <summary>Checks whether the rows of a member after a fork belong to this branch.</summary>
     public bool IsBranchOf(InstanceId member, string fork) =>

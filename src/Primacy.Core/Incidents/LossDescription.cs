@@ -45,7 +45,7 @@ internal static class LossDescription
                 + $"{HumanReadable.Count(export.Commits, "transaction")}{(export.Gaps.Count > 0 ? ", with gaps" : "")}."
                 + (loss.Holders.Count > 0 && !IsSaved(loss) ? $" More may be on {holders}." : ""),
             { Holders.Count: > 0 } => $"The last copy is on {holders}, and a rewind or a new clone destroys it.",
-            _ => $"No copy is known: {loss.Instance} has rejoined, and no export was reported.",
+            _ => "No member is known to have a copy, and no export was reported.",
         };
         return loss.Failure is { } failure && loss.Export?.Host is null ? $"{copy} {failure}" : copy;
     }

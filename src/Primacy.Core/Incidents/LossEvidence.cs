@@ -32,7 +32,7 @@ internal static class LossEvidence
     public static Loss WithCount(this Loss loss, long commits, bool isExact, EquatableArray<LostTable> tables = default)
     {
         if (commits < loss.Commits || (commits == 0 && !isExact))
-            return loss.Tables.Count == 0 ? loss with { Tables = tables } : loss;
+            return loss is { Tables: [], Merges: [] } ? loss with { Tables = tables } : loss;
         return loss with
         {
             Commits = commits,
@@ -59,10 +59,17 @@ internal static class LossEvidence
         if (merges.Count == 0)
             return loss;
         var merged = loss.WithCount(merges.Max(merge => merge.Exported), isExact: false) with { Merges = merges };
+        // The tables of a smaller count may lack a database that is still to be merged.
+        if (merged.Commits > loss.Commits)
+            merged = merged with { Tables = [] };
         if (!merged.IsMerged)
             return merged;
         var carried = HumanReadable.Count(merges.Sum(merge => merge.Carried), "transaction");
-        var rest = merged.IsExact ? "" : " Commits that the export lacks cannot be ruled out.";
+        var rest =
+            merged.IsExact ? ""
+            : merged.Holders.Count > 0
+                ? $" More may be on {HumanReadable.List(merged.Holders)}: rescue its rows before a rewind."
+            : " Commits that the export lacks cannot be ruled out.";
         return merged with { Outcome = $"The merge has brought back {carried} of {loss.Instance}.{rest}" };
     }
 

@@ -2,6 +2,8 @@ using Primacy.Evidence;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Repair.Branches;
+using Primacy.Rows.Merging;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -12,12 +14,13 @@ internal sealed partial class LossMonitor(
     SnapshotFeed feed,
     ServerLookup lookup,
     DivergenceMonitor divergences,
+    SplitStore store,
     TimeProvider time,
     ILogger<LossMonitor> logger
 )
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
-    static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
 
     /// <summary>The pause between two readings is this part of the age of a loss.</summary>
@@ -92,6 +95,7 @@ internal sealed partial class LossMonitor(
         try
         {
             await ReadShutdownAsync(incident, view, stop);
+            await ReadMergesAsync(ReadExports(incident), view, stop);
         }
         // Whatever has failed, the loss is notified and stays open.
         catch (Exception fault)
@@ -126,6 +130,52 @@ internal sealed partial class LossMonitor(
             isShutdown = await ShutdownEvidence.ReadControlFileAsync(former, fork, time, stop) ? true : null;
         if (isShutdown is { } found)
             losses.Update(incident, one => found ? one.WithShutdownAtFork() : one with { EndsAbruptly = true });
+    }
+
+    /// <summary>The exports of the service are replaced by newer ones, and may be deleted.</summary>
+    Incident ReadExports(Incident incident)
+    {
+        var exports = store.FindExports(incident.Cluster).ToArray();
+        return losses.Update(
+            incident,
+            loss => exports.Aggregate(loss.Export is { Host: null } ? loss with { Export = null } : loss, WithExport)
+        );
+    }
+
+    static Loss WithExport(Loss loss, (string Directory, ExportSummary Summary) export)
+    {
+        foreach (var side in export.Summary.Sides.Where(one => loss.IsBranchOf(new(one.Instance), one.Fork)))
+            loss = loss.WithExport(
+                new(null, export.Directory, side.Commits, [.. export.Summary.Gaps]),
+                [
+                    .. side.Tables.Select(one => new LostTable(
+                        one.Database,
+                        one.Name,
+                        one.Inserted,
+                        one.Updated,
+                        one.Deleted
+                    )),
+                ]
+            );
+        return loss;
+    }
+
+    async Task ReadMergesAsync(Incident incident, ClusterView view, CancellationToken stop)
+    {
+        if (
+            incident is not { Phase: IncidentPhase.Firing, Loss: { Fork: { } fork } loss }
+            || view.Primaries is not [var primary]
+            || FindConnection(view, primary.Id) is not { } settings
+        )
+            return;
+        // Without an exact count, further databases may have lost rows.
+        string[] databases = loss.IsExact ? [.. loss.Tables.Select(table => table.Database).Distinct()] : [];
+        using var deadline = new Deadline(PauseMax, time, stop);
+        var merges = await MergeHistory.ReadAsync(settings, databases, fork, loss.Timeline, deadline.Token);
+        if (
+            losses.Update(incident, one => one.WithMerges([.. merges])).Loss is { IsMerged: true, Commits: { } commits }
+        )
+            store.MarkMerged(incident.Cluster, loss.Instance, fork, commits);
     }
 
     ConnectionSettings? FindConnection(ClusterView view, InstanceId instance) =>

@@ -46,7 +46,7 @@ public sealed class FailoverServiceTests
         );
         var record = Assert.Single(JsonNode.Parse(await watcher.AnswerAsync("/api/v1/failovers"))!.AsArray())!;
         Assert.EndsWith(
-            "without a primary; no loss was observed.",
+            "without a primary; it has the WAL that db1 had at its last answer.",
             (string?)record["summary"],
             StringComparison.Ordinal
         );
@@ -140,6 +140,24 @@ public sealed class FailoverServiceTests
                 },
                 text
             );
+    }
+
+    [Fact]
+    public async Task Standby_HasAnotherCollationVersion_IsAnObstacle()
+    {
+        await using var lab = await WatchedLab.StartAsync(instances: 2, major: 18);
+        await lab.Servers.RunAsync(
+            1,
+            "CREATE DATABASE old TEMPLATE template0 ENCODING utf8 LOCALE_PROVIDER builtin LOCALE 'C' COLLATION_VERSION '0'"
+        );
+
+        await Eventually.Holds(
+            async () =>
+                await lab.RunAsync(TestedProgram.Path, "check", "--ready", "--config", lab.Configuration)
+                    is { ExitCode: 1 } run
+                && run.StandardOutput.Contains("collation-differs", StringComparison.Ordinal),
+            "the collation is an obstacle"
+        );
     }
 
     static Task ShowsAsync(WatchProcess watcher, string path, string text) =>

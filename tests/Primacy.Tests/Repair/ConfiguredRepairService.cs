@@ -170,6 +170,13 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public Task<string> GetAsync(string path) => _http.GetStringAsync(new Uri(_host!.Address!, path), Cancellation);
 
+    public async Task<int> PostAsync(string path, string json)
+    {
+        using var content = new StringContent(json, null, "application/json");
+        using var response = await _http.PostAsync(new Uri(_host!.Address!, path), content, Cancellation);
+        return (int)response.StatusCode;
+    }
+
     public async Task<bool> RoutesAsync(string check)
     {
         using var response = await _http.GetAsync(new Uri(_host!.Address!, $"/clusters/orders/{check}"), Cancellation);

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Hosting;
 using Primacy.Incidents;
 using Primacy.Metrics;
@@ -142,6 +143,9 @@ sealed class WebServer : IAsyncDisposable
         );
         builder.Services.AddSingleton<ClusterHistory>((cluster, at) => (server!.Looks ?? journal.ViewAt)(cluster, at));
         builder.Services.AddSingleton<Reload>(_ => server!.Reload());
+        builder.Services.AddSingleton(
+            new LossRegistry(journal, _ => { }, time ?? TimeProvider.System, NullLogger<LossRegistry>.Instance)
+        );
         WebServices.Add(builder.Services);
         var app = builder.Build();
         WebEndpoints.Guard(app);

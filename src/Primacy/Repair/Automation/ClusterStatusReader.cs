@@ -11,8 +11,8 @@ internal sealed class ClusterStatusReader(
     RepairWorkers automation,
     ServerLookup lookup,
     IncidentLookup incidents,
-    TimeProvider time,
-    LossRegistry? losses = null
+    LossRegistry losses,
+    TimeProvider time
 )
 {
     /// <summary>The period during which the outcome of a repair is shown.</summary>
@@ -44,7 +44,7 @@ internal sealed class ClusterStatusReader(
     /// <summary>The rows of a split are no longer asked for once they are merged or dismissed.</summary>
     IncidentStatus WithOutcome(IncidentStatus status, Incident split)
     {
-        var own = (losses?.Of(split.Cluster) ?? []).Where(one => one.Loss?.Split == split.Key).ToArray();
+        var own = losses.Of(split.Cluster).Where(one => one.Loss?.Split == split.Key).ToArray();
         return status.Action is NextAction.Recover && own.Length > 0 && own.All(one => one.ResolvedAt is not null)
             ? new($"One primary again. {own[^1].Verdict.Summary}", NextAction.None) { IsContained = true }
             : status;

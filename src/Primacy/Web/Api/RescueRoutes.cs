@@ -35,10 +35,10 @@ internal sealed class RescueRoutes(LossRegistry losses, SnapshotFeed feed, IRepa
         var view = FindCluster(body.System, rescue);
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
-        if (AbandonedBranches.OfRescue(rescue, losses.Of(view.Cluster), view) is { } loss)
-            losses.Add(view.Cluster, loss);
         var result = rescue.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Commits}.";
         audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.rescue", view.Cluster, result), null);
+        if (AbandonedBranches.OfRescue(rescue, losses.Of(view.Cluster), view) is { } loss)
+            losses.Add(view.Cluster, loss);
         return LossReport.Of(losses.Of(view.Cluster).Where(one => one.ResolvedAt is null));
     }
 

@@ -108,7 +108,7 @@ public sealed class FailoverRecordingTests : IDisposable
         await UntilAsync(servers, 1, $"SELECT count(*) = 0 {Readers}");
     }
 
-    static async Task DetachAsync(WalEvidenceLab servers)
+    internal static async Task DetachAsync(WalEvidenceLab servers)
     {
         await servers.CatchUpAsync(1, 2);
         await servers.RunAsync(2, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()");

@@ -1,0 +1,31 @@
+# Tests of the alerts about lost commits.
+rule_files: [primacy.rules.yaml]
+evaluation_interval: 1m
+
+tests:
+  - name: An outdated primary is accepted, and the commits of its successor are merged later
+    interval: 1m
+    input_series:
+      - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="outdated-primary"}
+        values: 0 1 0x9
+      - series: primacy_losses{job="primacy",instance="w1",cluster="orders"}
+        values: 0 0 1 0x8
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: OutdatedPrimary
+        exp_alerts:
+          - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: outdated-primary }
+            exp_annotations:
+              summary: The primary of orders serves outdated data.
+              description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+              runbook_url: http://primacy:9432/docs/paged#outdated-primary
+      - eval_time: 2m
+        alertname: LostCommits
+        exp_alerts:
+          - exp_labels: { severity: critical, job: primacy, cluster: orders }
+            exp_annotations:
+              summary: orders has lost commits, or may have.
+              description: The command 'primacy status' shows how much is missing, the last copy and the next step.
+              runbook_url: http://primacy:9432/docs/paged#lost-commits
+      - { eval_time: 9m, alertname: OutdatedPrimary, exp_alerts: [] }
+      - { eval_time: 9m, alertname: LostCommits, exp_alerts: [] }

@@ -1,0 +1,219 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Scenarios;
+using Primacy.Topology;
+using Xunit;
+
+namespace Primacy.Failovers;
+
+/// <summary>The incident of an abandoned branch, from the polls that find it to its end.</summary>
+public sealed class LossTests
+{
+    const string Old = "a primary tl=3 lsn=0/5000";
+    const string Ahead = "a primary tl=3 lsn=0/5200";
+    const string Promoted = "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed";
+
+    static readonly LostTable Orders = new("shop", "public.orders", 7, 0, 0);
+
+    readonly PollingSequence _cluster = new("a,b,c");
+    readonly List<string> _notified = [];
+    PrimarySuccession _succession = PrimarySuccession.None;
+    EquatableArray<Incident> _losses;
+
+    public LossTests() => Poll(Old, "b standby of=a", "c standby of=a");
+
+    Loss Newest => Assert.IsType<Loss>(_losses[^1].Loss);
+
+    [Theory]
+    [InlineData(Ahead, 3, "Fired: At least 512 bytes of the WAL of a is missing on b.")]
+    [InlineData(Old, 30, "Fired: The last commits of a may be missing on b: the loss is unknown.")]
+    public void Failover_WithoutProof_FiresOnceAfterItsDelay(string last, int seconds, string expected)
+    {
+        FailOver(last);
+        Wait(seconds - 1);
+        Assert.Empty(_notified);
+
+        Wait(1);
+        Assert.StartsWith("primacy rescue", IncidentStatus.Of(_losses[0]).Command, StringComparison.Ordinal);
+        Poll("a standby of=b started=1s");
+
+        Assert.Equal([expected], _notified);
+        Assert.StartsWith("primacy dismiss", IncidentStatus.Of(_losses[0]).Command, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("sync-names=b", "c refused", true)]
+    [InlineData("sync-names=b local", "c standby of=b", false)]
+    [InlineData("sync-names=c", "c refused", false)]
+    [InlineData("sync-names=ANY+1+(b,c)", "c standby of=b", true)]
+    [InlineData("sync-names=ANY+1+(b,c)", "c standby lsn=0/5200", false)]
+    [InlineData("sync-names=ANY+2+(b,c)", "c refused", true)]
+    [InlineData("sync-names=b,elsewhere", "c standby of=b", false)]
+    [InlineData("sync-names=*", "c refused", false)]
+    public void Failover_Synchronous_IsSilentIfNoOtherStandbyCanHaveConfirmed(
+        string setting,
+        string other,
+        bool isSilent
+    )
+    {
+        Poll($"{Old} {setting}");
+        FailOver($"{Ahead} {setting}", other);
+        Wait(30);
+
+        Assert.Equal(isSilent, _notified is []);
+    }
+
+    [Fact]
+    public void Failover_StandbyBecameSynchronousWhileBehind_IsALoss()
+    {
+        FailOver($"{Ahead} sync-names=b");
+
+        Assert.Null(Newest.Outcome);
+    }
+
+    [Fact]
+    public void Shutdown_AtTheFork_ProvesNothingIfThePrimaryAnsweredAfterIt()
+    {
+        FailOver(Old);
+
+        Assert.Null(Newest.WithShutdownAtFork().Outcome);
+        Assert.NotNull((Newest with { Reached = new(0x4F88) }).WithShutdownAtFork().Outcome);
+    }
+
+    [Theory]
+    [InlineData("c standby of=b", true)]
+    [InlineData("c refused", false)]
+    public void Rescue_WithoutCommits_ClosesTheLossUnlessItMayBeOfAStandby(string other, bool isClosed)
+    {
+        FailOver(Ahead, other);
+
+        Rescue(0);
+
+        Assert.Equal(isClosed, Newest.Outcome is not null);
+    }
+
+    [Fact]
+    public void Rescue_BeforeTheFailoverIsSeen_IsTheSameIncident()
+    {
+        Poll("a refused", "b standby", "c standby");
+        Rescue(7);
+        Poll(Promoted);
+        Wait(3);
+
+        Assert.Single(_losses);
+        Assert.Equal(["Fired: 7 transactions of a are missing on b."], _notified);
+    }
+
+    [Fact]
+    public void ClosedLoss_ReturnsOnlyWithMoreCommits()
+    {
+        FailOver(Ahead);
+        Rescue(7);
+        Apply(LossTracker.Update(_losses[0], Newest with { Outcome = "Dismissed." }, _cluster.Now, mayFire: false));
+
+        Rescue(7);
+        Assert.Single(_losses);
+        Rescue(8);
+        Assert.Equal((2, null), (_losses.Count, Newest.Outcome));
+    }
+
+    [Theory]
+    [InlineData("shop", 7, 0, 7, true)]
+    [InlineData("shop", 6, 1, 7, false)]
+    [InlineData("shop", 5, 0, 5, false)]
+    [InlineData("shop", 7, 0, 9, false)]
+    [InlineData("other", 1, 0, 7, false)]
+    public void Merge_ClosesTheLossOnlyWithEverythingKnown(
+        string database,
+        int carried,
+        int held,
+        int exported,
+        bool isClosed
+    )
+    {
+        FailOver(Ahead);
+        Rescue(7);
+
+        Assert.Equal(
+            isClosed,
+            Newest.WithMerges([new(database, _cluster.Now, carried, held, exported)]).Outcome is not null
+        );
+    }
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("b")]
+    public void Split_AfterAFailover_LeavesOneQuietLossOfTheStoppedSide(string stopped)
+    {
+        FailOver(Old, "c refused");
+        Poll($"{Ahead} started=1s");
+
+        for (var i = 0; i < 20; i++)
+            Assert.IsType<Detection.Absent>(Poll($"{stopped} refused").Assessment.Of(VerdictCode.OutdatedPrimary));
+
+        Assert.Equal(stopped, Assert.Single(_losses, one => one.Phase is IncidentPhase.Firing).Loss?.Instance.Name);
+        Assert.Empty(_notified);
+    }
+
+    [Fact]
+    public void OutdatedPrimary_SuccessorIsClonedFromIt_SuccessorsBranchIsTheLoss()
+    {
+        FailOver(Ahead, "c refused");
+        Assert.Equal(VerdictCode.OutdatedPrimary, Poll($"{Ahead} started=1s", "b refused").Assessment.Headline.Code);
+        Assert.Null(Newest.Outcome);
+
+        Poll("b standby of=a started=2s");
+
+        Assert.Equal("b", Assert.Single(_losses, one => one.ResolvedAt is null).Loss?.Instance.Name);
+    }
+
+    void FailOver(string last, string other = "c standby of=b")
+    {
+        Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");
+        Poll("a refused", Promoted, other);
+    }
+
+    void Wait(int seconds)
+    {
+        _cluster.Now += TimeSpan.FromSeconds(seconds);
+        Poll();
+    }
+
+    void Rescue(int commits)
+    {
+        var rescue = new Loss(new("host"), new("b"), new TimelineId(3), new Lsn(0x5000))
+        {
+            Commits = commits,
+            IsExact = true,
+            Tables = [Orders],
+        };
+        if (AbandonedBranches.OfRescue(rescue, _losses, Poll().View) is { } loss)
+            Apply(LossTracker.Add(_losses, "orders", loss, _cluster.Now));
+    }
+
+    ClusterStep Poll(params string[] lines)
+    {
+        var step = _cluster.Look(lines);
+        _succession = _succession.After(step).Next;
+        var found = step
+            .Events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident))
+            .Append(_succession.Abandoned);
+        foreach (var loss in found.OfType<Loss>())
+            Apply(LossTracker.Add(_losses, "orders", loss, step.View.At));
+        foreach (var incident in step.State.Incidents.Any(one => one.IsFiringSplit) ? [] : _losses)
+        {
+            var loss = Assert.IsType<Loss>(incident.Loss).WithView(step.View, _succession.Primary?.Instance);
+            Apply(LossTracker.Update(incident, loss, step.View.At, mayFire: true));
+        }
+        return step;
+    }
+
+    void Apply(LossChange? change)
+    {
+        if (change is null)
+            return;
+        _losses = [.. _losses.Where(one => one.Key != change.Incident.Key), change.Incident];
+        if (change.Event is { IsNotified: true })
+            _notified.Add($"{change.Kind}: {IncidentStatus.Of(change.Incident).Headline}");
+    }
+}
