@@ -75,7 +75,8 @@ internal sealed class CampaignLab(LabCluster servers, string[] rejoinCommand) : 
         await UntilAsync(
             async () =>
                 await Service.GetClusterAsync() is { Verdict: "healthy" }
-                && await Service.GetOpenIncidentsAsync() is [],
+                && await Service.GetOpenIncidentsAsync() is { } open
+                && open.All(incident => incident.Verdict == "lost-commits"),
             "no incident is open"
         );
         await UntilAsync(() => Service.PostAsync("repair/rearm", new { reason = "next run" }), "automation is armed");

@@ -39,7 +39,7 @@ internal static class FailoverRecord
         };
     }
 
-    /// <summary>The former primary may have written more after its last answer, so positions rule out no loss.</summary>
+    /// <summary>The former primary may have written more after its last answer, so positions prove nothing.</summary>
     static string DescribeLoss(Loss loss) =>
         loss switch
         {

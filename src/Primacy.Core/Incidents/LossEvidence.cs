@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Incidents;
 
-/// <summary>Adds evidence to a loss. Its amount never shrinks, and only a proof, a merge or a person closes it.</summary>
+/// <summary>Adds evidence to a loss. Its amount never shrinks, and closing it needs a proof or a merge.</summary>
 internal static class LossEvidence
 {
     /// <summary>Combines two accounts of one branch.</summary>

@@ -5,7 +5,7 @@ namespace Primacy.Incidents;
 /// <summary>Follows each loss as an incident. It is pure.</summary>
 internal static class LossTracker
 {
-    /// <summary>The time in which a recording is decoded, so that one notification has the count and the export.</summary>
+    /// <summary>The time in which a recording is decoded, so that the first notification has the export.</summary>
     public static readonly TimeSpan KnownDelay = TimeSpan.FromSeconds(3);
 
     /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>

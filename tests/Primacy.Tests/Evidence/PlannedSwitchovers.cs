@@ -36,6 +36,7 @@ static class PlannedSwitchovers
             var to = (await cluster.PrimaryAsync(Cancellation) % ManagedClusters.Members) + 1;
             await cluster.SwitchOverAsync(to, Cancellation);
             await HealthyAsync(watcher);
+            await watcher.HoldsAsync(async () => await watcher.GetAsync("/api/v1/losses") == "[]", "nothing was lost");
         }
         Assert.Empty(receiver.Received);
     }

@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Peers;
 using Xunit;
 
@@ -109,7 +110,7 @@ public sealed class PlannedOperationTests
     }
 
     [Fact]
-    public async Task Rewound_former_primary_sends_no_notification()
+    public async Task Rewound_former_primary_notifies_only_its_lost_commits()
     {
         Assert.SkipUnless(DebianTools.Exist, DebianTools.Missing);
         await using var cluster = await MonitoredCluster.StartAsync(
@@ -123,12 +124,14 @@ public sealed class PlannedOperationTests
         );
         await cluster.Lab.StopReceivingAsync(2);
         await cluster.InsertOrdersAsync(1);
-        await cluster.Lab.FailOverAsync(from: 1, to: 2);
+        await cluster.WaitForPositionAsync("node-1", await cluster.Lab.PositionAsync(1));
+        await cluster.BreakAsync(lab => lab.FailOverAsync(from: 1, to: 2));
         await cluster.InsertOrdersAsync(2);
 
         await DebianTools.RewindAsync(cluster.Lab, 1, source: 2);
         await cluster.Lab.FollowAsync(1, 2, MonitoredCluster.Cancellation);
         await cluster.Lab.StartAsync(1, MonitoredCluster.Cancellation);
-        await cluster.ExpectNoNotificationAsync();
+        await cluster.WaitUntilHealthyAsync();
+        await cluster.ExpectNotificationAsync(new(VerdictCode.LostCommits) { Texts = ["missing on node-2"] });
     }
 }

@@ -48,6 +48,10 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     /// <summary>The notifications since the last fault, in order.</summary>
     IReadOnlyList<ReceivedNotification> Received => [.. _notifications.Skip(_previousNotifications)];
 
+    /// <summary>A failover that prepares a fault may lose commits, which is rightly notified.</summary>
+    IEnumerable<ReceivedNotification> WithoutLosses =>
+        Received.Where(one => one.Alert != VerdictCode.LostCommits.AlertName || Newest is { Succession.Failovers: 0 });
+
     /// <summary>Starts the service and waits until the cluster is reported as healthy.</summary>
     public static async Task<ServiceMonitor> StartAsync(string mechanism, int major, ClusterOptions cluster)
     {
@@ -77,7 +81,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     public async Task BreakAsync(Func<Task> cause)
     {
         if (_faultAt == 0)
-            Assert.Empty(Received);
+            Assert.Empty(WithoutLosses);
         _previousNotifications = _notifications.Count;
         _faultAt = TimeProvider.System.GetTimestamp();
         await cause();
@@ -96,7 +100,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
             () => !expected.Evidence.Except(Evidence(Newest!)).Any(),
             string.Join('\n', expected.Evidence)
         );
-        Assert.DoesNotContain(Received, expected.IsContradictedBy);
+        Assert.DoesNotContain(WithoutLosses, expected.IsContradictedBy);
         // A notification may contain less while the WAL is being compared again; the last one must be complete.
         await WaitForAsync(
             () =>

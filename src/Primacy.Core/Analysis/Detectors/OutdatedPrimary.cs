@@ -5,6 +5,9 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>The only primary was superseded, and has returned while its successor is down or a standby.</summary>
 internal static class OutdatedPrimary
 {
+    /// <summary>Servers that fail together do not answer their last probes at the same time.</summary>
+    static readonly TimeSpan OutlastedAfter = TimeSpan.FromSeconds(5);
+
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("outdated-primary", Severity.Critical, Detect)
@@ -49,7 +52,7 @@ internal static class OutdatedPrimary
 
     /// <summary>Checks that the other side of a split has outlasted this one.</summary>
     static bool WasAway(LastKnownState primary, DateTimeOffset? ledUntil) =>
-        ledUntil - primary.PreviouslyReachableUntil > TimeSpan.FromSeconds(5);
+        ledUntil - new[] { primary.PreviouslyReachableUntil, primary.PreviousPostmasterSeenAt }.Max() > OutlastedAfter;
 
     static Verdict Describe(ClusterView view, Member primary, Member successor) =>
         new()
