@@ -53,6 +53,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The reason why it is closed, in sentences; null while it is open.</summary>
     public string? Outcome { get; init; }
 
+    /// <summary>The counted transactions that no merge has carried.</summary>
+    public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried));
+
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
     public bool IsCertain => Commits > 0 || Bytes > 0;
 

@@ -28,7 +28,7 @@ internal static class LossDescription
     public static string AmountOf(Loss loss) =>
         loss switch
         {
-            { Commits: > 0 and var count } =>
+            _ when loss.Missing is > 0 and var count =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
             { Bytes: > 0 } =>
@@ -54,11 +54,10 @@ internal static class LossDescription
 
     static (string Next, string Command) NextOf(string cluster, Loss loss)
     {
-        var dismiss = $"primacy dismiss {cluster} --comment TEXT";
         if (loss.Merges.Sum(merge => merge.Held) is > 0 and var held)
             return (
-                $"Decide on {HumanReadable.Count(held, "held transaction")} and merge again, or accept the loss",
-                dismiss
+                $"Decide on {HumanReadable.Count(held, "held transaction")}, and merge again",
+                "psql CONNINFO -v decisions=FILE -f SCRIPT"
             );
         return loss switch
         {
@@ -74,7 +73,10 @@ internal static class LossDescription
                 $"Save the rows on the host of {holder}, while that server is stopped",
                 "primacy rescue -D DIR --primary CONNINFO --export OUT"
             ),
-            _ => ("Look for a copy of its WAL, such as an archive, or accept the loss", dismiss),
+            _ => (
+                "Look for a copy of its WAL, such as an archive, or accept the loss",
+                $"primacy dismiss {cluster} --comment TEXT"
+            ),
         };
     }
 

@@ -47,7 +47,7 @@ internal sealed class VerdictChanges(VerdictCode code)
     /// <summary>Reports that the verdict became undetermined, is no longer detected, or is detected again.</summary>
     IEnumerable<ObservedChange> StateChanges(Detection detection, Assessment assessment)
     {
-        if (detection.GetType() == _previous?.GetType())
+        if (code.Descriptor.Detect is null || detection.GetType() == _previous?.GetType())
             yield break;
         switch (detection)
         {

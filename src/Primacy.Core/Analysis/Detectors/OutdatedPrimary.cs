@@ -42,6 +42,7 @@ internal static class OutdatedPrimary
             return false;
         var ledUntil = known.Role is ServerRole.Primary ? known.SeenAt : known.OtherRoleSeenAt;
         return known.System == primary.State?.System
+            && !ReplicationStatus.OfAll(view).Any(one => one.Member.Id == member.Id && one.Status.IsFollowing)
             && primary.LastKnown is { } own
             && (own.ReachableSince > ledUntil || own.StartObservedAt > ledUntil)
             && !view.DivergedMembers.Any(one =>
