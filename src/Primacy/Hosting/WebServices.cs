@@ -53,6 +53,7 @@ internal static class WebServices
         services.AddSingleton<DeliveryCache>();
         services.AddSingleton<FailoverFragment>();
         services.AddSingleton<RepairFragments>();
+        services.AddSingleton<LossFragments>();
         services.AddSingleton<ClusterPageFactory>();
         services.AddSingleton<TimelineBuilder>();
         AddEndpoints(services);
@@ -98,6 +99,7 @@ internal static class WebServices
         services.AddSingleton<IEndpoints, SignInPages>();
         services.AddSingleton<IEndpoints, MutePages>();
         services.AddSingleton<IEndpoints, AcknowledgePages>();
+        services.AddSingleton<IEndpoints, LossPages>();
         services.AddSingleton<IEndpoints, PlanPages>();
         services.AddSingleton<IEndpoints, RepairControlPages>();
         services.AddSingleton<IEndpoints, IncidentPages>();

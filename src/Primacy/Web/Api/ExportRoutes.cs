@@ -1,3 +1,4 @@
+using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Web.Access;
@@ -21,21 +22,23 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, Repa
             ContentType = ContentType,
         }
             .Requires(Permission.Approve)
-            .Responds((ExportRoutes routes, ApiRequest request) => routes.DownloadAsync(request)),
+            .Responds((ExportRoutes routes, ApiRequest request) => routes.DownloadAsync(request.Context, request.Cluster, request.Actor)),
     ];
 
-    async Task<IResult> DownloadAsync(ApiRequest request)
+    public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor)
     {
-        var snapshot = clusters.Get(request.Cluster);
-        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: request.Actor);
-        var response = request.Context.Response;
+        var snapshot = clusters.Get(cluster);
+        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
+        var response = context.Response;
         response.ContentType = ContentType;
+        response.Headers.ContentDisposition = $"attachment; filename={Uri.EscapeDataString(cluster)}.tar.gz";
         try
         {
-            await saved.WriteAsync(snapshot, response.Body, request.Aborted);
+            await saved.WriteAsync(snapshot, response.Body, context.RequestAborted);
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException && !response.HasStarted)
         {
+            response.Headers.ContentDisposition = default;
             throw new RequestException(503, $"The rows cannot be exported: {fault.Message}");
         }
         return TypedResults.Empty;

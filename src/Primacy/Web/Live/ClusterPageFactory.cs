@@ -18,6 +18,7 @@ internal sealed class ClusterPageFactory(
     RoleTimelineCache roles,
     DeliveryCache deliveries,
     RepairFragments repair,
+    LossFragments losses,
     ClusterStatusReader states,
     FailoverFragment failover,
     TimeProvider time
@@ -64,6 +65,9 @@ internal sealed class ClusterPageFactory(
         if (snapshot is not null)
         {
             var (status, split, run) = states.Read(snapshot);
+            // A loss has a card of its own.
+            if (split is null)
+                status = IncidentStatus.Of(cluster, snapshot.Assessment.Headline);
             var state = new StateSection(snapshot, status, split, run) { Plan = repair.PlanOf(snapshot, run) };
             var incidents = Incidents(snapshot, policy, verdict.Shown);
             var line = incidents.Lines.FirstOrDefault(one => one.Key == state.Incident?.Key);
@@ -81,12 +85,19 @@ internal sealed class ClusterPageFactory(
         var title = verdict.State is { Branches.Count: > 0 } known
             ? PageText.Name(known.Status.Headline)
             : verdict.Label;
+        var icon = verdict.Icon;
+        PageFragment[] cards = [new("verdict", () => Templates.Of(verdict)), .. losses.Of(cluster)];
+        if (LossSection.FindLeading(snapshot) is { } loss)
+        {
+            (icon, title) = (VerdictLabels.IconOf(loss.Severity), loss.Label);
+            cards = [.. cards[1..], cards[0]];
+        }
         PageFragment[] fragments =
         [
-            new("verdict", () => Templates.Of(verdict)),
+            .. cards,
             .. folds.Select(fold => new PageFragment(fold.Key, () => Templates.Of(fold))),
         ];
-        return new PageContent($"{verdict.Icon} {cluster}: {title} - Primacy", [new(Region, fragments)]);
+        return new PageContent($"{icon} {cluster}: {title} - Primacy", [new(Region, fragments)]);
     }
 
     IEnumerable<Fold> Folds(StateSection state, Fold history, OpenIncidents incidents, DateTimeOffset? shown)
@@ -117,7 +128,7 @@ internal sealed class ClusterPageFactory(
 
     OpenIncidents Incidents(ClusterSnapshot snapshot, IncidentPolicy policy, DateTimeOffset? shown) =>
         new([
-            .. snapshot.Incidents.Select(incident => new OpenIncidentLine(
+            .. snapshot.Incidents.Concat(snapshot.Losses).Select(incident => new OpenIncidentLine(
                 incident,
                 policy,
                 new DisplayedTime(incident.Since, shown),

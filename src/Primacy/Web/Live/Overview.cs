@@ -44,7 +44,8 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         {
             var known = options.GetValueOrDefault(name);
             var isOld = now - snapshot.At > WatcherLiveness.StaleAfter(known);
-            Add(name, known, snapshot.Assessment.Headline.Severity, isOld, null);
+            var severity = LossSection.FindLeading(snapshot)?.Severity ?? snapshot.Assessment.Headline.Severity;
+            Add(name, known, severity, isOld, null);
         }
         foreach (var (name, known) in options)
         {

@@ -68,8 +68,9 @@ internal sealed class OverviewPageFactory(
             snapshot is not null && states.Read(snapshot) is var (status, split, run)
                 ? new StateSection(snapshot, status, split, run)
                 : null;
-        var mute = state?.Incident is { } incident ? mutes.FindMute(incident, time.GetUtcNow()) : null;
-        var card = new ClusterCard(entry, state, mute, isLarge, shown);
+        var loss = LossSection.FindLeading(snapshot);
+        var mute = (loss?.Incident ?? state?.Incident) is { } incident ? mutes.FindMute(incident, time.GetUtcNow()) : null;
+        var card = new ClusterCard(entry, state, mute, isLarge, shown) { Loss = loss };
         return new PageFragment(entry.Name, () => Templates.Of(card));
     }
 

@@ -20,6 +20,9 @@ internal sealed class ClusterCard(
 
     public string Name => entry.Name;
 
+    /// <summary>The loss that the card is about; null if it is about the verdict.</summary>
+    public LossSection? Loss { get; init; }
+
     /// <summary>True if the card shows details; otherwise it is a single line.</summary>
     public bool IsLarge => isLarge;
 
@@ -28,17 +31,17 @@ internal sealed class ClusterCard(
 
     public string Icon => VerdictLabels.IconOf(entry.EffectiveSeverity);
 
-    public string Label => state is null ? "Not checked" : VerdictLabels.Of(state.Verdict.Code);
+    public string Label => state is null ? "Not checked" : Loss?.Label ?? VerdictLabels.Of(state.Verdict.Code);
 
     public string Summary =>
         state is null
             ? "The first check of this cluster has not finished: its state is unknown."
-            : PageText.Cut(state.Status.Headline, LineMax);
+            : PageText.Cut((Loss?.Status ?? state.Status).Headline, LineMax);
 
     public bool IsStale => state is not null && entry.IsStale;
 
     /// <summary>The start of the condition; null if unknown.</summary>
-    public DisplayedTime? Since => DisplayedTime.Of(state is null ? entry.PendingSince : state.Incident?.Since, shown);
+    public DisplayedTime? Since => DisplayedTime.Of(state is null ? entry.PendingSince : (Loss?.Incident ?? state.Incident)?.Since, shown);
 
     /// <summary>The newest check, if it is outdated; else null.</summary>
     public DisplayedTime? ObservedAt => IsStale ? DisplayedTime.Of(state?.Snapshot.At, shown) : null;

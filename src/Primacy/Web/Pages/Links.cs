@@ -25,6 +25,10 @@ internal static class Links
 
     public static string ToAcknowledge(string key) => $"/acknowledge?incident={Uri.EscapeDataString(key)}";
 
+    public static string ToDownload(string key) => $"/download?incident={Uri.EscapeDataString(key)}";
+
+    public static string ToDismiss(string key) => $"/dismiss?incident={Uri.EscapeDataString(key)}";
+
     public static string ToSilence(string cluster) => $"/silences?cluster={Uri.EscapeDataString(cluster)}#new";
 
     public static string ToReport(string key, string extension) =>

@@ -23,6 +23,12 @@ internal static class Templates
 
     public static RazorSlice Of(StateSection state) => Safe(new Web_Pages_StateSection { Model = state });
 
+    public static RazorSlice Of(LossSection loss) => Safe(new Web_Pages_LossSection { Model = loss });
+
+    public static RazorSlice Download(LossForm form) => Safe(new Web_Pages_DownloadPage { Model = form });
+
+    public static RazorSlice Dismiss(LossForm form) => Safe(new Web_Pages_DismissPage { Model = form });
+
     public static RazorSlice Of(OverviewPage page) => Safe(new Web_Pages_OverviewPage { Model = page });
 
     public static RazorSlice Of(HealthCount count) => Safe(new Web_Pages_HealthCount { Model = count });
