@@ -110,7 +110,17 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
                 host = name,
                 path = $"/{name}",
                 commits = 5,
-                tables = Enumerable.Repeat(new { database = name, name, inserted = 100_000, updated = 0, deleted = 0 }, 14),
+                tables = Enumerable.Repeat(
+                    new
+                    {
+                        database = name,
+                        name,
+                        inserted = 100_000,
+                        updated = 0,
+                        deleted = 0,
+                    },
+                    14
+                ),
                 gaps = new[] { name },
             }
         );

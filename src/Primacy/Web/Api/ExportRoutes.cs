@@ -22,7 +22,10 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, Repa
             ContentType = ContentType,
         }
             .Requires(Permission.Approve)
-            .Responds((ExportRoutes routes, ApiRequest request) => routes.DownloadAsync(request.Context, request.Cluster, request.Actor)),
+            .Responds(
+                (ExportRoutes routes, ApiRequest request) =>
+                    routes.DownloadAsync(request.Context, request.Cluster, request.Actor)
+            ),
     ];
 
     public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor)

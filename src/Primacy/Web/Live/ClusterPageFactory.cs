@@ -128,13 +128,15 @@ internal sealed class ClusterPageFactory(
 
     OpenIncidents Incidents(ClusterSnapshot snapshot, IncidentPolicy policy, DateTimeOffset? shown) =>
         new([
-            .. snapshot.Incidents.Concat(snapshot.Losses).Select(incident => new OpenIncidentLine(
-                incident,
-                policy,
-                new DisplayedTime(incident.Since, shown),
-                MuteRow.Describe(mutes.FindMute(incident, time.GetUtcNow())),
-                deliveries.Get(incident.Key)
-            )),
+            .. snapshot
+                .Incidents.Concat(snapshot.Losses)
+                .Select(incident => new OpenIncidentLine(
+                    incident,
+                    policy,
+                    new DisplayedTime(incident.Since, shown),
+                    MuteRow.Describe(mutes.FindMute(incident, time.GetUtcNow())),
+                    deliveries.Get(incident.Key)
+                )),
         ]);
 }
 

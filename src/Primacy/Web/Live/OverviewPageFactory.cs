@@ -69,7 +69,9 @@ internal sealed class OverviewPageFactory(
                 ? new StateSection(snapshot, status, split, run)
                 : null;
         var loss = LossSection.FindLeading(snapshot);
-        var mute = (loss?.Incident ?? state?.Incident) is { } incident ? mutes.FindMute(incident, time.GetUtcNow()) : null;
+        var mute = (loss?.Incident ?? state?.Incident) is { } incident
+            ? mutes.FindMute(incident, time.GetUtcNow())
+            : null;
         var card = new ClusterCard(entry, state, mute, isLarge, shown) { Loss = loss };
         return new PageFragment(entry.Name, () => Templates.Of(card));
     }

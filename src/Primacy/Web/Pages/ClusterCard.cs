@@ -41,7 +41,8 @@ internal sealed class ClusterCard(
     public bool IsStale => state is not null && entry.IsStale;
 
     /// <summary>The start of the condition; null if unknown.</summary>
-    public DisplayedTime? Since => DisplayedTime.Of(state is null ? entry.PendingSince : (Loss?.Incident ?? state.Incident)?.Since, shown);
+    public DisplayedTime? Since =>
+        DisplayedTime.Of(state is null ? entry.PendingSince : (Loss?.Incident ?? state.Incident)?.Since, shown);
 
     /// <summary>The newest check, if it is outdated; else null.</summary>
     public DisplayedTime? ObservedAt => IsStale ? DisplayedTime.Of(state?.Snapshot.At, shown) : null;

@@ -5,11 +5,7 @@ using Primacy.Web.Api;
 namespace Primacy.Web.Pages;
 
 /// <summary>The forms that download the rows of a loss, and that dismiss it. They work without JavaScript.</summary>
-internal sealed class LossPages(
-    Forms forms,
-    Authorization authorization,
-    IncidentLookup incidents
-) : IEndpoints
+internal sealed class LossPages(Forms forms, Authorization authorization, IncidentLookup incidents) : IEndpoints
 {
     static readonly AccessRule Download = new(Permission.Approve);
     static readonly AccessRule Dismiss = new(Permission.Mute);
@@ -26,7 +22,9 @@ internal sealed class LossPages(
         new(forms.For(authorization.Require(context, rule)), Find(context.Query("incident") ?? ""), "", []);
 
     Task<IResult> DownloadAsync(PostedForm form) =>
-        form.Context.RequestServices.GetRequiredService<ExportRoutes>().DownloadAsync(form.Context, Find(form["incident"]).Incident.Cluster, form.Actor);
+        form
+            .Context.RequestServices.GetRequiredService<ExportRoutes>()
+            .DownloadAsync(form.Context, Find(form["incident"]).Incident.Cluster, form.Actor);
 
     async Task<IResult> DismissAsync(PostedForm form)
     {

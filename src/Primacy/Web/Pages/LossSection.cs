@@ -27,7 +27,8 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
         : Loss.IsMerged ? Severity.None
         : Severity.Info;
 
-    public string Label => VerdictLabels.Of(Incident.Code) + (IsOpen ? "" : $", {(Loss.IsMerged ? "merged" : "closed")}");
+    public string Label =>
+        VerdictLabels.Of(Incident.Code) + (IsOpen ? "" : $", {(Loss.IsMerged ? "merged" : "closed")}");
 
     /// <summary>The tables with the most changed rows.</summary>
     public IEnumerable<LostTable> Tables =>
@@ -40,9 +41,11 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     /// <summary>The place of the last copy. That of a closed loss may have been deleted since.</summary>
     public string Copy =>
         Status.Detail
-        ?? (Loss.Export is { } export
-            ? $"The export had {HumanReadable.Count(export.Commits, "transaction")}."
-            : "No export was reported.");
+        ?? (
+            Loss.Export is { } export
+                ? $"The export had {HumanReadable.Count(export.Commits, "transaction")}."
+                : "No export was reported."
+        );
 
     public IEnumerable<string> Gaps => (Loss.Export?.Gaps ?? []).Take(GapsMax);
 
@@ -72,7 +75,9 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     /// <summary>Returns the newest open loss, unless a critical verdict needs the operator first.</summary>
     public static LossSection? FindLeading(ClusterSnapshot? snapshot) =>
-        snapshot is { Losses: [.., var newest], Assessment.Headline.Severity: not Severity.Critical } ? Of(newest) : null;
+        snapshot is { Losses: [.., var newest], Assessment.Headline.Severity: not Severity.Critical }
+            ? Of(newest)
+            : null;
 
     /// <summary>Returns null if the incident is not a loss.</summary>
     public static LossSection? Of(Incident? incident) => incident?.Loss is { } loss ? new(incident, loss) : null;
