@@ -81,8 +81,13 @@ internal static class ClusterStateMachine
     static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)
     {
         var now = step.View.At;
-        var isEarly = observations.IsStarting || policy.Incidents.IsInstalling;
-        var assessment = isEarly ? WithoutEarlyFindings(step) : step.Assessment;
+        var assessment = RoutineChanges.Apply(
+            step.Assessment,
+            step.State.Incidents,
+            step.View,
+            policy.Incidents,
+            observations.IsStarting
+        );
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,
@@ -99,22 +104,6 @@ internal static class ClusterStateMachine
         }
         return step with { State = state, Events = events, FastInterval = FastPolling.IntervalAt(state, now, policy) };
     }
-
-    /// <summary>
-    /// Removes findings that may only be caused by members that have not answered yet. Conflicting primaries are proven
-    /// by answers, and open incidents continue.
-    /// </summary>
-    static Assessment WithoutEarlyFindings(ClusterStep step) =>
-        step.Assessment with
-        {
-            Findings =
-            [
-                .. step.Assessment.Findings.Where(finding =>
-                    finding.Code.Descriptor.IsConflict
-                    || step.State.Incidents.Any(incident => incident.Code == finding.Code)
-                ),
-            ],
-        };
 }
 
 /// <summary>The result of one poll. The caller persists it before acting on it.</summary>

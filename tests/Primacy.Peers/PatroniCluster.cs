@@ -7,7 +7,7 @@ using Primacy.Lab.Networking;
 
 namespace Primacy.Peers;
 
-/// <summary>Three members managed by Patroni, with an etcd for the leader key.</summary>
+/// <summary>Three members managed by Patroni, with an etcd or Kubernetes for the leader key.</summary>
 internal sealed class PatroniCluster : IManagedCluster
 {
     const string Scope = "heads";
@@ -54,13 +54,16 @@ internal sealed class PatroniCluster : IManagedCluster
     /// <summary>Another line of the section restapi.</summary>
     string RestApi { get; init; } = "";
 
+    KubernetesStore? Store { get; init; }
+
     public static async Task<PatroniCluster> StartAsync(
         CancellationToken cancellation,
         int major = PeerPrograms.PostgresMajor,
-        string restApi = ""
+        string restApi = "",
+        KubernetesStore? store = null
     )
     {
-        var patroni = new PatroniCluster(PeerEnvironment.Create()) { RestApi = restApi };
+        var patroni = new PatroniCluster(PeerEnvironment.Create()) { RestApi = restApi, Store = store };
         try
         {
             patroni._programs = await PatroniPostgres.DirectoryAsync(patroni._environment, major, cancellation);
@@ -137,6 +140,9 @@ internal sealed class PatroniCluster : IManagedCluster
     /// <summary>Freezes the Patroni process of a member; its server continues.</summary>
     public Task FreezeManagerAsync(int number, CancellationToken cancellation) =>
         _environment.SignalAsync("STOP", _managers[number - 1], cancellation);
+
+    public Task ThawManagerAsync(int number, CancellationToken cancellation) =>
+        _environment.SignalAsync("CONT", _managers[number - 1], cancellation);
 
     /// <summary>Disconnects the Patroni of the last member from etcd, so that it continues with stale data.</summary>
     public void DisconnectLastFromEtcd() => _etcdProxy.Route(_etcd.Port, isCutOff: true);
@@ -223,11 +229,22 @@ internal sealed class PatroniCluster : IManagedCluster
         await _etcdProxy.DisposeAsync();
     }
 
-    async Task InitializeAsync(CancellationToken cancellation)
+    async Task PrepareStoreAsync(CancellationToken cancellation)
     {
+        if (Store is { } store)
+        {
+            _environment.Write("kubeconfig", await File.ReadAllTextAsync(store.Kubeconfig, cancellation));
+            await Task.WhenAll(_ports.Select((port, index) => store.CreatePod(NameOf(index + 1), port)));
+            return;
+        }
         await StartEtcdAsync(cancellation);
         _etcdProxy.Route(_etcd.Port, isCutOff: false);
         await _etcdProxy.MirrorAsync([_etcd.Port]);
+    }
+
+    async Task InitializeAsync(CancellationToken cancellation)
+    {
+        await PrepareStoreAsync(cancellation);
         for (var number = 1; number <= Members; number++)
         {
             StartManager(number, number == Members ? _proxiedEtcdPort : _etcd.Port);
@@ -255,6 +272,10 @@ internal sealed class PatroniCluster : IManagedCluster
         _environment.Write($"{NameOf(number)}.yml", Configuration(number, etcdPort) + settings);
         _managers[number - 1] = _environment.Start(
             NameOf(number),
+            "env",
+            // Inside a pod, Patroni would prefer the Kubernetes of that pod.
+            "--unset=KUBERNETES_SERVICE_HOST",
+            $"KUBECONFIG={_environment["kubeconfig"]}",
             PeerPrograms.Patroni,
             _environment[$"{NameOf(number)}.yml"]
         );
@@ -271,9 +292,7 @@ internal sealed class PatroniCluster : IManagedCluster
               listen: 127.0.0.1:{_apiPorts[number - 1]}
               connect_address: 127.0.0.1:{_apiPorts[number - 1]}
               {RestApi}
-            etcd3:
-              host: 127.0.0.1:{etcdPort}
-              use_proxies: true
+            {Store?.Section ?? $"etcd3: {{ host: '127.0.0.1:{etcdPort}', use_proxies: true }}"}
             bootstrap:
               dcs:
                 ttl: 30
@@ -310,3 +329,8 @@ internal sealed class PatroniCluster : IManagedCluster
             """
         );
 }
+
+/// <summary>An API server as the store of Patroni.</summary>
+/// <param name="Section">The section "kubernetes" of Patroni's configuration.</param>
+/// <param name="CreatePod">Creates the pod of a member, given its name and the port of its server.</param>
+internal sealed record KubernetesStore(string Kubeconfig, string Section, Func<string, int, Task> CreatePod);

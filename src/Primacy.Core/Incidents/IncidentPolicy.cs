@@ -25,6 +25,12 @@ internal sealed record IncidentPolicy
     /// </summary>
     public bool IsInstalling { get; init; }
 
+    /// <summary>True while all members are being stopped on purpose. Only conflicts are incidents then.</summary>
+    public bool IsStopping { get; init; }
+
+    /// <summary>The time at which members were last added, which need time to start; null if unknown.</summary>
+    public DateTimeOffset? GrownAt { get; init; }
+
     /// <summary>Configured durations that replace the defaults of <see cref="For"/>.</summary>
     public EquatableArray<VerdictDuration> ForOverrides { get; init; }
 

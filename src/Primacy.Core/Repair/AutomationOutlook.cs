@@ -66,6 +66,8 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
 
     string DescribeRejoin()
     {
+        if (context.Options.RejoinCommand.Count == 0 && view.FindLockManager() is { } manager)
+            return $"{manager} rejoins it.";
         if (
             context is { Rules.FencesFirst: true, Options.RejoinCommand.Count: 0 }
             && ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni)

@@ -142,6 +142,7 @@ internal sealed class AutomationPolicy(
     AutomationDecision DecideRejoin(RepairCase repairCase, AvailableActions actions, Objection? copy)
     {
         var (lost, isFenced) = (repairCase.LoserSide.ClientCommits, repairCase.LoserSide.IsFenced);
+        actions = actions.LeftTo(repairCase.LockManager);
         if (FencesFirst)
             actions = actions with { Rejoins = [.. actions.Rejoins.Where(way => !way.IsManagersOwn)] };
         var selected = SelectedActions.From(actions, lost == 0);
@@ -177,8 +178,9 @@ internal sealed class AutomationPolicy(
     {
         var loser = repairCase.Loser.Instance;
         var reasons = actions.RejoinRequirements.OfType<ActionAvailability.Impossible>();
-        return repairCase.IsUnderPatroni
-            ? new(ObjectionCodes.LeftToManager, $"Patroni rejoins {loser} as soon as it runs there.")
+        var manager = repairCase.IsUnderPatroni ? "Patroni" : repairCase.LockManager;
+        return manager is not null
+            ? new(ObjectionCodes.LeftToManager, $"{manager} rejoins {loser} as soon as it runs there.")
             : new(
                 ObjectionCodes.NoRejoin,
                 $"There is no way to rejoin {loser}. {reasons.FirstOrDefault()?.Reason ?? "Set 'rejoinCommand' under 'repair'."}"

@@ -47,6 +47,20 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
             }
             : null;
 
+    /// <summary>
+    /// Leaves the restart and the rejoin to a manager in Kubernetes, if writes can be blocked until it acts. A deleted
+    /// pod would return later than one that the manager rewinds. Configured commands stay.
+    /// </summary>
+    public AvailableActions LeftTo(string? manager) =>
+        manager is not null
+        && Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible })
+            ? this with
+            {
+                Fences = [.. Fences.Where(fence => fence.Effect is not FenceEffect.RestartsServer)],
+                Rejoins = [.. Rejoins.Where(way => way is { IsManagersOwn: false, ReplacesPods: false })],
+            }
+            : this;
+
     /// <summary>Leaves out the fences that restart the server, after it has returned from one as a primary.</summary>
     public AvailableActions WithoutRestart(ActionAvailability.Impossible failure) =>
         this with

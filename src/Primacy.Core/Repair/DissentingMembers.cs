@@ -17,7 +17,7 @@ internal static class DissentingMembers
         Member keep,
         Member loser,
         LosingPods? replaced = null
-    ) => Followers(view, split, keep, replaced).Concat(Managers(view, keep, loser, replaced));
+    ) => Followers(view, split, keep, replaced).Concat(Managers(view, split, keep, loser, replaced));
 
     /// <summary>
     /// Finds the members whose pods have to be replaced with the loser's. None has data that only it has: a standby on
@@ -70,11 +70,19 @@ internal static class DissentingMembers
             $"Make {follower.Id} follow {keep.Id} through its HA manager, or stop it, and request a new plan."
         );
 
-    static IEnumerable<Refusal> Managers(ClusterView view, Member keep, Member loser, LosingPods? replaced) =>
+    static IEnumerable<Refusal> Managers(
+        ClusterView view,
+        Verdict split,
+        Member keep,
+        Member loser,
+        LosingPods? replaced
+    ) =>
         from report in view.Evidence.ManagerReports
         // The losing primary's copy of a repmgr table is part of its branch and always names itself.
         where report.IsFresh(view.At) && report.Source != loser.Id.Name && !report.CanBeMoved
         where replaced is null || !(report.IsRouter || replaced.Contains(new(report.Source)))
+        // Labels and Services follow a quorum, and a manager that hangs cannot remove its own label.
+        where report.IsRouter || ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance != keep.Id
         from reported in report.Members
         let how = Contradicts(view, reported, keep)
         where how is not null

@@ -9,8 +9,9 @@ internal static class Planner
 {
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
-        if (repairCase.LoserSide.IsLeaking)
-            actions = actions.OnlyStop() ?? actions;
+        actions = repairCase.LoserSide.IsLeaking
+            ? actions.OnlyStop() ?? actions
+            : actions.LeftTo(repairCase.LockManager);
         var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         var (fences, rejoin) = selected;
         List<Refusal> refusals = [];
@@ -245,6 +246,8 @@ internal sealed class PlanDescription(RepairCase repairCase)
             yield return $"{lastFailure.Reason} {lastFailure.Remedy}";
         else if (rejoin is null && stops)
             yield return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
+        else if (rejoin is null && repairCase.LockManager is { } manager)
+            yield return $"{manager} rewinds {loser} and makes it a standby of {keep.Instance}. If it hangs there, delete that pod.";
         else if (rejoin is null && repairCase.IsUnderPatroni)
             yield return $"Start or resume Patroni on {loser}, which rewinds it and makes it a standby of {keep.Instance}.";
         else if (rejoin is null)

@@ -47,6 +47,9 @@ internal sealed record RepairCase
     /// </summary>
     public bool IsUnderPatroni { get; init; }
 
+    /// <summary>The manager whose lock in Kubernetes the primary to keep holds; null if it holds none.</summary>
+    public string? LockManager { get; init; }
+
     /// <summary>All votes, one sentence each.</summary>
     public EquatableArray<string> Votes { get; init; }
 

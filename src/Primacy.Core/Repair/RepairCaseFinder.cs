@@ -75,6 +75,7 @@ internal static class RepairCaseFinder
                 Warnings = [.. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
                 Pods = pods,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
+                LockManager = view.FindLockManager(kept.Id),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
                 LoserSide = split.Split.Sides.First(side => side.Instance == loser.Id),

@@ -160,11 +160,13 @@ internal static class RepairGate
     {
         if (context.Managers.Check(view, context.Mode) is { } unknown)
             yield return unknown;
+        // Patroni's REST API and its leader key in Kubernetes are two ways to the same answer.
+        var hasQuorum = view.Evidence.ManagerReports.Any(report => report.HasQuorum && report.IsFresh(view.At));
         foreach (var report in view.Evidence.ManagerReports)
         {
             if (report.IsPaused)
                 yield return new(ObjectionCodes.ManagerPaused, $"{report.DisplayName} is paused.");
-            else if (report.CanHaveQuorum && !report.IsFresh(view.At))
+            else if (report.CanHaveQuorum && !report.IsFresh(view.At) && !hasQuorum)
                 yield return new(
                     ObjectionCodes.ManagerSilent,
                     $"{report.DisplayName} does not answer, and may support the other primary."

@@ -17,16 +17,23 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     public bool IsReady => Requirements.All(one => one.IsMet || one.IsOptional);
 
     /// <summary>Judges the actions as a plan in this mode would select them.</summary>
-    public static IEnumerable<RepairRequirement> Judge(AvailableActions actions, RepairMode mode)
+    public static IEnumerable<RepairRequirement> Judge(
+        AvailableActions actions,
+        RepairMode mode,
+        string? lockManager = null
+    )
     {
+        actions = actions.LeftTo(lockManager);
         yield return RepairRequirement.Of("record", actions.BranchRecording);
         var usable = mode is RepairMode.Fence or RepairMode.Protect ? AutomationPolicy.OnlyFence(actions) : actions;
         var fences = SelectedActions.From(usable, isLossless: true).Fences;
         yield return fences.Count > 0
             ? new("fence", true, $"By {string.Join(", ", fences.Select(fence => fence.Name))}.")
             : Missing("fence", usable.Fences.Select(one => one.Availability), "stopCommand");
-        var rejoin = SelectedActions.From(actions, isLossless: true).Rejoin is { } way
-            ? new("rejoin", true, $"By {way.Name}{(way.IsLosslessOnly ? ", if clients lose nothing" : "")}.")
+        var rejoin =
+            SelectedActions.From(actions, isLossless: true).Rejoin is { } way
+                ? new("rejoin", true, $"By {way.Name}{(way.IsLosslessOnly ? ", if clients lose nothing" : "")}.")
+            : lockManager is not null ? new("rejoin", true, $"By {lockManager} itself.")
             : Missing("rejoin", actions.RejoinRequirements, "rejoinCommand");
         yield return rejoin with
         {

@@ -27,6 +27,12 @@ internal sealed record ManagerReport
     /// </summary>
     public bool CanHaveQuorum { get; init; }
 
+    /// <summary>
+    /// True for the lock of a manager in Kubernetes, which rewinds and rejoins every other primary by itself. It is
+    /// only read with a quorum when a decision needs that. This is not stored.
+    /// </summary>
+    public bool IsLock { get; init; }
+
     /// <summary>True if the manager does not control the servers at the moment (Patroni, repmgrd).</summary>
     public bool IsPaused { get; init; }
 
@@ -147,6 +153,20 @@ internal static class ManagerReports
 
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
         report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);
+
+    /// <summary>Returns the manager whose lock in Kubernetes a member holds; null if it holds none.</summary>
+    public static string? FindLockManager(this ClusterView view, InstanceId holder) =>
+        view
+            .Evidence.ManagerReports.FirstOrDefault(report =>
+                report is { IsLock: true, IsPaused: false }
+                && report.IsFresh(view.At)
+                && view.IsNamedPrimary(report, holder)
+            )
+            ?.Manager;
+
+    /// <summary>Returns the manager whose lock in Kubernetes any member holds; null if there is none.</summary>
+    public static string? FindLockManager(this ClusterView view) =>
+        view.Members.Select(member => view.FindLockManager(member.Id)).FirstOrDefault(name => name is not null);
 
     static bool IsAt(Member member, ReportedMember reported) =>
         reported.Host is { } host

@@ -86,7 +86,7 @@ internal sealed class TransactionCounter
             record.TransactionId is var id and not 0
             && id != _lastClientTransaction
             && ClientChanges.Contains(record)
-            && _bookkeeping?.Contains(WalRecordContent.Of(record).First.File) is not true
+            && (_bookkeeping is null || !ClientChanges.IsBookkeeping(record, _bookkeeping))
         )
             AddClientTransaction(id);
     }
@@ -203,6 +203,15 @@ internal static class ClientChanges
     const byte MultiInsert = 0x50;
     const byte Update = 0x20;
     const byte UpdateOnPage = 0x40;
+
+    /// <summary>The file of pg_authid, until a VACUUM FULL.</summary>
+    public static RelationFile Roles { get; } = new(Tablespace: 1664, Database: 0, Number: 1260);
+
+    /// <summary>Operators alter roles at a promotion. To create or drop one stays the work of a client.</summary>
+    public static bool IsBookkeeping(in WalRecord record, IReadOnlySet<RelationFile> files) =>
+        WalRecordContent.Of(record).First.File is var file
+        && files.Contains(file)
+        && (file != Roles || (record.Operation & HeapOperations) is Update or UpdateOnPage);
 
     public static bool Contains(in WalRecord record) =>
         record.ResourceManager switch

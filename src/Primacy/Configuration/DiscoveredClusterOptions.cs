@@ -33,17 +33,15 @@ internal static class DiscoveredClusterOptions
         var named = new Dictionary<string, ClusterTarget>();
         foreach (var cluster in clusters)
         {
-            var name = NameOf(cluster.Key.Namespace, cluster.Key.Name);
-            if (!names.Add(name))
-            {
-                name = Shorten($"{cluster.Key.Namespace}.{cluster.Key.Name}-{cluster.Key.Preset}");
-                if (!names.Add(name))
-                    continue;
-            }
-            named[name] = cluster;
+            if (NamesOf(cluster.Key).FirstOrDefault(names.Add) is { } name)
+                named[name] = cluster;
         }
         return named;
     }
+
+    /// <summary>Returns the names that a cluster can get, the preferred one first.</summary>
+    public static IEnumerable<string> NamesOf(ClusterKey key) =>
+        [NameOf(key.Namespace, key.Name), NameOf(key.Namespace, $"{key.Name}-{key.Preset}")];
 
     /// <summary>Returns the default name of a cluster.</summary>
     public static string NameOf(string ns, string name) => Shorten($"{ns}.{name}");
@@ -62,6 +60,8 @@ internal static class DiscoveredClusterOptions
         var (template, repair) = (defaults.Template, defaults.Template.RepairOptions);
         if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)
             repair = repair with { RouterTime = PgpoolTime };
+        if (cluster.AltersRoles)
+            repair = repair with { Bookkeeping = [.. repair.Bookkeeping, BookkeepingReader.Roles] };
         return template with
         {
             Name = name,
@@ -89,6 +89,8 @@ internal static class DiscoveredClusterOptions
                 {
                     RestartTime = RestartTime,
                     IsInstalling = cluster.IsInstalling,
+                    IsStopping = cluster.IsStopping,
+                    GrownAt = cluster.GrownAt,
                 },
             },
             // Otherwise every user who can create a pod could have the commands run against it.

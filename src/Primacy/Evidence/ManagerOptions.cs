@@ -41,6 +41,10 @@ internal interface IManagerReportFeed
 {
     /// <summary>Returns the current reports on a cluster. Safe for concurrent use.</summary>
     EquatableArray<ManagerReport> GetReports(string cluster);
+
+    /// <summary>Has the reports that can have a quorum confirmed in the background, for a decision.</summary>
+    /// <param name="since">The last promotion, before which no answer counts.</param>
+    void RequestQuorum(string cluster, DateTimeOffset since, CancellationToken stop) { }
 }
 
 /// <summary>Address and credentials of Patroni's REST API.</summary>

@@ -11,10 +11,15 @@ internal sealed partial class ClusterSupervisor(
     Func<ClusterOptions, ClusterWatcher> create,
     JournalWriterRegistry keepers,
     SnapshotFeed feed,
+    RemovedClusters removed,
+    TimeProvider time,
     IHostApplicationLifetime lifetime,
     ILogger<ClusterSupervisor> logger
 ) : DeferredService(lifetime)
 {
+    /// <summary>The discovery may find a cluster gone that has not been monitored since the start.</summary>
+    static readonly TimeSpan ReviewInterval = TimeSpan.FromSeconds(10);
+
     readonly ChangeSignal _changed = new();
     readonly Dictionary<string, RunningWatcher> _running = [];
     IReadOnlyList<ClusterOptions> _clusters = [];
@@ -39,7 +44,8 @@ internal sealed partial class ClusterSupervisor(
             while (true)
             {
                 await ApplyAsync(Clusters, stoppingToken);
-                await _changed.WaitAsync(stoppingToken);
+                removed.ResolveIncidents(_running.Keys);
+                await _changed.WaitAsync(ReviewInterval, time, stoppingToken);
             }
         }
         finally
@@ -95,7 +101,7 @@ internal sealed partial class ClusterSupervisor(
 
     [LoggerMessage(
         Level = LogLevel.Warning,
-        Message = "{Cluster}: monitoring stopped because the cluster was removed; its open incidents stay open"
+        Message = "{Cluster}: monitoring stopped because the cluster was removed or hibernated"
     )]
     partial void LogStopped(string cluster);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Primacy.Configuration;
 using Primacy.Evidence;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Api;
@@ -61,6 +62,18 @@ internal sealed partial class DiscoveryService(
         Volatile.Read(ref _discovery) is { } discovery && Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
             ? discovery.GetManagerReports(key)
             : [];
+
+    public void RequestQuorum(string cluster, DateTimeOffset since, CancellationToken stop)
+    {
+        if (Volatile.Read(ref _keys).TryGetValue(cluster, out var key))
+            Volatile.Read(ref _discovery)?.ConfirmLocks(key, since, stop);
+    }
+
+    /// <summary>Checks whether a cluster is in Kubernetes, or whether that is still unknown.</summary>
+    public bool MayHave(string cluster) =>
+        Volatile.Read(ref _options) is not null
+        && Volatile.Read(ref _discovery)?.Keys?.SelectMany(DiscoveredClusterOptions.NamesOf).Contains(cluster)
+            is not false;
 
     protected override ILogger Logger => logger;
 

@@ -158,10 +158,8 @@ internal static class RepairServices
         services.AddSingleton<SequenceMover>();
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());
         services.AddSingleton<IFence, CommandFence>();
-        services.AddSingleton<IFence, CloudNativePgFence>();
         services.AddSingleton<IFence, PodFence>();
         services.AddSingleton<IRejoiner, CommandRejoiner>();
-        services.AddSingleton<IRejoiner, CloudNativePgRejoiner>();
         services.AddSingleton<IRejoiner, PodRejoiner>();
         services.AddSingleton<IRejoiner, PatroniRejoiner>();
     }

@@ -291,6 +291,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
         );
         WebServices.Add(services);
         services.AddMetrics();
+        services.AddSingleton<RemovedClusters>();
         services.AddSingleton<ClusterSupervisor>();
         services.AddSingleton<Func<ClusterOptions, ClusterWatcher>>(provider =>
             cluster => CreateWatcher(provider, cluster)

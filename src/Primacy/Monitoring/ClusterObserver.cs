@@ -49,6 +49,8 @@ internal sealed class ClusterObserver(ClusterOptions cluster, AdmissionControl a
         }
         if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
+        if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)
+            feed.RequestQuorum(cluster.Name, since, cancellation);
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical

@@ -107,6 +107,15 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
     public IReadOnlyList<Incident> Incidents(IncidentFilter filter, int limit, string? after = null) =>
         file.Read(connection => IncidentRows.Newest(connection, filter, limit, after));
 
+    /// <summary>A loss does not count, because it stays until it is merged or dismissed.</summary>
+    public IReadOnlyList<string> ClustersWithOpenIncidents() =>
+        file.Read(connection =>
+            connection.Query(
+                $"SELECT DISTINCT cluster FROM incident WHERE open_position IS NOT NULL AND code <> 'lost-commits'",
+                row => row.GetString(0)
+            )
+        );
+
     public Incident? Incident(string key) => file.Read(connection => IncidentRows.Find(connection, key));
 
     /// <summary>Returns the state of a cluster at a point in time.</summary>

@@ -134,6 +134,7 @@ internal static partial class StoredMapper
     private static partial SupplementaryEvidence ToEvidence(StoredSupplementaryEvidence stored);
 
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
+    [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
     [MapperIgnoreTarget(nameof(ManagerReport.HasNeverAnswered))]
     [MapperIgnoreTarget(nameof(ManagerReport.Promotion))]
     private static partial ManagerReport ToReport(StoredManagerReport stored);

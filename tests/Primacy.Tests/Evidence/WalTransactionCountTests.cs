@@ -1,3 +1,4 @@
+using Primacy.Evidence;
 using Primacy.Topology;
 using Xunit;
 
@@ -93,6 +94,27 @@ public sealed class WalTransactionCountTests
         Assert.True(comparison.OneWrote.FirstCommitAt >= before);
         Assert.True(comparison.OneWrote.LastCommitAt >= comparison.OneWrote.FirstCommitAt);
         Assert.True(comparison.OneWrote.Bytes > 0);
+    }
+
+    [Fact]
+    public async Task Compare_UnderAnOperator_CountsCreatedRolesButNotAlteredOnes()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "CREATE ROLE app", "ALTER ROLE app PASSWORD 'again'");
+        var settings = Enumerable
+            .Range(1, 2)
+            .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
+        var reader = new WalEvidenceReader(settings, TimeProvider.System) { Bookkeeping = [BookkeepingReader.Roles] };
+
+        var comparison = await reader.CompareAsync(
+            new(WalEvidenceLab.Id(1), WalEvidenceLab.Id(2), await servers.ForkByHistoryAsync(2)),
+            null,
+            Cancellation
+        );
+
+        Assert.Equal(1, comparison.OtherWrote?.ClientCommits);
     }
 
     /// <summary>Transactions of all kinds; the last three commit nothing.</summary>

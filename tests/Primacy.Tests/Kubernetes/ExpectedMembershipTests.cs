@@ -68,6 +68,36 @@ public sealed class ExpectedMembershipTests
         Assert.Equal(["demo-0=10.0.0.1", "demo-1=10.0.0.2"], Words(stopped));
     }
 
+    /// <summary>CloudNativePG has no StatefulSet, and PGO deletes that of the member.</summary>
+    [Theory]
+    [InlineData(null)]
+    [InlineData("deleted")]
+    public void Pod_OfAnOperator_IsRemovedOnlyIfItWasOneTooMany(string? set)
+    {
+        var known = After([], Start, Declared(2, "a=10.0.0.1", "b=10.0.0.2"));
+
+        var scaled = After(known, Start, Declared(1, "a=10.0.0.1"));
+        var forced = After(known, Start, Declared(2, "a=10.0.0.1"));
+        var replaced = After(forced, Start, Declared(2, "a=10.0.0.1", "c=10.0.0.3"));
+
+        Assert.Equal(["a=10.0.0.1"], Words(scaled));
+        Assert.Equal(["a=10.0.0.1", "b=10.0.0.2", "c=10.0.0.3"], Words(replaced));
+
+        DiscoveryResult Declared(int count, params string[] pods) =>
+            Shown(new(Key) { Instances = Instances(pods, set), DeclaredCount = count });
+    }
+
+    [Fact]
+    public void Cluster_ScaledToZeroOrLeavingOnlyPatronisKeys_IsRemoved()
+    {
+        const string Labels = "application=patroni,cluster-name=demo";
+        var known = After([], Start, Set(1, "demo-0=10.0.0.1"));
+
+        Assert.Empty(After(known, Start, ManifestDiscovery.In([Manifest.StatefulSet("demo", Labels, 0, "demo")])));
+        Assert.Empty(After(known, Start, ManifestDiscovery.In([Manifest.Endpoints("demo-config", Labels, "")])));
+        Assert.Single(After(known, Start, ManifestDiscovery.In([Manifest.Service("demo", Labels, "")])));
+    }
+
     [Fact]
     public void A_cluster_deleted_with_its_StatefulSet_is_removed()
     {

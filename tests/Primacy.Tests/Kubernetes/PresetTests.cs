@@ -99,14 +99,11 @@ public sealed class PresetTests
 
     [Theory]
     [MemberData(nameof(Presets))]
-    public void Reports_from_Kubernetes_objects_never_count_as_backed_by_a_quorum(string preset)
+    public void Reports_from_watched_objects_never_count_as_backed_by_a_quorum(string preset)
     {
         var example = Of(preset);
 
-        Assert.All(
-            Cluster(example, example.Manifests).Reports,
-            stated => Assert.False(stated.Report.HasQuorum || stated.Report.CanHaveQuorum)
-        );
+        Assert.All(Cluster(example, example.Manifests).Reports, stated => Assert.False(stated.Report.HasQuorum));
     }
 
     [Theory]
@@ -195,7 +192,20 @@ public sealed class PresetTests
 
         var claim = cluster.Reports.Single(stated => stated.Report.Manager == "CloudNativePG").Report;
         Assert.Equal("status of Cluster shop/pg", claim.Source);
-        Assert.Equal("the current primary, switching over to pg-2", claim.Members.Single(m => m.Name == "pg-1").State);
+        Assert.Equal("pg-2", claim.Members.Single(m => m.Role is ServerRole.Primary).Name);
+    }
+
+    [Fact]
+    public void Patroni_HasOneLock_WhichShowsAPause()
+    {
+        const string Labels = "application=patroni,cluster-name=demo";
+        var example = OperatorClusters.Patroni;
+        var config = Manifest.Endpoints("demo-config", Labels, "", """config={"pause":true}""");
+        var sync = Manifest.Endpoints("demo-sync", Labels, "", "leader=demo-0");
+
+        var reports = Cluster(example, [.. example.Manifests, config, sync]).Reports;
+
+        Assert.True(Assert.Single(reports, one => one.Report.IsLock).Report.IsPaused);
     }
 
     /// <summary>Endpoints are outdated here, to show that they are not used.</summary>

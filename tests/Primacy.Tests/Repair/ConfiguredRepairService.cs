@@ -25,14 +25,16 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     WatchOptions _options = null!;
     WatchHost? _host;
 
+    public string Cluster { get; private init; } = "orders";
+
     public RecordingReceiver Receiver => receiver;
 
     public string ConfigFile => _directory["primacy.yaml"];
 
-    public RepairRun? Run => _host!.Repairs.GetLatestRun("orders");
+    public RepairRun? Run => _host!.Repairs.GetLatestRun(Cluster);
 
     /// <summary>The number of checks so far.</summary>
-    public long Cycle => _host!.Feed.Newest["orders"].Cycle;
+    public long Cycle => _host!.Feed.Newest[Cluster].Cycle;
 
     public string[] Primaries =>
         [.. _host?.Feed.Newest.GetValueOrDefault("orders")?.View.Primaries.Select(one => one.Id.Name) ?? []];
@@ -56,20 +58,37 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         return service;
     }
 
+    /// <summary>Protects the cluster "orders" of a namespace as the superuser, as the chart does.</summary>
+    public static async Task<ConfiguredRepairService> DiscoverAsync(string kubeconfig, string ns, string password)
+    {
+        var service = new ConfiguredRepairService([], password, await RecordingReceiver.Start())
+        {
+            Cluster = $"{ns}.orders",
+        };
+        service.Load(
+            $"""
+            kubernetes:
+              kubeconfig: {kubeconfig}
+              namespaces: [{ns}]
+              user: postgres
+              password: "{password}"
+              timeout: 20s
+              repair: protect
+            """
+        );
+        await service.RestartAsync();
+        await service.HealthyAsync();
+        return service;
+    }
+
     /// <summary>Writes the file, and applies it to a running service.</summary>
     /// <param name="repair">The content of the mapping 'repair'.</param>
     /// <param name="more">Another setting of the cluster.</param>
     public void Configure(string repair, string more = "")
     {
         var instances = ports.Select((port, index) => $"{{ name: node-{index + 1}, host: 127.0.0.1, port: {port} }}");
-        File.WriteAllText(_directory["token"], WatchProcess.Token);
-        File.WriteAllText(
-            ConfigFile,
+        Load(
             $$"""
-            listen: 127.0.0.1:0
-            state: state
-            notify: [{ webhook: "{{receiver.Url}}" }]
-            web: { tokens: [{ name: anna, file: token, may: approve }] }
             clusters:
               - name: orders
                 instances: [{{string.Join(", ", instances)}}]
@@ -79,6 +98,22 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
                 keepFiringFor: 1s
                 repair: { {{repair}} }
                 {{more}}
+            """
+        );
+    }
+
+    /// <summary>Writes the file with a section that selects the clusters, and applies it.</summary>
+    public void Load(string clusters)
+    {
+        File.WriteAllText(_directory["token"], WatchProcess.Token);
+        File.WriteAllText(
+            ConfigFile,
+            $$"""
+            listen: 127.0.0.1:0
+            state: state
+            notify: [{ webhook: "{{receiver.Url}}" }]
+            web: { tokens: [{ name: anna, file: token, may: approve }] }
+            {{clusters}}
             """
         );
         using var errors = new StringWriter();
@@ -112,7 +147,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     public Task<CliRun> CommandAsync(string command, params string[] arguments) =>
         CliRun.Of([
             command,
-            "orders",
+            Cluster,
             "--server",
             $"{_host!.Address}",
             "--token-file",
@@ -132,7 +167,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     /// <summary>Waits for a text in the report of the open split.</summary>
     public Task ReportShowsAsync(string text) =>
         PageShowsAsync(
-            $"/api/v1/incidents/{Uri.EscapeDataString(_host!.Feed.Newest["orders"].FindSplit()!.Key)}/report.md",
+            $"/api/v1/incidents/{Uri.EscapeDataString(_host!.Feed.Newest[Cluster].FindSplit()!.Key)}/report.md",
             text
         );
 
@@ -144,7 +179,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
             "settled",
             () =>
                 Task.FromResult(
-                    _host!.Feed.Newest.GetValueOrDefault("orders")
+                    _host!.Feed.Newest.GetValueOrDefault(Cluster)
                         is { IsComplete: true, Incidents: [], Assessment.Headline.Code: VerdictCode.Healthy }
                         ? "settled"
                         : ""
@@ -179,7 +214,10 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public async Task<bool> RoutesAsync(string check)
     {
-        using var response = await _http.GetAsync(new Uri(_host!.Address!, $"/clusters/orders/{check}"), Cancellation);
+        using var response = await _http.GetAsync(
+            new Uri(_host!.Address!, $"/clusters/{Cluster}/{check}"),
+            Cancellation
+        );
         return response.IsSuccessStatusCode;
     }
 

@@ -32,10 +32,5 @@
 - apiGroups: ['']
   resources: [pods]
   verbs: [delete]
-{{- if .Values.repair.cloudNativePg }}
-- apiGroups: [postgresql.cnpg.io, postgresql.k8s.enterprisedb.io]
-  resources: [clusters]
-  verbs: [get, patch]
-{{- end }}
 {{- end }}
 {{- end -}}

@@ -39,7 +39,8 @@ internal static class UnmanagedPrimary
     public static bool AwaitsFailover(ClusterView view, Member primary) =>
         !HasPatroni(primary)
         && view.Evidence.ManagerReports.Any(report =>
-            report is { CanHaveQuorum: true, HasQuorum: false, IsPaused: false } && report.IsFresh(view.At)
+            report is { CanHaveQuorum: true, HasQuorum: false, IsPaused: false, IsLock: false }
+            && report.IsFresh(view.At)
         )
         && view.FollowersOf(primary).Any(HasPatroni);
 

@@ -86,6 +86,15 @@ internal static class ManagerVotes
             ?.DisplayName;
     }
 
+    /// <summary>
+    /// Returns the time from which on a quorum decides between primaries, or lifts a fence; null if there is nothing to
+    /// decide.
+    /// </summary>
+    public static DateTimeOffset? NeedsQuorumSince(ClusterView view) =>
+        view.Primaries.Count + view.PossiblyWritablePrimaries.Count > 1 || view.Primaries is [{ State.IsFenced: true }]
+            ? Since(view.Primaries)
+            : null;
+
     /// <summary>Returns the time since which all of these servers have been primaries, as far as known.</summary>
     public static DateTimeOffset? Since(IReadOnlyList<Member> candidates) => candidates.Max(Since);
 

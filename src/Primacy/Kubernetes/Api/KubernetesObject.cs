@@ -13,7 +13,7 @@ internal abstract record KubernetesObject(ObjectMeta Meta)
     public string Name => Meta.Name;
 }
 
-/// <summary>The Cluster resource of CloudNativePG, reduced to its primary.</summary>
+/// <summary>The Cluster resource of CloudNativePG, reduced to its primary and size.</summary>
 /// <param name="Kind">The kind, which differs between CloudNativePG and EDB Postgres for Kubernetes.</param>
 internal sealed record CnpgCluster(ObjectMeta Meta, ObjectKind Kind) : KubernetesObject(Meta)
 {
@@ -22,6 +22,9 @@ internal sealed record CnpgCluster(ObjectMeta Meta, ObjectKind Kind) : Kubernete
 
     /// <summary>The intended primary; differs from the current one during a switchover.</summary>
     public string? TargetPrimary { get; init; }
+
+    /// <summary>The number of instances that are meant to run: 0 from the start of a hibernation.</summary>
+    public int? Instances { get; init; }
 
     /// <summary>True if it replicates from another cluster.</summary>
     public bool IsReplicaCluster { get; init; }

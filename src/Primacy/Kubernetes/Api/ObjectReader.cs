@@ -33,6 +33,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             {
                 CurrentPrimary = raw.Status?.CurrentPrimary,
                 TargetPrimary = raw.Status?.TargetPrimary,
+                Instances = raw.Status?.Conditions?.Exists(IsHibernation) is true ? 0 : raw.Spec?.Instances,
                 IsReplicaCluster = IsReplicaCluster(name, raw.Spec?.Replica),
             },
             _ => throw new System.Diagnostics.UnreachableException(),
@@ -46,6 +47,11 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
     static bool IsReplicaCluster(string name, RawObject.ReplicaPart? replica) =>
         replica is not null
         && (replica.Enabled ?? (replica.Self is { Length: > 0 } self ? self : name) != replica.Primary);
+
+    /// <summary>The annotation alone is only a request, which waits for as long as the cluster is unhealthy.</summary>
+    static bool IsHibernation(RawObject.Condition condition) =>
+        condition is { Type: { } type, Reason: "DeletingPods" or "WaitingPodsDeletion" or "Hibernated" }
+        && type.EndsWith("/hibernation", StringComparison.Ordinal);
 
     static Pod ReadPod(ObjectMeta meta, RawObject raw) =>
         new(meta)

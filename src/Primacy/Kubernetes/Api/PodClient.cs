@@ -26,25 +26,15 @@ internal sealed class PodClient(KubernetesConnection connection, PodName pod)
         return list.Deserialize(Resources.Default.PodResourceList)!.Items.SingleOrDefault();
     }
 
-    public Task<bool> MayDeleteAsync(CancellationToken cancellation) =>
-        MayAsync("delete", "", "pods", pod.Name, cancellation);
-
-    /// <summary>Returns true if the service account may apply a verb to an object in the pod's namespace.</summary>
-    public async Task<bool> MayAsync(
-        string verb,
-        string group,
-        string resource,
-        string name,
-        CancellationToken cancellation
-    )
+    public async Task<bool> MayDeleteAsync(CancellationToken cancellation)
     {
         var attributes = new JsonObject
         {
-            ["group"] = group,
-            ["resource"] = resource,
-            ["verb"] = verb,
+            ["group"] = "",
+            ["resource"] = "pods",
+            ["verb"] = "delete",
             ["namespace"] = pod.Namespace,
-            ["name"] = name,
+            ["name"] = pod.Name,
         };
         var review = await SendAsync(
             HttpMethod.Post,
@@ -83,12 +73,7 @@ internal sealed class PodClient(KubernetesConnection connection, PodName pod)
         };
 
     /// <summary>Sends a request with the timeout.</summary>
-    public async Task<JsonObject> SendAsync(
-        HttpMethod method,
-        string path,
-        JsonObject? body,
-        CancellationToken cancellation
-    )
+    async Task<JsonObject> SendAsync(HttpMethod method, string path, JsonObject? body, CancellationToken cancellation)
     {
         using var deadline = new Deadline(Timeout, TimeProvider.System, cancellation);
         try

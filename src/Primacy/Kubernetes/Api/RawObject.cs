@@ -27,6 +27,7 @@ internal sealed record RawObject
     /// <param name="Replica">Set for a Cluster of CloudNativePG.</param>
     internal sealed record SpecPart(
         int? Replicas,
+        int? Instances,
         OrdinalPart? Ordinals,
         string? ServiceName,
         TemplatePart? Template,
@@ -64,7 +65,7 @@ internal sealed record RawObject
 
     internal sealed record SecretVolume(string? SecretName);
 
-    internal sealed record Condition(string? Type, string? Status);
+    internal sealed record Condition(string? Type, string? Status, string? Reason);
 
     internal sealed record Port(string? Name, int? ContainerPort);
 

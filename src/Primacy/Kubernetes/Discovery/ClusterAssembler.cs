@@ -21,7 +21,12 @@ internal static class ClusterAssembler
             clusters.AddRange(Group(preset, objects, assigned, skipped));
         return new DiscoveryResult(
             [.. clusters.Select(cluster => cluster.ToCluster()).Where(cluster => cluster.Instances.Count > 0)],
-            [.. clusters.Select(cluster => cluster.Key).Distinct()],
+            [
+                .. clusters
+                    .Where(cluster => cluster is { IsDeclared: true, DeclaredCount: not 0 })
+                    .Select(cluster => cluster.Key)
+                    .Distinct(),
+            ],
             [.. skipped.Where(pod => !assigned.Contains((pod.Namespace, pod.Name)))]
         );
     }
@@ -86,6 +91,15 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
     /// <summary>Objects that may record the current leader.</summary>
     public List<KubernetesObject> LeaderObjects { get; } = [];
 
+    /// <inheritdoc cref="DiscoveredCluster.IsDeclared"/>
+    public bool IsDeclared => Services.Count > 0 || DeclaredCount is not null;
+
+    /// <inheritdoc cref="DiscoveredCluster.DeclaredCount"/>
+    public int? DeclaredCount =>
+        StatefulSets.Count > 0
+            ? StatefulSets.Sum(set => set.Replicas)
+            : LeaderObjects.OfType<CnpgCluster>().FirstOrDefault()?.Instances;
+
     public void Add(KubernetesObject item)
     {
         if (item is StatefulSet set && preset.HasInstances(set))
@@ -123,10 +137,12 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
             ],
             Secrets = preset.GetSecrets(key.Name, StatefulSets),
             CreatedAtIfNotReady =
-                Pods.Count == 0 || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady)
+                Pods.Count < (DeclaredCount ?? 1) || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady)
                     ? Pods.Concat<KubernetesObject>(StatefulSets).Concat(Services).Min(one => one.Meta.CreatedAt)
                     : null,
-            IsDeclared = StatefulSets.Count + Services.Count > 0,
+            IsDeclared = IsDeclared,
+            DeclaredCount = DeclaredCount,
+            IsTerminating = Pods.TrueForAll(pod => pod.IsTerminating),
             Reports = [.. new ManagerReportBuilder(preset, this).Build()],
         };
 
@@ -158,7 +174,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
 
 /// <summary>The result of one discovery pass.</summary>
 /// <param name="Clusters">Clusters with at least one instance, ordered by key.</param>
-/// <param name="RemainingClusters">Clusters that still have any object, including those without instances.</param>
+/// <param name="RemainingClusters">Clusters that are declared and meant to run, also those without pods.</param>
 /// <param name="SkippedPods">Pods that match a preset's labels but are not PostgreSQL instances.</param>
 internal sealed record DiscoveryResult(
     EquatableArray<DiscoveredCluster> Clusters,

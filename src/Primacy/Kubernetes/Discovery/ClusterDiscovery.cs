@@ -25,9 +25,6 @@ internal sealed partial class ClusterDiscovery(
     /// <summary>Interval at which expired members are removed.</summary>
     static readonly TimeSpan ReviewInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>A new cluster that takes longer to become ready needs a person.</summary>
-    static readonly TimeSpan InstallTimeMax = TimeSpan.FromMinutes(5);
-
     readonly ILogger _logger = loggers.CreateLogger<ClusterDiscovery>();
     readonly ChangeSignal _changed = new();
     readonly LeaseRenewalTracker _renewals = new();
@@ -35,6 +32,14 @@ internal sealed partial class ClusterDiscovery(
     readonly Dictionary<ClusterKey, EquatableArray<SecretReference>> _secretReferences = [];
     readonly HashSet<ClusterKey> _installed = [];
     readonly ObjectReader _reader = new(Annotations(options));
+    readonly LockConfirmations _locks = new(
+        connection,
+        new(Annotations(options)),
+        time,
+        loggers.CreateLogger<ClusterDiscovery>()
+    );
+    readonly Dictionary<ClusterKey, DateTimeOffset> _grownAt = [];
+    ClusterKey[]? _keys;
     PresetCache[] _presets = [];
     EquatableArray<ExpectedCluster> _expected;
     ImmutableDictionary<ClusterKey, DatedReport[]> _reports = ImmutableDictionary<ClusterKey, DatedReport[]>.Empty;
@@ -45,8 +50,18 @@ internal sealed partial class ClusterDiscovery(
 
     public EquatableArray<ManagerReport> GetManagerReports(ClusterKey cluster) =>
         Volatile.Read(ref _reports).TryGetValue(cluster, out var reports)
-            ? [.. reports.Select(report => report.Current).OfType<ManagerReport>()]
+            ? [.. reports.Select(_locks.Apply).OfType<ManagerReport>()]
             : [];
+
+    /// <summary>The expected clusters, also those whose Secrets are not read yet; null before the first pass.</summary>
+    public IReadOnlyList<ClusterKey>? Keys => Volatile.Read(ref _keys);
+
+    /// <inheritdoc cref="LockConfirmations.Request"/>
+    public void ConfirmLocks(ClusterKey cluster, DateTimeOffset since, CancellationToken stop)
+    {
+        foreach (var report in Volatile.Read(ref _reports).GetValueOrDefault(cluster, []))
+            _locks.Request(report, since, stop);
+    }
 
     /// <summary>Runs until cancelled.</summary>
     /// <param name="onChanged">Receives the clusters to monitor whenever they change.</param>
@@ -110,7 +125,10 @@ internal sealed partial class ClusterDiscovery(
             UnreadablePresets = [.. _presets.Where(preset => preset.IsIncomplete).Select(preset => preset.Preset.Name)],
         };
         var known = ExpectedMembership.Reconcile(_expected, found, now, options.Forget);
+        NoteGrowth(known, now);
         Save(known);
+        Volatile.Write(ref _keys, [.. known.Select(cluster => cluster.Key)]);
+        _locks.RemoveUnused();
         Volatile.Write(ref _result, found);
         Volatile.Write(ref _reports, DateReports(found, now));
         UpdateSecretReferences(found, known);
@@ -144,6 +162,20 @@ internal sealed partial class ClusterDiscovery(
                 .FirstOrDefault(login => login.Password is not null);
     }
 
+    /// <summary>Notes the clusters that have gained a member since the last pass, also from none.</summary>
+    void NoteGrowth(EquatableArray<ExpectedCluster> known, DateTimeOffset now)
+    {
+        if (_keys is null || known == _expected)
+            return;
+        foreach (var (key, _) in Members(known).Except(Members(_expected)))
+            _grownAt[key] = now;
+        foreach (var gone in _keys.Except(known.Select(cluster => cluster.Key)))
+            _grownAt.Remove(gone);
+
+        static IEnumerable<(ClusterKey, string)> Members(EquatableArray<ExpectedCluster> clusters) =>
+            clusters.SelectMany(cluster => cluster.Instances.Select(instance => (cluster.Key, instance.Name)));
+    }
+
     /// <summary>Checks for a new cluster whose pods have not all been ready yet.</summary>
     bool IsInstalling(DiscoveredCluster? cluster)
     {
@@ -152,7 +184,7 @@ internal sealed partial class ClusterDiscovery(
         if (cluster.CreatedAtIfNotReady is not { } created)
             _installed.Add(cluster.Key);
         else if (!_installed.Contains(cluster.Key))
-            return time.GetUtcNow() - created < InstallTimeMax;
+            return time.GetUtcNow() - created < Incidents.RoutineChanges.StartTimeMax;
         return false;
     }
 
@@ -199,13 +231,11 @@ internal sealed partial class ClusterDiscovery(
     IEnumerable<DatedReport> DateReports(DiscoveredCluster cluster, DateTimeOffset now)
     {
         var cache = FindPreset(cluster.Key)!;
-        foreach (var report in cluster.Reports)
-        {
-            if (report.RenewalToken is null)
-                yield return new DatedReport(report, cache, RenewedAt: null);
-            else if (_renewals.RenewedAt(cluster.Key, report, now) is { } renewed)
-                yield return new DatedReport(report, cache, renewed);
-        }
+        return cluster.Reports.Select(report => new DatedReport(
+            report,
+            cache,
+            _renewals.RenewedAt(cluster.Key, report, now)
+        ));
     }
 
     PresetCache? FindPreset(ClusterKey cluster) => Array.Find(_presets, cache => cache.Preset.Name == cluster.Preset);
@@ -249,6 +279,11 @@ internal sealed partial class ClusterDiscovery(
             RepmgrDatabase = preset?.RepmgrDatabase,
             Pgpools = current?.Pgpools ?? [],
             IsInstalling = IsInstalling(current),
+            IsStopping =
+                current is { DeclaredCount: 0 }
+                || (cluster.WasDeclared && current is { IsDeclared: false, IsTerminating: true }),
+            GrownAt = _grownAt.TryGetValue(cluster.Key, out var grown) ? grown : null,
+            AltersRoles = preset is { AltersRoles: true },
         };
     }
 
@@ -296,6 +331,15 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.IsInstalling"/>
     public bool IsInstalling { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.IsStopping"/>
+    public bool IsStopping { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.GrownAt"/>
+    public DateTimeOffset? GrownAt { get; init; }
+
+    /// <inheritdoc cref="IPreset.AltersRoles"/>
+    public bool AltersRoles { get; init; }
 
     /// <summary>The port of Patroni's REST API; null if it is not available.</summary>
     public int? PatroniPort { get; init; }

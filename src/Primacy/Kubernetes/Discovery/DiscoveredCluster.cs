@@ -11,8 +11,14 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>The cluster's StatefulSets with the range of pods that each declares.</summary>
     public EquatableArray<StatefulSetRange> StatefulSets { get; init; }
 
-    /// <summary>True if a StatefulSet or a Service declares the cluster, not only its pods.</summary>
+    /// <summary>True if a StatefulSet, a Service or a Cluster declares it, not only its pods.</summary>
     public bool IsDeclared { get; init; }
+
+    /// <summary>The number of instances that are meant to run; null if no object states it.</summary>
+    public int? DeclaredCount { get; init; }
+
+    /// <summary>True if all its pods are being deleted.</summary>
+    public bool IsTerminating { get; init; }
 
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
@@ -20,7 +26,7 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>The logins of its operator, the best one first.</summary>
     public EquatableArray<SecretReference> Secrets { get; init; }
 
-    /// <summary>The creation of its oldest object, if a pod is not ready; otherwise null.</summary>
+    /// <summary>The creation of its oldest object, if a pod is missing or not ready; otherwise null.</summary>
     public DateTimeOffset? CreatedAtIfNotReady { get; init; }
 
     /// <summary>Roles reported by Kubernetes and by the HA manager.</summary>

@@ -31,7 +31,7 @@ internal static class ExpectedMembership
             from old in previous.Values
             // A cluster that we lack permission to see may still exist.
             let isUnreadable = found.UnreadablePresets.Contains(old.Key.Preset)
-            // The cluster was deleted together with its StatefulSets and Services, which is deliberate. Bare pods can
+            // To hibernate a cluster, or to delete it with its StatefulSets and Services, is deliberate. Bare pods can
             // disappear for other reasons.
             where isUnreadable || remaining.Contains(old.Key) || !old.WasDeclared
             let remainingInstances = isUnreadable ? old.Instances : RemoveExpired(old.Instances, now, forget)
@@ -70,12 +70,16 @@ internal static class ExpectedMembership
         );
     }
 
-    /// <summary>Scaling down a StatefulSet removes members deliberately.</summary>
-    static bool IsScaledDown(ExpectedInstance known, DiscoveredCluster cluster) =>
-        known.StatefulSet is { } name
-        && cluster.StatefulSets.FirstOrDefault(set => set.Name == name) is { } set
-        && PodNames.Ordinal(known.Name, name) is { } ordinal
-        && !set.Declares(ordinal);
+    /// <summary>
+    /// Scaling down removes members deliberately: from a StatefulSet, with their own StatefulSet (PGO), or as pods that
+    /// were too many when they went (CloudNativePG). A pod that is replaced later may have been deleted by force.
+    /// </summary>
+    static bool IsScaledDown(ExpectedInstance known, DiscoveredCluster cluster)
+    {
+        if (known.StatefulSet is { } name && cluster.StatefulSets.FirstOrDefault(set => set.Name == name) is { } set)
+            return PodNames.Ordinal(known.Name, name) is { } ordinal && !set.Declares(ordinal);
+        return known.GoneSince is null && cluster.Instances.Count >= cluster.DeclaredCount;
+    }
 
     static EquatableArray<ExpectedInstance> RemoveExpired(
         EquatableArray<ExpectedInstance> missing,

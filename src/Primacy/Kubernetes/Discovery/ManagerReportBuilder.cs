@@ -7,7 +7,7 @@ namespace Primacy.Kubernetes.Discovery;
 /// <summary>
 /// Builds manager reports from Kubernetes objects: the role labels of pods, the Services that select them, and the
 /// leader that the HA manager records. None of these reports counts as backed by a quorum, because a watch is served
-/// from the API server's cache and its age is unknown.
+/// from the API server's cache and its age is unknown. <see cref="LockConfirmations"/> adds that.
 /// </summary>
 internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluster)
 {
@@ -23,6 +23,8 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
         report with
         {
             IsStandbyCluster = true,
+            IsLock = false,
+            CanHaveQuorum = false,
             Members =
             [
                 .. report.Members.Select(member =>
@@ -134,12 +136,18 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
         return new UndatedReport(
             CreateReport(preset.Manager, $"{source} {item.Namespace}/{item.Name}", [.. members]) with
             {
+                IsLock = leader.IsLock,
+                CanHaveQuorum = leader.IsLock,
+                IsPaused = LeaderObjects.Any(preset.IsPaused),
                 // The operator writes synchronous_standby_names for the instances that are left.
                 Rules = item is CnpgCluster ? new(RequiredStandbys: 0) : null,
             },
             kind,
             leader.RenewalToken
-        );
+        )
+        {
+            Claim = new(new(kind, item.Namespace, Labels: null, item.Name), leader.Pod),
+        };
     }
 
     static (ObjectKind Kind, string Name) GetSource(KubernetesObject item) =>
@@ -178,7 +186,11 @@ internal sealed record ServicePods(string Name, EquatableArray<Endpoints.Target>
 /// <param name="RenewalToken">
 /// A value that must keep changing for the report to stay current; null if the report holds until the object changes.
 /// </param>
-internal sealed record UndatedReport(ManagerReport Report, ObjectKind SourceKind, string? RenewalToken);
+internal sealed record UndatedReport(ManagerReport Report, ObjectKind SourceKind, string? RenewalToken)
+{
+    /// <summary>The leader record that it is made from; null for labels and Services.</summary>
+    public LockClaim? Claim { get; init; }
+}
 
 /// <summary>
 /// Tracks when a manager last renewed its leader record. Only the local clock is used, because the timestamp in the
@@ -211,14 +223,15 @@ internal sealed class LeaseRenewalTracker
 }
 
 /// <summary>A manager report together with the source that determines how current it is.</summary>
-/// <param name="RenewedAt">The time of the last renewal; null if the report holds until the object changes.</param>
+/// <param name="RenewedAt">The time of the last renewal; null if none was seen, or none is needed.</param>
 internal sealed record DatedReport(UndatedReport Undated, PresetCache Cache, DateTimeOffset? RenewedAt)
 {
     /// <summary>Rounds the time, so that a report does not differ at every probe.</summary>
     static readonly TimeSpan Precision = TimeSpan.FromSeconds(5);
 
     /// <summary>The report with the time at which it was known to be valid; null if that is unknown.</summary>
-    public ManagerReport? Current => (RenewedAt ?? WatchedUntil) is { } at ? Undated.Report with { At = at } : null;
+    public ManagerReport? Current =>
+        (Undated.RenewalToken is null ? WatchedUntil : RenewedAt) is { } at ? Undated.Report with { At = at } : null;
 
     /// <summary>A broken connection looks like a silent one until the ping times out.</summary>
     DateTimeOffset? WatchedUntil =>

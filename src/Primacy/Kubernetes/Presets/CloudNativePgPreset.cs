@@ -21,6 +21,8 @@ internal sealed class CloudNativePgPreset(string name, string manager, string pr
 
     public string Manager => manager;
 
+    public bool AltersRoles => true;
+
     public EquatableArray<ObjectSelector> Selectors { get; } =
     [.. ObjectSelector.WithLabels($"{prefix}/cluster", ObjectKind.Lease), new ObjectSelector(resource, null)];
 
@@ -39,16 +41,18 @@ internal sealed class CloudNativePgPreset(string name, string manager, string pr
             ? $"has neither the label {prefix}/podRole nor {prefix}/instanceName"
         : null;
 
+    /// <summary>
+    /// Every primary but the target is stopped and rewound. The current primary changes only after the promotion, and
+    /// the target is "pending" while the operator chooses one.
+    /// </summary>
     public LeaderRecord? GetLeader(KubernetesObject item) =>
         item switch
         {
-            CnpgCluster { CurrentPrimary: { Length: > 0 } current } cluster => new LeaderRecord(
-                current,
-                cluster.TargetPrimary is { Length: > 0 } target && target != current
-                    ? $"the current primary, switching over to {target}"
-                    : "the current primary",
-                null
-            ),
+            CnpgCluster { CurrentPrimary: { Length: > 0 } current } cluster => cluster.TargetPrimary switch
+            {
+                null or "" or "pending" => new(current, "the current primary", null) { IsLock = false },
+                var target => new(target, target == current ? "the current primary" : "the target primary", null),
+            },
             Lease { Holder: { Length: > 0 } holder } lease => new LeaderRecord(
                 holder,
                 "the holder of the lease",

@@ -29,6 +29,9 @@ internal interface IPreset
     /// <summary>The database that contains repmgr's metadata; null if repmgr is not used.</summary>
     string? RepmgrDatabase => null;
 
+    /// <summary>True if the operator sets the passwords of roles again on every new primary.</summary>
+    bool AltersRoles => false;
+
     int? GetPgpoolPort(Pod pod) => null;
 
     /// <summary>
@@ -65,6 +68,9 @@ internal interface IPreset
     /// </summary>
     bool IsStandbyCluster(KubernetesObject item) => false;
 
+    /// <summary>Returns true if the object makes the manager leave the servers alone.</summary>
+    bool IsPaused(KubernetesObject item) => false;
+
     /// <summary>Returns the logins that the operator may have stored for its instances, the best one first.</summary>
     EquatableArray<SecretReference> GetSecrets(string cluster, IReadOnlyList<StatefulSet> statefulSets) => [];
 }
@@ -93,7 +99,11 @@ internal sealed record ObjectSelector(ObjectKind Kind, string? Labels)
 /// <param name="RenewalToken">
 /// A value that changes as long as the manager renews its record; null if it only writes when the leader changes.
 /// </param>
-internal sealed record LeaderRecord(string Pod, string Description, string? RenewalToken);
+internal sealed record LeaderRecord(string Pod, string Description, string? RenewalToken)
+{
+    /// <summary>False if the manager has given up this leader, and has not chosen the next one.</summary>
+    public bool IsLock { get; init; } = true;
+}
 
 internal static class PostgresPorts
 {

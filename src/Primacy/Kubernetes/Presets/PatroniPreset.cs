@@ -69,14 +69,21 @@ internal interface IPatroniPreset : IPreset
 
     bool IPreset.IsPrimaryService(string service, string cluster) => service == cluster;
 
-    /// <summary>The renewal time is from the leader's clock, so it is only compared with its previous value.</summary>
+    /// <summary>
+    /// The renewal time is from the leader's clock, so it is only compared with its previous value. The keys for
+    /// synchronous replication and for switchovers name a leader too, but have no such time.
+    /// </summary>
     LeaderRecord? IPreset.GetLeader(KubernetesObject item) =>
-        item.Meta.Annotation("leader") is { Length: > 0 } leader
-            ? new LeaderRecord(leader, "the holder of the leader key", item.Meta.Annotation("renewTime") ?? "")
+        item.Meta.Annotation("leader") is { Length: > 0 } leader && item.Meta.Annotation("renewTime") is { } renewed
+            ? new LeaderRecord(leader, "the holder of the leader key", renewed)
             : null;
 
     /// <summary>See https://patroni.readthedocs.io/en/latest/standby_cluster.html.</summary>
-    bool IPreset.IsStandbyCluster(KubernetesObject item)
+    bool IPreset.IsStandbyCluster(KubernetesObject item) => HasSetting(item, "standby_cluster", JsonValueKind.Object);
+
+    bool IPreset.IsPaused(KubernetesObject item) => HasSetting(item, "pause", JsonValueKind.True);
+
+    private static bool HasSetting(KubernetesObject item, string name, JsonValueKind kind)
     {
         if (item.Meta.Annotation(ConfigAnnotation) is not { } text)
             return false;
@@ -84,8 +91,8 @@ internal interface IPatroniPreset : IPreset
         {
             using var configuration = JsonDocument.Parse(text);
             return configuration.RootElement.ValueKind is JsonValueKind.Object
-                && configuration.RootElement.TryGetProperty("standby_cluster", out var source)
-                && source.ValueKind is JsonValueKind.Object;
+                && configuration.RootElement.TryGetProperty(name, out var value)
+                && value.ValueKind == kind;
         }
         catch (JsonException)
         {

@@ -21,6 +21,8 @@ internal sealed class ZalandoPreset : IPatroniPreset
 
     public IReadOnlyList<string> RoleLabels { get; } = ["spilo-role"];
 
+    public bool AltersRoles => true;
+
     public int? PatroniPort => 8008;
 
     public string? GetClusterName(KubernetesObject item) => item.Meta.Label(ClusterLabel);

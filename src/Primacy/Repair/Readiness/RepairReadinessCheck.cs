@@ -58,7 +58,12 @@ internal sealed class RepairReadinessCheck(
     {
         if (RepairCaseFinder.Target(view, member) is not { } target)
         {
-            var reason = member.State is null ? member.NoAnswerReason : "does not stream";
+            var reason = member.State switch
+            {
+                null => member.NoAnswerReason,
+                { IsReplicationHidden: true } => "hides its replication from Primacy's role, which lacks pg_monitor",
+                _ => "does not stream",
+            };
             return new(member.Id, [new("server", false, $"{member.Id} {reason}.")]);
         }
         var others = view.Primaries.Concat(view.Standbys).Where(one => one.Id != member.Id);
@@ -70,7 +75,7 @@ internal sealed class RepairReadinessCheck(
         var settings = CheckSettingsAsync(target, cancellation);
         var commands = runsCommands ? RunCommandsAsync() : Task.CompletedTask;
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
-        var ways = MemberRepairReadiness.Judge(await available, mode).ToArray();
+        var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         var exportsRows = mode is RepairMode.Protect;
         await commands;

@@ -49,7 +49,7 @@ internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRej
             : StepResult.Failed($"The pod of {request.Loser.Instance} is no longer discovered.");
 
     /// <summary>Waits after a deletion until a pod with the name exists that is not terminating.</summary>
-    public static async Task<StepResult> WaitForNewPodAsync(
+    static async Task<StepResult> WaitForNewPodAsync(
         KubernetesConnection connection,
         PodName pod,
         TimeProvider time,
