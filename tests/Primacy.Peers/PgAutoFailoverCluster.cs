@@ -12,7 +12,7 @@ internal sealed class PgAutoFailoverCluster : IManagedCluster
 
     const string Database = "pg_auto_failover";
     const string CreateRole =
-        $"CREATE ROLE {PeerEnvironment.MonitorRole} LOGIN PASSWORD '{PeerEnvironment.Password}' IN ROLE pg_monitor";
+        $"CREATE ROLE {PeerEnvironment.MonitorRole} LOGIN REPLICATION PASSWORD '{PeerEnvironment.Password}' IN ROLE pg_monitor";
     const int Members = 3;
 
     readonly PeerEnvironment _environment = PeerEnvironment.Create();

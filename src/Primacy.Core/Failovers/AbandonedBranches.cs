@@ -16,7 +16,9 @@ internal static class AbandonedBranches
     )
     {
         var fork = FindFork(succession.History, former, view, successor);
-        var isLossless = fork is { } at && succession.Synchronous?.Covers(at, former, view, successor) is true;
+        // A standby that was restarted for its promotion has not streamed, and its history is not read yet.
+        var end = fork ?? (successor.LastKnown?.OtherRoleSeenAt >= former.SeenAt ? successor.State?.RecoveryEnd : null);
+        var isLossless = end is { } at && succession.Synchronous?.Covers(at, former, view, successor) is true;
         return new(former.Instance, successor.Id, former.Timeline, fork)
         {
             Reached = former.Lsn,

@@ -91,15 +91,29 @@ internal static class LossEvidence
         var diverged = view
             .DivergedMembers.Where(one => one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept)
             .ToArray();
-        var history = view[loss.Kept] is { } kept && loss.Split is null ? view.HistoryOf(kept) : null;
         var remaining = loss.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
         return loss with
         {
-            Fork = loss.Fork ?? (loss.Timeline is { } timeline ? history?.SwitchPointOf(timeline) : null),
+            Fork = loss.Fork ?? FindFork(loss, view),
             Reached = diverged.Select(one => (Lsn?)one.ReachedLsn).Append(loss.Reached).Max(),
             Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
             IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
         };
+    }
+
+    /// <summary>If the role may not read the history, the postmaster that took over has the fork.</summary>
+    static Lsn? FindFork(Loss loss, ClusterView view)
+    {
+        if (
+            loss is not { Split: null, Timeline: { } timeline }
+            || view[loss.Kept] is not { } kept
+            || view.HistoryOf(kept) is not { } history
+        )
+            return null;
+        if (history.Switches is not null)
+            return history.SwitchPointOf(timeline);
+        var wasPromoted = kept.LastKnown is { RoleChanged: true } known && known.StartObservedAt <= known.RoleSince;
+        return wasPromoted && kept.KnownTimeline?.Value == timeline.Value + 1 ? kept.State?.RecoveryEnd : null;
     }
 
     static bool IsOnBranch(Loss loss, Member member) =>

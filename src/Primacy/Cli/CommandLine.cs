@@ -35,7 +35,7 @@ internal static class CommandLine
         ("to set up", ["init", "config", "notify", "discover"]),
         ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
         ("to repair", ["plan", "divergence", "rescue", "rejoin", "guard"]),
-        ("to mute alerts", ["ack", "silence", "maintenance"]),
+        ("to mute alerts", ["ack", "dismiss", "silence", "maintenance"]),
         ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
 

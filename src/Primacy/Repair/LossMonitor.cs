@@ -23,7 +23,7 @@ internal sealed partial class LossMonitor(
     static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>The pause between two readings is this part of the age of a loss.</summary>
+    /// <summary>The pause between two readings is this part of the age of a loss, and no shorter than one.</summary>
     const int PausesPerAge = 20;
 
     readonly Dictionary<string, Task> _readers = [];
@@ -92,6 +92,7 @@ internal sealed partial class LossMonitor(
 
     async Task ReadAsync(Incident incident, ClusterView view, CancellationToken stop)
     {
+        var started = time.GetTimestamp();
         try
         {
             await ReadShutdownAsync(incident, view, stop);
@@ -104,7 +105,7 @@ internal sealed partial class LossMonitor(
                 LogUnread(incident.Cluster, fault.Message);
         }
         var pause = Math.Clamp(
-            (time.GetUtcNow() - incident.Since).Ticks / PausesPerAge,
+            Math.Max((time.GetUtcNow() - incident.Since).Ticks / PausesPerAge, time.GetElapsedTime(started).Ticks),
             PauseMin.Ticks,
             PauseMax.Ticks
         );

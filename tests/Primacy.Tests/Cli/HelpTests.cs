@@ -23,6 +23,7 @@ public sealed class HelpTests
     [InlineData("rejoin")]
     [InlineData("guard")]
     [InlineData("ack")]
+    [InlineData("dismiss")]
     [InlineData("silence")]
     [InlineData("silence add")]
     [InlineData("silence list")]

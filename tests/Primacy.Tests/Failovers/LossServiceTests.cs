@@ -101,7 +101,10 @@ public sealed class LossServiceTests
         await servers.Lab.PromoteAsync(2, Cancellation);
         await service.PageShowsAsync("/api/v1/failovers", "took over");
         if (!mayReadWal)
-            await servers.Lab.RejoinAsync(1, 2, Cancellation);
+        {
+            await servers.Lab.FollowAsync(1, 2, Cancellation);
+            await servers.Lab.StartAsync(1, Cancellation);
+        }
 
         await Eventually.Holds(async () => await service.GetAsync(Losses) == "[]", "the shutdown is proven");
         if (mayReadWal)
