@@ -61,8 +61,8 @@ internal static class LossDescription
             );
         return loss switch
         {
-            { Export.Host: { } host } => (
-                $"Rehearse each merge script of the export on {host}",
+            { Export.Host: not null } => (
+                $"Rehearse each merge script against {loss.Kept}",
                 "psql CONNINFO -v dry_run=1 -f SCRIPT"
             ),
             { Export: not null } or { IsReadable: true } => (
