@@ -57,8 +57,8 @@ internal sealed class DemoService : IAsyncDisposable
     public Task<ClusterReport?> GetClusterAsync(CancellationToken cancellation) =>
         GetAsync($"clusters/{_cluster}", DemoJson.Default.ClusterReport, cancellation);
 
-    public Task<IncidentReport[]?> GetIncidentsAsync(CancellationToken cancellation) =>
-        GetAsync("incidents", DemoJson.Default.IncidentReportArray, cancellation);
+    public Task<LossReport[]?> GetLossesAsync(CancellationToken cancellation) =>
+        GetAsync("losses", DemoJson.Default.LossReportArray, cancellation);
 
     public Task<PlanReport?> GetPlanAsync(CancellationToken cancellation) =>
         GetAsync($"clusters/{_cluster}/plan", DemoJson.Default.PlanReport, cancellation);
@@ -127,7 +127,7 @@ internal sealed class DemoService : IAsyncDisposable
 /// <summary>The responses that the demonstration reads. The API's own context would link in all others.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(ClusterReport))]
-[JsonSerializable(typeof(IncidentReport[]))]
+[JsonSerializable(typeof(LossReport[]))]
 [JsonSerializable(typeof(PlanReport))]
 [JsonSerializable(typeof(RunReport))]
 internal sealed partial class DemoJson : JsonSerializerContext;

@@ -30,6 +30,7 @@ internal static partial class LabCommand
 
     const string Examples = """
         primacy lab split-brain                   demonstrate the repair of a split brain
+        primacy lab lost-commits                  demonstrate the rescue of commits after a failover
         primacy lab up                            start a primary (1) and two standbys (2, 3)
         primacy lab promote 2                     promote 2 beside 1, which causes a split brain
         primacy lab rejoin 2                      make 2 a standby of the remaining primary again
@@ -56,7 +57,8 @@ internal static partial class LabCommand
             Options = { Name },
             Subcommands =
             {
-                SplitBrainCommand.Create(Name),
+                DemoCommands.CreateSplitBrain(Name),
+                DemoCommands.CreateLostCommits(Name),
                 CreateUp(),
                 CreateStatus(),
                 CreateFaults(),

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Npgsql;
 
 namespace Primacy.Lab;
@@ -11,14 +12,14 @@ internal sealed class LabClients : IAsyncDisposable
 
     readonly CancellationTokenSource _stop = new();
     readonly Task _work;
-    long _rows;
+    readonly ConcurrentQueue<Guid> _acknowledged = new();
 
     LabClients(string connectionString, int count, TimeProvider time) =>
         _work = Task.WhenAll(
             Enumerable.Range(0, count).Select(_ => Task.Run(() => WriteAsync(connectionString, time)))
         );
 
-    public long Rows => Interlocked.Read(ref _rows);
+    public int Rows => _acknowledged.Count;
 
     /// <summary>Creates the clients' database with its table on the primary.</summary>
     public static async Task PrepareAsync(LabCluster lab, int primary, CancellationToken cancellationToken)
@@ -28,29 +29,37 @@ internal sealed class LabClients : IAsyncDisposable
         await connection.OpenAsync(cancellationToken);
         await using var create = new NpgsqlCommand(
             "CREATE TABLE IF NOT EXISTS orders "
-                + "(id bigserial PRIMARY KEY, placed timestamptz DEFAULT now(), port int DEFAULT inet_server_port())",
+                + "(id bigserial PRIMARY KEY, placed timestamptz DEFAULT now(), receipt uuid DEFAULT gen_random_uuid())",
             connection
         );
         await create.ExecuteNonQueryAsync(cancellationToken);
     }
 
-    /// <summary>Counts the orders on a server that clients have placed on another one.</summary>
-    public static async Task<long> CountAsync(LabCluster lab, int number, int placedOn, CancellationToken cancellation)
+    /// <summary>Counts the orders that were acknowledged to these clients, and that a server does not have.</summary>
+    public async Task<int> CountMissingAsync(LabCluster lab, int number, CancellationToken cancellation)
     {
+        var missing = _acknowledged.ToHashSet();
         await using var connection = new NpgsqlConnection(ConnectionString(lab, number));
         await connection.OpenAsync(cancellation);
-        await using var count = new NpgsqlCommand("SELECT count(*) FROM orders WHERE port = $1", connection);
-        count.Parameters.Add(new NpgsqlParameter<int> { TypedValue = lab.Instances[placedOn - 1].RealPort });
-        return (long)(await count.ExecuteScalarAsync(cancellation))!;
+        await using var select = new NpgsqlCommand("SELECT receipt FROM orders", connection);
+        await using var reader = await select.ExecuteReaderAsync(cancellation);
+        while (await reader.ReadAsync(cancellation))
+            missing.Remove(reader.GetGuid(0));
+        return missing.Count;
     }
 
     public static LabClients Start(LabCluster lab, int number, int count, TimeProvider time) =>
         new(ConnectionString(lab, number), count, time);
 
-    public async ValueTask DisposeAsync()
+    public async Task StopAsync()
     {
         await _stop.CancelAsync();
         await _work;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
         _stop.Dispose();
     }
 
@@ -69,11 +78,11 @@ internal sealed class LabClients : IAsyncDisposable
             {
                 await using var connection = new NpgsqlConnection(connectionString);
                 await connection.OpenAsync(_stop.Token);
-                await using var insert = new NpgsqlCommand("INSERT INTO orders DEFAULT VALUES", connection);
+                await using var insert = new NpgsqlCommand("INSERT INTO orders DEFAULT VALUES RETURNING receipt", connection);
                 while (true)
                 {
-                    await insert.ExecuteNonQueryAsync(_stop.Token);
-                    Interlocked.Increment(ref _rows);
+                    if (await insert.ExecuteScalarAsync(_stop.Token) is Guid receipt)
+                        _acknowledged.Enqueue(receipt);
                     await Task.Delay(InsertInterval, time, _stop.Token);
                 }
             }

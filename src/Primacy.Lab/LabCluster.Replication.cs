@@ -147,6 +147,13 @@ internal sealed partial class LabCluster
         );
     }
 
+    /// <summary>Has a standby stop receiving WAL, until it is pointed to an upstream again.</summary>
+    public async Task DetachAsync(int number, CancellationToken cancellationToken)
+    {
+        ServerConfiguration.ClearUpstream(Answering(number).Instance, _account);
+        await ExecuteAsync(number, "SELECT pg_reload_conf()", cancellationToken);
+    }
+
     /// <summary>
     /// Points a standby to another upstream, or turns a stopped instance into a standby with its existing data, without
     /// a rewind.

@@ -35,6 +35,12 @@ internal static class LabRejoinCommand
     {
         if (!File.Exists(Path.Combine(lab.PostgresDirectory, "pg_rewind")))
             return $"PostgreSQL {lab.PostgresVersion} was downloaded without pg_rewind";
+        return await FindDenialAsync(lab, program, cancellation);
+    }
+
+    /// <summary>Returns why the owner of the servers cannot run Primacy; null if it can.</summary>
+    public static async Task<string?> FindDenialAsync(LabCluster lab, string[] program, CancellationToken cancellation)
+    {
         var account = ServerAccount.Choose();
         // As in the command, env starts it: setpriv itself still has the capabilities of root.
         var result = await account.Command("env", [.. program, "version"], lab.Directory).ExecuteAsync(cancellation);

@@ -150,8 +150,11 @@ internal static class ServerConfiguration
         account.WriteFile(Path.Combine(instance.DataDirectory, "postgresql.conf"), Settings(instance));
         account.WriteFile(Path.Combine(instance.DataDirectory, "postgresql.auto.conf"), "");
         account.WriteFile(Path.Combine(instance.DataDirectory, "pg_hba.conf"), Access);
-        account.WriteFile(Path.Combine(instance.DataDirectory, UpstreamFile), "");
+        ClearUpstream(instance, account);
     }
+
+    public static void ClearUpstream(LabInstance instance, ServerAccount account) =>
+        account.WriteFile(Path.Combine(instance.DataDirectory, UpstreamFile), "");
 
     /// <summary>Sets the upstream of a standby. A running server applies it with the next reload.</summary>
     public static void PointTo(LabInstance standby, string host, int port, string password, ServerAccount account) =>

@@ -39,6 +39,7 @@ public sealed class HelpTests
     [InlineData("version")]
     [InlineData("lab")]
     [InlineData("lab split-brain")]
+    [InlineData("lab lost-commits")]
     [InlineData("lab kubernetes")]
     [InlineData("lab up")]
     [InlineData("lab status")]

@@ -50,6 +50,27 @@ public sealed class LabProgramTests
         Assert.Contains($"{directory["primacy-lab.dll"]} does not exist. Install", run.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task LostCommits_ToItsEnd_AlertsAndBringsEveryOrderBack()
+    {
+        var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits");
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Matches(@"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*has the \1 orders back.* resolved ", run.Out);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task SplitBrain_ToItsEnd_StatesOneNumberOfOrders()
+    {
+        var run = await RunAsync(TestedProgram.WithLab, "lab split-brain");
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Matches(@"(?s) FENCED .*lacks (0 orders|(\d+ orders?) .*has the \2 back)", run.Out);
+        Assert.DoesNotMatch(@"\d+ (client )?(transaction|row|commit)", run.Out);
+    }
+
     /// <summary>The demonstration has its own service, which must end with it.</summary>
     [Theory]
     [InlineData(2, 130)]

@@ -1,0 +1,100 @@
+using System.CommandLine;
+using Npgsql;
+using Primacy.Cli;
+
+namespace Primacy.Lab.Cli;
+
+/// <summary>The commands that cause an incident on real servers, and show how Primacy handles it.</summary>
+internal static class DemoCommands
+{
+    const string SplitExamples = """
+        primacy lab split-brain                 run the demonstration, in under a minute
+        primacy lab split-brain --keep          keep the servers and the web UI running afterwards
+        primacy lab split-brain --postgres 13   use PostgreSQL 13
+        """;
+
+    static readonly HelpSection SplitSteps = new(
+        "Steps",
+        """
+        Three PostgreSQL servers and a Primacy service with 'repair: protect' are started. Server 1 is killed, server
+        2 takes over, and server 1 returns as a primary, with clients that still use it. Primacy detects the split,
+        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. Then psql runs the
+        merge script, which puts those rows on server 2. All servers and files are removed at the end.
+        """
+    );
+
+    const string LossExamples = """
+        primacy lab lost-commits          run the demonstration, in under a minute
+        primacy lab lost-commits --keep   keep the servers and the web UI running afterwards
+        """;
+
+    static readonly HelpSection LossSteps = new(
+        "Steps",
+        """
+        Three PostgreSQL servers and a Primacy service are started. The standbys fall behind, server 1 is killed, and
+        server 2 takes over without its last orders. Primacy raises an alert. 'primacy rescue' exports the orders
+        before server 1 is rebuilt, and psql runs the merge script on server 2. The clients' own list of
+        acknowledged orders shows that none is missing. All servers and files are removed at the end.
+        """
+    );
+
+    public static Command CreateSplitBrain(Option<string> name) =>
+        Complete(
+            new("split-brain", "Demonstrate the detection and repair of a split brain.", SplitExamples, SplitSteps),
+            name,
+            demo => new SplitBrainDemo(demo).RunAsync()
+        );
+
+    public static Command CreateLostCommits(Option<string> name) =>
+        Complete(
+            new("lost-commits", "Demonstrate the rescue of commits that a failover has lost.", LossExamples, LossSteps),
+            name,
+            demo => new LostCommitsDemo(demo).RunAsync()
+        );
+
+    static CliCommand Complete(CliCommand command, Option<string> name, Func<Demo, Task> story)
+    {
+        var postgres = LabCommand.PostgresOption();
+        var keep = new Option<bool>("--keep")
+        {
+            Description = "Keep the servers and the service running until Ctrl-C.",
+        };
+        command.Options.Add(postgres);
+        command.Options.Add(keep);
+        command.Action = new CommandAction(call =>
+        {
+            var options = new LabOptions
+            {
+                // With the process ID, several demonstrations can run side by side.
+                Name = call.Arguments.GetResult(name) is { Implicit: false }
+                    ? call.GetRequiredValue(name)
+                    : $"{command.Name}-{Environment.ProcessId}",
+                PostgresMajor = call.GetValue(postgres),
+            };
+            return RunAsync(call, options, story, call.GetValue(keep));
+        });
+        return command;
+    }
+
+    static async Task<int> RunAsync(CommandCall call, LabOptions options, Func<Demo, Task> story, bool isKept)
+    {
+        var output = new DemoOutput(call.Output, TimeProvider.System);
+        try
+        {
+            await using var demo = await Demo.StartAsync(output, options, call.Cancellation);
+            await story(demo);
+            if (isKept)
+                await demo.KeepRunningAsync();
+            return ExitCodes.Success;
+        }
+        catch (OperationCanceledException) when (call.Cancellation.IsCancellationRequested)
+        {
+            // Ctrl-C is a regular way to end the demonstration. Its servers are already removed.
+            return isKept ? ExitCodes.Success : ExitCodes.Interrupted;
+        }
+        catch (Exception fault) when (fault is LabException or IOException or TimeoutException or NpgsqlException)
+        {
+            return call.Fail(fault.Message);
+        }
+    }
+}
