@@ -6,6 +6,7 @@ using Primacy.Bench.Merges;
 using Primacy.Bench.ProbeCost;
 using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
+using Primacy.Bench.Rescues;
 using Primacy.Bench.Scale;
 using Primacy.Bench.ScrapeCost;
 using Primacy.Bench.SplitBrain;
@@ -27,6 +28,7 @@ return args switch
     ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
     ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),
     ["rejoin", .. var rest] => await RejoinBench.RunAsync(rest),
+    ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
     ["wall", .. var rest] => await WallBench.RunAsync(WallOptions.Parse(rest)),
     ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
         address,

@@ -178,7 +178,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
               listen: {{Hosts.Address(node)}}:{{Port}}
               connect_address: {{Hosts.Address(node)}}:{{Port}}
               data_dir: {{Hosts.Home(node)}}/data
-              bin_dir: {{PeerPrograms.PostgresDirectory}}
+              bin_dir: {{Hosts.ProgramDirectory}}
               pgpass: {{Hosts.Home(node)}}/.pgpass
               authentication:
                 superuser: { username: postgres, password: {{PasswordOf("postgres")}} }

@@ -31,7 +31,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     string Home => Hosts.Home(StackHosts.Monitor);
 
-    string Url => $"http://{Hosts.Address(StackHosts.Monitor)}:{Port}";
+    public string Url => $"http://{Hosts.Address(StackHosts.Monitor)}:{Port}";
 
     public bool HasLogged(string action, double since) =>
         Actions.Any(one => one.At > since && one.Text.Contains(action, StringComparison.Ordinal));

@@ -132,7 +132,7 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
                 node
             )} user=repmgr dbname=repmgr {Timeouts}'
             data_directory='{Hosts.Home(node)}/data'
-            pg_bindir='{PeerPrograms.PostgresDirectory}'
+            pg_bindir='{Hosts.ProgramDirectory}'
             pg_basebackup_options='--no-sync --no-manifest'
             priority={100 - (node[^1] - '0')}
             failover=automatic

@@ -68,6 +68,12 @@ internal sealed class StackHosts : IAsyncDisposable
 
     public int DeadlineSeconds { get; init; } = 180;
 
+    /// <summary>The directory in which the managers find PostgreSQL's programs.</summary>
+    public string ProgramDirectory { get; set; } = PeerPrograms.PostgresDirectory;
+
+    /// <summary>Environment variables of all hosts, as words of a shell. Set them before the hosts exist.</summary>
+    public string Variables { get; set; } = "";
+
     public string Root { get; }
 
     public CancellationToken Cancellation { get; }
@@ -130,7 +136,7 @@ internal sealed class StackHosts : IAsyncDisposable
             [ -e down ] && echo "$host is down" >&2 && exit 255
             exec nsenter {Entrance("$host")} --ipc=/proc/{_cleanup.Id}/ns/ipc {string.Join(' ', _account.Switched())} \
                 env -i HOME="$PWD" PGPASSFILE="$PWD/.pgpass" PATH={PeerPrograms.PostgresDirectory}:/usr/bin:/bin:/usr/sbin \
-                sh -c "$*"
+                {Variables} sh -c "$*"
 
             """
         );

@@ -1,0 +1,156 @@
+using System.Collections.Concurrent;
+using Primacy.Bench.Rejoins;
+using Primacy.Peers;
+using Primacy.Peers.Stacks;
+
+namespace Primacy.Bench.Rescues;
+
+/// <summary>Runs lossy failovers under real managers, and counts the commits that do not come back.</summary>
+internal static class RescueBench
+{
+    public static async Task<int> RunAsync(string[] arguments)
+    {
+        var defaults = new Dictionary<string, string>
+        {
+            ["--managers"] = "patroni,repmgr",
+            ["--faults"] = "crash,cut-off,far-side,demotion",
+            ["--loads"] = "idle,pgbench",
+            ["--arms"] = "alone,service,stand-in",
+            ["--sizes"] = "15",
+            ["--jobs"] = "4",
+            ["--timeout"] = "3",
+            ["--output"] = "artifacts/rescue",
+        };
+        if (RejoinBench.Parse(arguments, defaults) is not { } options || ListCases(options) is not [_, ..] cases)
+            return BenchOptions.Explain() + 1;
+        if (cases.Select(one => StackRun.Obstacle(one.Manager)).FirstOrDefault(one => one is not null) is { } obstacle)
+        {
+            await Console.Error.WriteLineAsync(obstacle);
+            return 1;
+        }
+        Console.WriteLine(RescueOutcome.Heading);
+        var failed = new ConcurrentQueue<RescueCase>();
+        await Parallel.ForEachAsync(
+            cases,
+            new ParallelOptions { MaxDegreeOfParallelism = RejoinBench.Number(options["--jobs"]) },
+            async (one, cancellation) =>
+            {
+                if (!await RunAsync(one, options, cancellation))
+                    failed.Enqueue(one);
+            }
+        );
+        Console.WriteLine($"{failed.Count} of {cases.Length} runs failed. The logs are in {options["--output"]}.");
+        return failed.IsEmpty ? 0 : 1;
+    }
+
+    static async Task<bool> RunAsync(RescueCase one, Dictionary<string, string> options, CancellationToken cancellation)
+    {
+        await using var round = new RescueRound(one, RejoinBench.Number(options["--timeout"]), cancellation);
+        try
+        {
+            var outcome = await round.RunAsync();
+            Console.WriteLine(outcome);
+            return outcome.Failure is null;
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested)
+        {
+            Console.WriteLine($"{one} did not finish: {fault.Message}");
+            return false;
+        }
+        finally
+        {
+            round.SaveLogs(Path.Combine(options["--output"], $"{one}"));
+        }
+    }
+
+    static RescueCase[] ListCases(Dictionary<string, string> options) =>
+        [
+            .. from manager in Select(options["--managers"], [PeerKind.Patroni, PeerKind.Repmgr])
+            from fault in Select(options["--faults"], Enum.GetValues<RescueFault>())
+            from load in Select(options["--loads"], Enum.GetValues<RescueLoad>())
+            from size in options["--sizes"].Split(',')
+            from arm in Select(options["--arms"], Enum.GetValues<RescueArm>())
+            select new RescueCase(manager, fault, load, RejoinBench.Number(size), arm),
+        ];
+
+    /// <summary>Returns the values in a list such as "crash,cut-off"; none if one of them is unknown.</summary>
+    static T[] Select<T>(string list, T[] known)
+    {
+        var names = list.Replace("-", "", StringComparison.Ordinal).Split(',');
+        var found = Array.FindAll(known, one => names.Contains($"{one}", StringComparer.OrdinalIgnoreCase));
+        return found.Length == names.Length ? found : [];
+    }
+}
+
+internal sealed record RescueCase(PeerKind Manager, RescueFault Fault, RescueLoad Load, int Megabytes, RescueArm Arm)
+{
+    public override string ToString() => $"{Manager}-{Fault}-{Load}-{Megabytes}-{Arm}";
+}
+
+internal enum RescueFault
+{
+    /// <summary>The standby falls behind, and then the primary's host fails.</summary>
+    Crash,
+
+    /// <summary>The primary is cut off from the rest of the cluster, but not from its clients and Primacy.</summary>
+    CutOff,
+
+    /// <summary>It is cut off from Primacy, too.</summary>
+    FarSide,
+
+    /// <summary>The standby is promoted beside the primary, which is demoted and rewound right afterwards.</summary>
+    Demotion,
+}
+
+internal enum RescueLoad
+{
+    /// <summary>One client inserts ten rows a second.</summary>
+    Idle,
+
+    /// <summary>Four clients run 200 of pgbench's transactions a second.</summary>
+    Pgbench,
+}
+
+internal enum RescueArm
+{
+    Alone,
+    Service,
+
+    /// <summary>The service runs, but only the export of the stand-in is merged.</summary>
+    StandIn,
+}
+
+/// <param name="Lost">The acknowledged commits that the new primary lacked before the merge.</param>
+/// <param name="Missing">Those that it lacks afterwards.</param>
+/// <param name="MissingSeconds">The time from the first missing commit to the last lost one.</param>
+internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, double MissingSeconds)
+{
+    public const string Heading = """
+        | run | lost | missing after the merge | of the last, s | notified | failover, s | rejoin, s | result |
+        | --- | --- | --- | --- | --- | --- | --- | --- |
+        """;
+
+    public required bool IsNotified { get; init; }
+
+    public required bool IsBalanced { get; init; }
+
+    public required double FailoverSeconds { get; init; }
+
+    public required double RejoinSeconds { get; init; }
+
+    /// <summary>The goal that the run has missed; null if there is none.</summary>
+    public string? Failure =>
+        Case switch
+        {
+            _ when !IsBalanced => "the sums of pgbench differ",
+            { Arm: RescueArm.Alone } => Lost == 0 ? "the fault has lost nothing" : null,
+            { Arm: RescueArm.StandIn } when Missing > 0 => "commits are missing",
+            { Fault: not RescueFault.FarSide } when MissingSeconds > 1 => "more than the last second is missing",
+            _ when Lost > 0 && !IsNotified => "the loss was not notified",
+            _ => null,
+        };
+
+    public override string ToString() =>
+        $"| {Case} | {Lost} | {Missing} | {MissingSeconds:F1} | {(IsNotified ? "yes" : "no")} | {FailoverSeconds:F1} "
+        + $"| {RejoinSeconds:F1} | {Failure ?? "ok"} |";
+}

@@ -1,0 +1,228 @@
+using Primacy.Bench.Repairs;
+using Primacy.Peers;
+using Primacy.Peers.Stacks;
+
+namespace Primacy.Bench.Rescues;
+
+/// <summary>One failover from db1 to db2 that loses commits, the manager's rewind, and the merge.</summary>
+internal sealed class RescueRound : IAsyncDisposable
+{
+    const string Old = "db1";
+    const string New = "db2";
+    const string LossAlert = "firing LostCommits";
+
+    /// <summary>Longer than the second that the service may miss, and shorter than the managers' timeout.</summary>
+    const double LagSeconds = 2;
+
+    readonly RescueCase _case;
+    readonly Timeline _timeline = new();
+    readonly double _origin = Timeline.Now;
+    readonly StackHosts _hosts;
+    readonly ManagedStack _stack;
+    readonly PrimacyService _service;
+    readonly RescueClients _clients;
+
+    public RescueRound(RescueCase one, int timeoutSeconds, CancellationToken cancellation)
+    {
+        var options = new StackOptions(one.Manager)
+        {
+            Nodes = 2,
+            Rejoin = RejoinSetup.Missing,
+            TimeoutSeconds = timeoutSeconds,
+        };
+        _case = one;
+        _hosts = new(cancellation);
+        _stack = one.Manager is PeerKind.Patroni ? new PatroniStack(_hosts, options) : new RepmgrStack(_hosts, options);
+        _service = new(Executable, _stack, _timeline);
+        _clients = new(_stack, one.Load);
+    }
+
+    static string Executable => Path.GetFullPath(CampaignService.Executable);
+
+    /// <summary>The hosts from which the fault separates the primary.</summary>
+    string[] CutHosts =>
+        _case.Fault switch
+        {
+            RescueFault.Demotion => [],
+            RescueFault.FarSide => [New, StackHosts.Etcd, StackHosts.Monitor],
+            _ => [New, StackHosts.Etcd],
+        };
+
+    public async Task<RescueOutcome> RunAsync()
+    {
+        await StartAsync();
+        var writing = _clients.RunAsync(Old, int.MaxValue);
+        await _hosts.UntilAsync(
+            async () => await _stack.QueryAsync(New, "SELECT mark FROM commits", _stack.Options.Database) is { Count: > 20 },
+            "the clients commit"
+        );
+        var failed = Note("the fault begins");
+        await FailAsync();
+        var promoted = await WaitForStartAsync(New, StartKind.Promotion);
+        await _clients.RunAsync(New, transactions: 10);
+        // Before the first checkpoint since the promotion, pg_rewind would find nothing to do.
+        await _stack.QueryAsync(New, "CHECKPOINT");
+        var returned = Note("the rejoin begins");
+        await RejoinAsync();
+        var rejoined = _stack.Starts().Last(one => one.Node == Old).At;
+        await writing;
+
+        var lost = await _clients.FindMissingAsync(New);
+        var isHandled = _case.Arm is not RescueArm.Alone && lost is not [];
+        var isNotified = isHandled && await _hosts.WithinAsync(_stack.Options.ReactionSeconds, IsNotifiedAsync);
+        if (isHandled)
+            await MergeAsync();
+        var missing = await _clients.FindMissingAsync(New);
+        return new(_case, lost.Length, missing.Length, missing is [] ? 0 : lost.Max() - missing.Min())
+        {
+            IsNotified = isNotified,
+            IsBalanced = await _clients.IsBalancedAsync(New),
+            FailoverSeconds = promoted - failed,
+            RejoinSeconds = rejoined - returned,
+        };
+    }
+
+    public void SaveLogs(string directory) =>
+        new RunResult { Timeline = _timeline.Format(_origin, []), Logs = _hosts.Logs() }.Save(directory);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _hosts.DisposeAsync();
+        _service.Dispose();
+    }
+
+    async Task StartAsync()
+    {
+        if (_case.Arm is RescueArm.StandIn)
+            InstallStandIn();
+        _hosts.Variables =
+            $"PRIMACY_URL={_service.Url} PRIMACY_TOKEN_FILE={_hosts.Home(StackHosts.Monitor)}/operator.token";
+        await _hosts.CreateAsync();
+        await _stack.StartAsync();
+        await _clients.PrepareAsync(Old, _case.Megabytes);
+        await _stack.QueryAsync(Old, "CHECKPOINT");
+        await WaitForReplayAsync(New, Old);
+        if (_case.Arm is not RescueArm.Alone)
+            await _service.StartAsync();
+    }
+
+    /// <summary>Lays out the files of a package, and the directory of links that the manual describes.</summary>
+    void InstallStandIn()
+    {
+        var root = new DirectoryInfo(_hosts.Root);
+        var standIn = $"{root.CreateSubdirectory("share/primacy").FullName}/pg_rewind";
+        File.Copy("deploy/rescue/pg_rewind", standIn);
+        File.CreateSymbolicLink($"{root.CreateSubdirectory("bin").FullName}/primacy", Executable);
+        _hosts.ProgramDirectory = root.CreateSubdirectory("links").FullName;
+        foreach (var program in new DirectoryInfo(PeerPrograms.PostgresDirectory).GetFiles())
+            File.CreateSymbolicLink(
+                Path.Combine(_hosts.ProgramDirectory, program.Name),
+                program.Name is "pg_rewind" ? standIn : program.FullName
+            );
+    }
+
+    async Task FailAsync()
+    {
+        await _hosts.CutAsync(Old, CutHosts);
+        switch (_case.Fault)
+        {
+            case RescueFault.Crash:
+                await _hosts.DelayUntilAsync(Timeline.Now + LagSeconds);
+                await _hosts.PowerOffAsync(Old);
+                break;
+            case RescueFault.Demotion when _stack is PatroniStack:
+                await _hosts.SignalAsync(Old, HostSignal.Stop, "patroni");
+                break;
+            case RescueFault.Demotion:
+                // repmgr promotes only a standby that cannot reach the primary.
+                await _hosts.CutAsync(Old, [New]);
+                await _hosts.RunAsync(New, "repmgr -f ~/repmgr.conf standby promote");
+                await _hosts.HealAsync(Old, [New]);
+                break;
+        }
+    }
+
+    /// <summary>Ends the fault. Patroni rewinds by itself, and repmgr on the operator's command.</summary>
+    async Task RejoinAsync()
+    {
+        _hosts.PowerOn(Old);
+        if (_stack is RepmgrStack && _case.Fault is not RescueFault.Crash)
+            await _hosts.RunAsync(Old, "sh ctl -m immediate stop");
+        await _hosts.HealAsync(Old, CutHosts);
+        if (_stack is RepmgrStack)
+            await _hosts.RunAsync(
+                Old,
+                "repmgr -f ~/repmgr.conf node rejoin --force-rewind --no-wait --config-archive-dir ~ "
+                    + $"-d postgresql://repmgr@{_hosts.Address(New)}/repmgr >rejoin.log 2>&1"
+            );
+        else if (_case.Fault is RescueFault.Crash)
+            await _stack.BootAsync(Old);
+        else
+            await _hosts.SignalAsync(Old, HostSignal.Continue, "patroni");
+        await WaitForReplayAsync(Old, New);
+    }
+
+    /// <summary>Applies the newest script of the old primary, if there is one.</summary>
+    async Task MergeAsync()
+    {
+        Note("the merge begins");
+        if (_case.Arm is RescueArm.Service)
+            await _hosts.WithinAsync(_stack.Options.ReactionSeconds, FetchAsync);
+        else
+            await _hosts.RunAsync(Old, "cat data.rescue/*/log >rescue.log || true");
+        if (FindScript() is { } script)
+            await _hosts.RunAsync(
+                New,
+                $"psql -X -h ~ -U postgres -d {_stack.Options.Database} {_clients.MergeOptions} -f {script} >merge.log 2>&1"
+            );
+    }
+
+    async Task<bool> FetchAsync()
+    {
+        await _hosts.RunAsync(
+            Old,
+            $"rm -rf fetched; {Executable} divergence orders --export fetched >>fetch.log 2>&1 || true"
+        );
+        return FindScript() is not null;
+    }
+
+    string? FindScript()
+    {
+        var (folder, side) = _case.Arm is RescueArm.Service ? ("fetched", Old) : ("data.rescue", "loser");
+        var exports = new DirectoryInfo(Path.Combine(_hosts.Home(Old), folder));
+        var scripts = exports.Exists ? exports.GetFiles($"merge.{side}.sql", SearchOption.AllDirectories) : [];
+        return scripts
+            .Where(one => one.Directory?.Name == _stack.Options.Database)
+            .MaxBy(one => one.LastWriteTimeUtc)
+            ?.FullName;
+    }
+
+    Task<bool> IsNotifiedAsync() =>
+        Task.FromResult(_service.Notifications.Any(one => one.Text.StartsWith(LossAlert, StringComparison.Ordinal)));
+
+    /// <summary>Waits for a new row. The position of a diverged standby would prove nothing.</summary>
+    async Task WaitForReplayAsync(string standby, string primary)
+    {
+        var database = _stack.Options.Database;
+        await _stack.QueryAsync(primary, $"INSERT INTO commits VALUES ('{primary}')", database);
+        await _hosts.UntilAsync(
+            async () =>
+                await _stack.QueryAsync(standby, $"SELECT mark FROM commits WHERE mark = '{primary}'", database) is [_],
+            $"{standby} follows {primary}"
+        );
+    }
+
+    async Task<double> WaitForStartAsync(string node, StartKind kind)
+    {
+        await _hosts.UntilAsync(() => _stack.Starts().Any(IsWanted), $"{node} is ready ({kind})");
+        return _stack.Starts().First(IsWanted).At;
+
+        bool IsWanted(ServerStart start) => start.Node == node && start.Kind == kind;
+    }
+
+    double Note(string text)
+    {
+        _timeline.Add("LAB", text);
+        return Timeline.Now;
+    }
+}
