@@ -62,6 +62,20 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Rescue_ByModeAndRights_StatesWhetherTheServiceWouldSaveCommits()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: propose");
+        await service.PlanShowsAsync("set 'exportRows: true'", "--readiness");
+
+        service.Configure("mode: protect");
+        await service.PlanShowsAsync("The service records commits", "--readiness");
+
+        await _lab.ExecuteAsync(1, "CREATE TABLE notes (); ALTER TABLE notes ENABLE ROW LEVEL SECURITY", Cancellation);
+        await _lab.ExecuteAsync(1, $"ALTER ROLE {LabCluster.MonitorRole} NOBYPASSRLS", Cancellation);
+        await service.PlanShowsAsync("before a rewind: see 'rows'", "--readiness");
+    }
+
+    [Fact]
     public async Task DryRun_RequestedRepeatedly_RunsOnceAndNeverAnUnknownCommand()
     {
         using var files = new TemporaryDirectory();

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Postgres;
+using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Topology;
@@ -14,7 +15,8 @@ internal sealed class RepairReadinessCheck(
     SqlFence fence,
     PgpoolRouter router,
     RepairTimeouts timeouts,
-    TimeProvider time
+    TimeProvider time,
+    SplitRowExport? exports = null
 )
 {
     const string Sql = """
@@ -90,6 +92,7 @@ internal sealed class RepairReadinessCheck(
                 .. await routing,
                 .. CheckManager(view, mode),
                 .. await settings,
+                .. CheckRescue(view, target, [.. ways, .. await rows, .. await settings]),
                 .. host,
                 .. CheckSpace(),
                 .. CheckMembers(view, mode),
@@ -108,6 +111,16 @@ internal sealed class RepairReadinessCheck(
         _commands.TryGetValue((member.Cluster, member.Instance), out var results) ? results
         : lookup.OptionsOf(member.Cluster) is { CheckCommand.Count: 0, RejoinCommand.Count: 0 } ? new([], [])
         : new([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
+
+    /// <summary>Only a running service knows whether it saves rows.</summary>
+    RepairRequirement[] CheckRescue(ClusterView view, RepairTarget member, RepairRequirement[] others)
+    {
+        if (exports is null)
+            return [];
+        var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
+        var isPod = lookup.FindPod(member) is not null;
+        return [new RescueOutlook(exports.IsEnabled(view.Cluster), managers, isPod).Judge(others)];
+    }
 
     RepairRequirement[] CheckSpace() =>
         actions.Tools.Saved?.FindShortage() is { } shortage ? [new("space", false, shortage)] : [];
