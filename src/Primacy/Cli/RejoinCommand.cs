@@ -165,7 +165,7 @@ internal static class RejoinCommand
             IsNewCopy = call.GetValue(NewCopy),
             IsNoCopy = call.GetValue(NoCopy),
             IsRoomIgnored = call.GetValue(IgnoreRoom),
-            AcceptedLoss = call.GetValue(AcceptLoss) ? RowLoss.All : RowLoss.Gaps,
+            AcceptedLoss = call.GetValue(AcceptLoss) ? RowLoss.Any : RowLoss.Unlogged,
             ProgramDirectory = call.GetValue(Programs),
             ConfigFile = call.GetValue(ConfigFile),
             StopCommand = call.GetValue(Stop),

@@ -1,8 +1,10 @@
 using Primacy.Analysis;
 using Primacy.Postgres;
+using Primacy.Repair.Branches;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Rejoin;
@@ -28,6 +30,8 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         var result = new RescueResult(read.Sides[0].Commits, read.Gaps);
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
+        else
+            Sync(path);
         report(
             result.IsEmpty
                 ? "The server has no transactions that the primary lacks."
@@ -36,6 +40,14 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         foreach (var gap in result.Gaps)
             report($"Not covered: {gap}");
         return result;
+    }
+
+    /// <summary>After the rewind, the export is the only copy, and has to survive a power cut.</summary>
+    static void Sync(string path)
+    {
+        DurableFile.SyncTree(path);
+        DurableFile.SyncDirectory(path);
+        DurableFile.SyncDirectory($"{path}/..");
     }
 
     async Task CheckStoppedAsync(CancellationToken cancellation)
@@ -86,4 +98,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 internal sealed record RescueResult(long Commits, EquatableArray<string> Gaps)
 {
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
+
+    public bool LacksOnlyUnloggedTables =>
+        Gaps.All(gap => gap.EndsWith(DatabaseReader.UnloggedGap, StringComparison.Ordinal));
 }

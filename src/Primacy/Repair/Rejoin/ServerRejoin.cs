@@ -329,13 +329,15 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
             await _stop.RecoverAsync(_work, cancellation);
             var rescue = new RowRescue(_local, report, time);
             var result = await rescue.RunAsync(_primary.Login, fork, _work.NameRows(time.GetUtcNow()), cancellation);
-            return result.Gaps.Count == 0 ? RowLoss.None : RowLoss.Gaps;
+            return result.Gaps.Count == 0 ? RowLoss.None
+                : result.LacksOnlyUnloggedTables ? RowLoss.Unlogged
+                : RowLoss.Any;
         }
         catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
             report($"The rows are not exported: {fault.Message.TrimEnd('.')}.");
-            return RowLoss.All;
+            return RowLoss.Any;
         }
     }
 
@@ -411,9 +413,9 @@ internal enum RowLoss
 {
     None,
 
-    /// <summary>Those that the export lists as not covered.</summary>
-    Gaps,
-    All,
+    /// <summary>Those of unlogged tables, whose files a rejoin keeps.</summary>
+    Unlogged,
+    Any,
 }
 
 internal sealed record RejoinOptions

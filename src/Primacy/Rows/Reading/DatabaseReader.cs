@@ -11,6 +11,9 @@ namespace Primacy.Rows.Reading;
 /// <param name="reserved">Sessions in databases that a fence has closed; null if there are none.</param>
 internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, ReservedSessions? reserved)
 {
+    /// <summary>The end of the gap for an unlogged table.</summary>
+    public const string UnloggedGap = "is unlogged: WAL does not have its changes.";
+
     const int DatabasesMax = 200;
 
     const string DatabasesSql = """
@@ -90,7 +93,7 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
             );
         foreach (var table in await session.ReadUnloggedTablesAsync())
             Gaps.Add(
-                $"{table} in database {session.Name} of {side.Instance} is unlogged: WAL does not have its changes."
+                $"{table} in database {session.Name} of {side.Instance} {UnloggedGap}"
             );
     }
 

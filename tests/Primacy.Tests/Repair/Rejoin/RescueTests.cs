@@ -119,6 +119,18 @@ public sealed class RescueTests
     }
 
     [Fact]
+    public async Task StandIn_DirectoryAndUrlAreWrong_StillRescues()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        await failover.Lab.StopAsync(1, Cancellation);
+
+        var output = await failover.RewindAsync("PRIMACY_RESCUE_DIR=node-1/rows TMPDIR=$PWD/t PRIMACY_URL=watcher");
+
+        Assert.Matches("(?s)set PRIMACY_RESCUE_DIR.*must start with http.*Done!\nexit code 0", output);
+        await failover.AssertMergesAsync("t");
+    }
+
+    [Fact]
     public async Task StandIn_RescueIsTooSlow_KeepsTheWalOrRefusesTheRewind()
     {
         const string Hurried = "PRIMACY_RESCUE_SECONDS=0.001";
@@ -167,12 +179,14 @@ public sealed class RescueTests
         await server.AssertFollowsAsync(3, 2);
     }
 
-    [Fact]
-    public async Task Rejoin_RowsCannotBeExported_RewindsOnlyIfTheLossIsAccepted()
+    [Theory]
+    [InlineData($"ALTER ROLE {LabCluster.SuperuserRole} NOLOGIN")]
+    [InlineData("ALTER DATABASE shop SET session_preload_libraries = missing")]
+    public async Task Rejoin_RowsCannotBeExported_RewindsOnlyIfTheLossIsAccepted(string obstacle)
     {
         await using var failover = await LossyFailover.StartAsync();
         var server = failover.Server;
-        await server.SqlAsync(1, $"ALTER ROLE {LabCluster.SuperuserRole} NOLOGIN");
+        await server.SqlAsync(1, obstacle);
 
         Assert.Contains("--accept-loss", await server.RunAsync(1, 2, 1, "--no-copy"), StringComparison.Ordinal);
         Assert.False(File.Exists($"{server.DirectoryOf(1)}/backup_label"));
