@@ -45,6 +45,7 @@ internal static class RescueCommand
                 Export,
                 RejoinCommand.Programs,
                 RejoinCommand.ConfigFile,
+                RescueReport.Options,
             },
             Action = new CommandAction(RunAsync, services),
         };
@@ -60,12 +61,17 @@ internal static class RescueCommand
         if (path.StartsWith($"{data}/", StringComparison.Ordinal))
             return call.Fail($"--export must be outside of {data}, where pg_rewind would delete it");
         using var output = new StepOutput(call.Output, call.Time);
+        var report = new RescueReport(call);
         try
         {
             LocalServer.RefuseRoot();
             var programs = call.GetValue(RejoinCommand.Programs);
             var local = LocalServer.Open(data, programs, call.GetValue(RejoinCommand.ConfigFile));
+            // A running or rewound server is a mistake of the caller, and no sign of a loss.
+            if (local is { IsRunning: false, IsNewCopy: false })
+                report.Server = await local.ReadControlDataAsync(call.Cancellation);
             var fork = await PrimaryFork.FindAsync(local, primary, call.Cancellation);
+            report.Fork = fork?.At;
             var result = await new RowRescue(local, output.Write, call.Time).RunAsync(
                 primary,
                 fork,
@@ -74,13 +80,17 @@ internal static class RescueCommand
             );
             if (!result.IsEmpty)
                 ExportDownload.PointToMerge(call.Error, path);
+            await report.SendAsync(result, path);
             return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
         }
-        catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
+        catch (Exception fault) when (fault is RejoinException or OperationCanceledException || ReplicationErrors.IsExpected(fault))
         {
-            return call.Cancellation.IsCancellationRequested
-                ? call.Fail("interrupted, and nothing was exported", ExitCodes.Interrupted)
-                : call.Fail(ConsoleOutput.Sanitize(fault.Message));
+            var (error, code) = call.Cancellation.IsCancellationRequested
+                ? ("interrupted, and nothing was exported", ExitCodes.Interrupted)
+                : (ConsoleOutput.Sanitize(fault.Message), ExitCodes.Failed);
+            call.Report(error);
+            await report.SendFailureAsync(error, Path.GetDirectoryName(path));
+            return code;
         }
     }
 }

@@ -15,7 +15,8 @@ using Primacy.Web.Api;
 namespace Primacy.Cli;
 
 /// <summary>Sends requests to the API of a running service.</summary>
-internal sealed class ServiceClient(CommandCall call)
+/// <param name="url">The address of the service; null for that of the shared option.</param>
+internal sealed class ServiceClient(CommandCall call, Uri? url = null)
 {
     /// <summary>Prints the response of a GET request in the selected format, and returns the exit code.</summary>
     public Task<int> ShowAsync<T>(string path, JsonTypeInfo<T> type, Action<ConsoleOutput, T> write)
@@ -53,8 +54,8 @@ internal sealed class ServiceClient(CommandCall call)
         where T : class
     {
         var (error, cancellation) = (request.Errors ?? call.Error, call.Cancellation);
-        var service = call.GetRequiredValue(SharedOptions.Url);
-        using var client = ServiceConnection.Connect(call.Arguments, request.Timeout);
+        var service = url ?? call.GetRequiredValue(SharedOptions.Url);
+        using var client = ServiceConnection.Connect(call.Arguments, service, request.Timeout);
         client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(call.Arguments);
         try
         {
@@ -161,7 +162,7 @@ internal static class ServiceConnection
     [SharedOptions.Url, PasswordFile, Authority, Certificate, Key, ServiceToken.FileOption];
 
     /// <exception cref="IOException">A file cannot be used.</exception>
-    public static HttpClient Connect(ParseResult arguments, TimeSpan timeout)
+    public static HttpClient Connect(ParseResult arguments, Uri service, TimeSpan timeout)
     {
         if (KubectlPlugin.Handles(arguments))
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
@@ -171,7 +172,7 @@ internal static class ServiceConnection
         if (arguments.GetValue(Certificate) is { } certificate)
             handler.SslOptions.ClientCertificateContext = Identity(certificate, arguments.GetValue(Key) ?? certificate);
         var client = new HttpClient(handler) { Timeout = timeout };
-        var user = Uri.UnescapeDataString(arguments.GetRequiredValue(SharedOptions.Url).UserInfo);
+        var user = Uri.UnescapeDataString(service.UserInfo);
         var password = arguments.GetValue(PasswordFile) is { } file
             ? ReadFile(file, TextFile.Read).TrimEnd('\r', '\n')
             : "";

@@ -31,6 +31,8 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public string ConfigFile => _directory["primacy.yaml"];
 
+    public Uri? Address => _host?.Address;
+
     public RepairRun? Run => _host!.Repairs.GetLatestRun(Cluster);
 
     /// <summary>The number of checks so far.</summary>

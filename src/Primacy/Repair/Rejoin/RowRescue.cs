@@ -27,7 +27,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
     {
         await CheckStoppedAsync(cancellation);
         var read = await ExportDirectory.WriteAsync(path, files => ExportAsync(primary, fork, files, cancellation));
-        var result = new RescueResult(read.Sides[0].Commits, read.Gaps);
+        var result = new RescueResult(read.Sides[0].Fork, read.Sides[0].Commits, read.Tables, read.Gaps);
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
         else
@@ -95,7 +95,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 
 /// <param name="Commits">The number of transactions that only the stopped server has.</param>
 /// <param name="Gaps">Everything that the export lacks, one sentence each.</param>
-internal sealed record RescueResult(long Commits, EquatableArray<string> Gaps)
+internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<DivergedTable> Tables, EquatableArray<string> Gaps)
 {
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 

@@ -119,6 +119,28 @@ public sealed class RescueTests
     }
 
     [Fact]
+    public async Task StandIn_WithUrlAndToken_ReportsAFailureAndThenTheExport()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        var lab = failover.Lab;
+        await lab.StopAsync(1, Cancellation);
+        // This service has seen neither the failover nor the former primary.
+        await using var service = await ConfiguredRepairService.StartAsync([lab.Instances[1].Port], lab.Password, "mode: observe");
+        var variables = $"PRIMACY_URL={service.Address} PRIMACY_TOKEN={Hosting.WatchProcess.Token}";
+
+        var refused = await failover.RescueAsync(1, 0, "rows", "--url", $"{service.Address}");
+        Assert.Contains("is not reported", refused, StringComparison.Ordinal);
+
+        await failover.RewindAsync($"{variables} PRIMACY_RESCUE_REQUIRED=true", "unknown");
+        await service.PageShowsAsync("/api/v1/losses", "cannot read the primary");
+
+        await failover.RewindAsync(variables);
+        await service.PageShowsAsync("/api/v1/losses", "public.orders");
+        await service.NotifiedAsync("node-1.rescue");
+        await failover.AssertMergesAsync("node-1.rescue");
+    }
+
+    [Fact]
     public async Task StandIn_DirectoryAndUrlAreWrong_StillRescues()
     {
         await using var failover = await LossyFailover.StartAsync();
