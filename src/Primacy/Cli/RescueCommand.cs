@@ -83,7 +83,7 @@ internal static class RescueCommand
             await report.SendAsync(result, path);
             return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
         }
-        catch (Exception fault) when (fault is RejoinException or OperationCanceledException || ReplicationErrors.IsExpected(fault))
+        catch (Exception fault) when (fault is RejoinException || ReplicationErrors.IsExpected(fault))
         {
             var (error, code) = call.Cancellation.IsCancellationRequested
                 ? ("interrupted, and nothing was exported", ExitCodes.Interrupted)

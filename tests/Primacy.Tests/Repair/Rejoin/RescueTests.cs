@@ -1,3 +1,4 @@
+using CliWrap.Buffered;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Lab;
@@ -138,6 +139,19 @@ public sealed class RescueTests
         await service.PageShowsAsync("/api/v1/losses", "public.orders");
         await service.NotifiedAsync("node-1.rescue");
         await failover.AssertMergesAsync("node-1.rescue");
+    }
+
+    [Fact]
+    public async Task StandIn_AsRoot_IsRefused()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
+
+        var result = await ExternalProgram
+            .Command($"{Tidy.Repository.Root}/deploy/rescue/pg_rewind", ["-D", "data"])
+            .ExecuteBufferedAsync(Cancellation);
+
+        Assert.Equal(1, result.ExitCode);
+        Assert.EndsWith("and not as root\n", result.StandardError, StringComparison.Ordinal);
     }
 
     [Fact]
