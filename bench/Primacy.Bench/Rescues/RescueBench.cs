@@ -118,6 +118,9 @@ internal enum RescueArm
 
     /// <summary>The service runs, but only the export of the stand-in is merged.</summary>
     StandIn,
+
+    /// <summary>The export of the service is merged, and then that of the stand-in.</summary>
+    Both,
 }
 
 /// <param name="Lost">The acknowledged commits that the new primary lacked before the merge.</param>
@@ -144,7 +147,7 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
         {
             _ when !IsBalanced => "the sums of pgbench differ",
             { Arm: RescueArm.Alone } => Lost == 0 ? "the fault has lost nothing" : null,
-            { Arm: RescueArm.StandIn } when Missing > 0 => "commits are missing",
+            { Arm: RescueArm.StandIn or RescueArm.Both } when Missing > 0 => "commits are missing",
             { Fault: not RescueFault.FarSide } when MissingSeconds > 1 => "more than the last second is missing",
             _ when Lost > 0 && !IsNotified => "the loss was not notified",
             _ => null,

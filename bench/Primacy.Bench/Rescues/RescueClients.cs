@@ -34,6 +34,8 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
         UNION SELECT sum(tbalance)::text FROM pgbench_tellers
         UNION SELECT sum(bbalance)::text FROM pgbench_branches
         UNION SELECT sum(delta)::text FROM pgbench_history
+        UNION SELECT 'applied twice' FROM pgbench_history
+               HAVING count(*) <> (SELECT count(*) FROM commits WHERE mark LIKE '%-%')
         """;
 
     /// <summary>The decisions that the application needs in a merge, as options of psql.</summary>

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Primacy.Bench.Repairs;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
@@ -5,11 +6,10 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Rescues;
 
 /// <summary>One failover from db1 to db2 that loses commits, the manager's rewind, and the merge.</summary>
-internal sealed class RescueRound : IAsyncDisposable
+internal sealed partial class RescueRound : IAsyncDisposable
 {
     const string Old = "db1";
     const string New = "db2";
-    const string LossAlert = "firing LostCommits";
 
     /// <summary>Longer than the second that the service may miss, and shorter than the managers' timeout.</summary>
     const double LagSeconds = 2;
@@ -31,7 +31,7 @@ internal sealed class RescueRound : IAsyncDisposable
             TimeoutSeconds = timeoutSeconds,
         };
         _case = one;
-        _hosts = new(cancellation);
+        _hosts = new(cancellation) { DeadlineSeconds = (20 * timeoutSeconds) + (one.Megabytes / 10) };
         _stack = one.Manager is PeerKind.Patroni ? new PatroniStack(_hosts, options) : new RepmgrStack(_hosts, options);
         _service = new(Executable, _stack, _timeline);
         _clients = new(_stack, one.Load);
@@ -93,7 +93,7 @@ internal sealed class RescueRound : IAsyncDisposable
 
     async Task StartAsync()
     {
-        if (_case.Arm is RescueArm.StandIn)
+        if (_case.Arm is RescueArm.StandIn or RescueArm.Both)
             InstallStandIn();
         _hosts.Variables =
             $"PRIMACY_URL={_service.Url} PRIMACY_TOKEN_FILE={_hosts.Home(StackHosts.Monitor)}/operator.token";
@@ -162,19 +162,23 @@ internal sealed class RescueRound : IAsyncDisposable
         await WaitForReplayAsync(Old, New);
     }
 
-    /// <summary>Applies the newest script of the old primary, if there is one.</summary>
     async Task MergeAsync()
     {
         Note("the merge begins");
-        if (_case.Arm is RescueArm.Service)
+        if (_case.Arm is RescueArm.Service or RescueArm.Both)
+        {
             await _hosts.WithinAsync(_stack.Options.ReactionSeconds, FetchAsync);
-        else
-            await _hosts.RunAsync(Old, "cat data.rescue/*/log >rescue.log || true");
-        if (FindScript() is { } script)
-            await _hosts.RunAsync(
-                New,
-                $"psql -X -h ~ -U postgres -d {_stack.Options.Database} {_clients.MergeOptions} -f {script} >merge.log 2>&1"
-            );
+            await ApplyAsync(FindScript("fetched", Old));
+        }
+        await _hosts.RunAsync(Old, "cat data.rescue/*/log >rescue.log || true");
+        await ApplyAsync(FindScript("data.rescue", "loser"));
+    }
+
+    async Task ApplyAsync(string? script)
+    {
+        var psql = $"psql -X -h ~ -U postgres -d {_stack.Options.Database} {_clients.MergeOptions}";
+        if (script is not null)
+            await _hosts.RunAsync(New, $"{psql} -f {script} >>merge.log 2>&1");
     }
 
     async Task<bool> FetchAsync()
@@ -183,12 +187,12 @@ internal sealed class RescueRound : IAsyncDisposable
             Old,
             $"rm -rf fetched; {Executable} divergence orders --export fetched >>fetch.log 2>&1 || true"
         );
-        return FindScript() is not null;
+        return FindScript("fetched", Old) is not null;
     }
 
-    string? FindScript()
+    /// <summary>Returns the newest script of a side below a folder of the old primary.</summary>
+    string? FindScript(string folder, string side)
     {
-        var (folder, side) = _case.Arm is RescueArm.Service ? ("fetched", Old) : ("data.rescue", "loser");
         var exports = new DirectoryInfo(Path.Combine(_hosts.Home(Old), folder));
         var scripts = exports.Exists ? exports.GetFiles($"merge.{side}.sql", SearchOption.AllDirectories) : [];
         return scripts
@@ -198,7 +202,7 @@ internal sealed class RescueRound : IAsyncDisposable
     }
 
     Task<bool> IsNotifiedAsync() =>
-        Task.FromResult(_service.Notifications.Any(one => one.Text.StartsWith(LossAlert, StringComparison.Ordinal)));
+        Task.FromResult(_service.Notifications.Any(one => LossNotice().IsMatch(one.Text)));
 
     /// <summary>Waits for a new row. The position of a diverged standby would prove nothing.</summary>
     async Task WaitForReplayAsync(string standby, string primary)
@@ -225,4 +229,8 @@ internal sealed class RescueRound : IAsyncDisposable
         _timeline.Add("LAB", text);
         return Timeline.Now;
     }
+
+    /// <summary>After a split, its resolution announces the loss.</summary>
+    [GeneratedRegex("^firing LostCommits|^resolved MultiplePrimaries.* (missing|lost|not on) ")]
+    private static partial Regex LossNotice();
 }
