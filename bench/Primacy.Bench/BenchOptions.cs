@@ -56,7 +56,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
             bench/rejoin guard [--rounds 50] [--jobs 4] [--seed 1]
                 Restarts a killed primary around a failover by repmgrd, and counts splits. Needs root.
             bench/rescue [--managers patroni,repmgr] [--faults crash,cut-off,far-side,demotion] [--loads idle,pgbench]
-                         [--arms alone,service,stand-in] [--sizes 15] [--jobs 4] [--timeout 3] [--output artifacts/rescue]
+                         [--arms alone,service,stand-in] [--sizes 15] [--jobs 4] [--timeout 3] [--output DIR]
                 Counts the acknowledged commits that are missing after a failover, a rewind and the merge. Needs root.
             bench/wall [--clusters 2000] [--onlookers 10] [--window 30]
                 Measures the overview page: time to first byte, and live updates for a number of viewers.

@@ -7,12 +7,8 @@ namespace Primacy.Lab.Cli;
 /// The servers, service and clients of a demonstration, and the steps that all stories share. Every number of orders
 /// comes from the clients' own list.
 /// </summary>
-internal sealed class Demo(
-    DemoOutput output,
-    LabCluster lab,
-    DemoService service,
-    CancellationToken cancellation
-) : IAsyncDisposable
+internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService service, CancellationToken cancellation)
+    : IAsyncDisposable
 {
     public const int Primary = 1;
     public const int Promoted = 2;
@@ -37,11 +33,7 @@ internal sealed class Demo(
 
     public CancellationToken Cancellation => cancellation;
 
-    public static async Task<Demo> StartAsync(
-        DemoOutput output,
-        LabOptions options,
-        CancellationToken cancellation
-    )
+    public static async Task<Demo> StartAsync(DemoOutput output, LabOptions options, CancellationToken cancellation)
     {
         output.WriteEvent("start", "blue", "Starting three PostgreSQL servers: a primary and two standbys.");
         var lab = await LabCluster.StartAsync(options, output, cancellation);
@@ -173,7 +165,10 @@ internal sealed class Demo(
     public async Task<string> UntilSavedAsync()
     {
         if (RejoinObstacle is null)
-            await UntilRunAsync(run => run.Steps.Any(one => one is { Kind: "count-rows", State: "done" }), "saved rows");
+            await UntilRunAsync(
+                run => run.Steps.Any(one => one is { Kind: "count-rows", State: "done" }),
+                "saved rows"
+            );
         else
             // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
             await UntilAsync(service.GetPlanAsync, plan => plan.Automation?.State == "declined", "saved rows");
@@ -197,7 +192,11 @@ internal sealed class Demo(
     }
 
     /// <summary>Repeats a request to the service until its response meets a condition.</summary>
-    public async Task<T> UntilAsync<T>(Func<CancellationToken, Task<T?>> request, Func<T, bool> isReached, string expected)
+    public async Task<T> UntilAsync<T>(
+        Func<CancellationToken, Task<T?>> request,
+        Func<T, bool> isReached,
+        string expected
+    )
         where T : class
     {
         T? response = null;

@@ -28,8 +28,8 @@ internal sealed class LabClients : IAsyncDisposable
         await using var connection = new NpgsqlConnection(ConnectionString(lab, primary));
         await connection.OpenAsync(cancellationToken);
         await using var create = new NpgsqlCommand(
-            "CREATE TABLE IF NOT EXISTS orders "
-                + "(id bigserial PRIMARY KEY, placed timestamptz DEFAULT now(), receipt uuid DEFAULT gen_random_uuid())",
+            "CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, "
+                + "placed timestamptz DEFAULT now(), receipt uuid DEFAULT gen_random_uuid())",
             connection
         );
         await create.ExecuteNonQueryAsync(cancellationToken);
@@ -78,7 +78,10 @@ internal sealed class LabClients : IAsyncDisposable
             {
                 await using var connection = new NpgsqlConnection(connectionString);
                 await connection.OpenAsync(_stop.Token);
-                await using var insert = new NpgsqlCommand("INSERT INTO orders DEFAULT VALUES RETURNING receipt", connection);
+                await using var insert = new NpgsqlCommand(
+                    "INSERT INTO orders DEFAULT VALUES RETURNING receipt",
+                    connection
+                );
                 while (true)
                 {
                     if (await insert.ExecuteScalarAsync(_stop.Token) is Guid receipt)

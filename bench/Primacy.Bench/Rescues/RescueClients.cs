@@ -59,7 +59,7 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
         return PgbenchAsync(server, $"-n {rate} -t {transactions} {script} -l --log-prefix=acknowledged-{server}");
     }
 
-    /// <summary>Returns the time of each acknowledged commit that a server lacks. The clients must have ended.</summary>
+    /// <summary>Returns the time of each acknowledged commit that a server lacks, after the clients end.</summary>
     public async Task<double[]> FindMissingAsync(string server)
     {
         var marks = (await stack.QueryAsync(server, "SELECT mark FROM commits", stack.Options.Database)).ToHashSet();

@@ -53,7 +53,8 @@ internal sealed partial class RescueRound : IAsyncDisposable
         await StartAsync();
         var writing = _clients.RunAsync(Old, int.MaxValue);
         await _hosts.UntilAsync(
-            async () => await _stack.QueryAsync(New, "SELECT mark FROM commits", _stack.Options.Database) is { Count: > 20 },
+            async () =>
+                await _stack.QueryAsync(New, "SELECT mark FROM commits", _stack.Options.Database) is { Count: > 20 },
             "the clients commit"
         );
         var failed = Note("the fault begins");
@@ -201,8 +202,7 @@ internal sealed partial class RescueRound : IAsyncDisposable
             ?.FullName;
     }
 
-    Task<bool> IsNotifiedAsync() =>
-        Task.FromResult(_service.Notifications.Any(one => LossNotice().IsMatch(one.Text)));
+    Task<bool> IsNotifiedAsync() => Task.FromResult(_service.Notifications.Any(one => LossNotice().IsMatch(one.Text)));
 
     /// <summary>Waits for a new row. The position of a diverged standby would prove nothing.</summary>
     async Task WaitForReplayAsync(string standby, string primary)

@@ -15,7 +15,7 @@ internal sealed class RescueReport(CommandCall call)
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Unlike the shared option, it has no default address, and a wrong one does not stop the command.</summary>
+    /// <summary>Unlike the shared option, it has no default, and a wrong URL does not stop the command.</summary>
     static readonly Option<string?> Url = new("--url")
     {
         Description = "Report the result to the Primacy service at this URL. Default: $PRIMACY_URL, else none.",
@@ -36,9 +36,17 @@ internal sealed class RescueReport(CommandCall call)
         var tables =
             from table in result.Tables.Take(TablesMax)
             from rows in table.Sides
-            select new LostTable(table.Database, $"{table.Schema}.{table.Name}", rows.Inserted, rows.Updated, rows.Deleted);
+            select new LostTable(
+                table.Database,
+                $"{table.Schema}.{table.Name}",
+                rows.Inserted,
+                rows.Updated,
+                rows.Deleted
+            );
         Fork ??= result.Fork;
-        return SendAsync(new(Path: path, Commits: result.Commits, Tables: [.. tables], Gaps: [.. result.Gaps.Take(GapsMax)]));
+        return SendAsync(
+            new(Path: path, Commits: result.Commits, Tables: [.. tables], Gaps: [.. result.Gaps.Take(GapsMax)])
+        );
     }
 
     /// <param name="directory">The directory in which the stand-in for pg_rewind keeps its log and the WAL.</param>
@@ -46,7 +54,10 @@ internal sealed class RescueReport(CommandCall call)
 
     async Task SendAsync(RescueRequest result)
     {
-        if ((call.GetValue(Url) ?? Environment.GetEnvironmentVariable("PRIMACY_URL")) is not [_, ..] url || Server is null)
+        if (
+            (call.GetValue(Url) ?? Environment.GetEnvironmentVariable("PRIMACY_URL")) is not [_, ..] url
+            || Server is null
+        )
             return;
         var body = result with
         {

@@ -57,7 +57,10 @@ public sealed class LabProgramTests
         var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
-        Assert.Matches(@"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*has the \1 orders back.* resolved ", run.Out);
+        Assert.Matches(
+            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*has the \1 orders back.* resolved ",
+            run.Out
+        );
     }
 
     [Fact]

@@ -95,7 +95,12 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 
 /// <param name="Commits">The number of transactions that only the stopped server has.</param>
 /// <param name="Gaps">Everything that the export lacks, one sentence each.</param>
-internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<DivergedTable> Tables, EquatableArray<string> Gaps)
+internal sealed record RescueResult(
+    Lsn Fork,
+    long Commits,
+    EquatableArray<DivergedTable> Tables,
+    EquatableArray<string> Gaps
+)
 {
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 

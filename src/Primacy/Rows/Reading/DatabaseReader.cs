@@ -92,9 +92,7 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
                     + "keys cannot be read until it answers or their sessions are ended."
             );
         foreach (var table in await session.ReadUnloggedTablesAsync())
-            Gaps.Add(
-                $"{table} in database {session.Name} of {side.Instance} {UnloggedGap}"
-            );
+            Gaps.Add($"{table} in database {session.Name} of {side.Instance} {UnloggedGap}");
     }
 
     public async Task<CatalogDatabase> ReadRelationsAsync(DatabaseSession session)

@@ -126,7 +126,11 @@ public sealed class RescueTests
         var lab = failover.Lab;
         await lab.StopAsync(1, Cancellation);
         // This service has seen neither the failover nor the former primary.
-        await using var service = await ConfiguredRepairService.StartAsync([lab.Instances[1].Port], lab.Password, "mode: observe");
+        await using var service = await ConfiguredRepairService.StartAsync(
+            [lab.Instances[1].Port],
+            lab.Password,
+            "mode: observe"
+        );
         var variables = $"PRIMACY_URL={service.Address} PRIMACY_TOKEN={Hosting.WatchProcess.Token}";
 
         var refused = await failover.RescueAsync(1, 0, "rows", "--url", $"{service.Address}");
