@@ -1,3 +1,4 @@
+using Primacy.Configuration;
 using Primacy.Tests.Cli;
 using Xunit;
 
@@ -8,7 +9,6 @@ public sealed class InputFileTests
     [Theory]
     [InlineData(null)]
     [InlineData("clusters: [{ name: orders, instances: [db1], passwordFile: huge }]")]
-    [InlineData("clusters: [{ name: orders, connection: host=db1 passfile=/dev/zero }]")]
     [InlineData("clusters: [{ name: orders, instances: [db1] }]\nweb: { tokens: [{ name: admin, file: /dev/zero }] }")]
     public async Task File_BeyondTheLimit_IsRefusedWithTheReason(string? configuration)
     {
@@ -20,5 +20,17 @@ public sealed class InputFileTests
         var run = await CliRun.Of(["config", "check", directory[configuration is null ? "huge" : "primacy.yaml"]]);
 
         Assert.Contains("the file is larger than 64 MiB", run.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void PassFile_BeyondTheLimit_GivesAWarning()
+    {
+        var settings = new CommandLineSettings { Connections = ["host=db1 passfile=/dev/zero"] };
+        using var errors = new StringWriter();
+
+        var loaded = new ConfigurationSource(settings, TestEnvironment.Nothing.WithFiles("/dev/zero")).Load();
+
+        ConfigurationMessages.Print(loaded, errors);
+        Assert.Contains("the file is larger than 64 MiB", $"{errors}", StringComparison.Ordinal);
     }
 }
