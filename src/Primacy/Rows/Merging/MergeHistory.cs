@@ -15,7 +15,7 @@ internal static class MergeHistory
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Returns the last run of the fullest export of a branch, for each database that admits the role.</summary>
+    /// <summary>Returns the last run of the fullest export of a branch, for each readable database.</summary>
     /// <param name="databases">The databases to read; empty for all.</param>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
