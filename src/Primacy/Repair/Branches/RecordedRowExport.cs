@@ -33,6 +33,11 @@ internal sealed partial class RecordedRowExport(
     /// <summary>The directories of ended recordings.</summary>
     readonly ConcurrentDictionary<string, (int Attempts, long At)> _waiting = new();
 
+    readonly ConcurrentDictionary<string, string> _failures = new();
+
+    /// <summary>Returns why the last attempt to decode a recording has failed; null if it has not.</summary>
+    public string? FindFailure(string directory) => _failures.GetValueOrDefault(directory);
+
     /// <summary>Adds the directory of a recording that has ended.</summary>
     public void Add(string directory) => _waiting[directory] = (0, time.GetTimestamp());
 
@@ -56,6 +61,7 @@ internal sealed partial class RecordedRowExport(
             BranchDirectory.ReadManifest(entry) is { Spare: false } manifest
             && manifest.Cluster == cluster
             && manifest.FindPrimary(view) is null
+            && !_failures.ContainsKey(entry)
             && (manifest.State == BranchManifest.Recording || _waiting.ContainsKey(entry))
         );
 
@@ -71,12 +77,14 @@ internal sealed partial class RecordedRowExport(
                     continue;
                 try
                 {
+                    _failures.TryRemove(directory, out _);
                     if (await TryExportAsync(directory, cancellation))
                         _waiting.TryRemove(directory, out _);
                 }
                 // Whatever has failed, the WAL is still there.
                 catch (Exception fault) when (!cancellation.IsCancellationRequested)
                 {
+                    _failures[directory] = $"Its rows were not decoded: {fault.Message}";
                     _waiting[directory] = (attempts + 1, time.GetTimestamp());
                     if (
                         attempts < AttemptsMax
@@ -144,6 +152,7 @@ internal sealed partial class RecordedRowExport(
         {
             Directory.Delete(path, recursive: true);
             store.Delete(directory);
+            LogEmpty(manifest.Cluster, instance, manifest.HeldUpTo, manifest.Why);
             return;
         }
         if (result.Gaps.Count == cutOff.Length)
@@ -187,6 +196,12 @@ internal sealed partial class RecordedRowExport(
             segments.Count > 0 ? File.GetLastWriteTimeUtc(segments[segments.Keys.Max()]) : manifest.WrittenAt
         );
     }
+
+    [LoggerMessage(
+        Level = LogLevel.Information,
+        Message = "{Cluster}: the recording of {Instance} has no lost commit up to {End}, and was deleted. {Reason}"
+    )]
+    partial void LogEmpty(string cluster, InstanceId instance, string end, string reason);
 
     [LoggerMessage(
         Level = LogLevel.Information,

@@ -78,6 +78,8 @@ internal sealed partial class RecordingRun(
         }
         if (recording.Directory is { } directory)
             ended(directory);
+        else if (IsServerGone)
+            LogEnded(_target.Cluster, _target.Instance, "it was gone before any WAL had arrived");
     }
 
     /// <summary>Returns true at the server's shutdown, and false if it is gone without one.</summary>

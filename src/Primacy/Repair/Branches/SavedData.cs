@@ -38,8 +38,9 @@ internal sealed class SavedData(
         {
             var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
             if (limit > 0 && taken > limit - taken)
-                return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. Fetch them with "
-                    + "'primacy divergence CLUSTER --export DIR' and delete them there, or raise 'maxMiB' of 'splits'.";
+                return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
+                    + "Fetch them with 'primacy divergence CLUSTER --export DIR' and delete them there, "
+                    + "or raise 'maxMiB' of 'splits'.";
             var used = store.MeasureAll();
             var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
             return used <= free
@@ -78,24 +79,30 @@ internal sealed class SavedData(
                 await AddTextAsync(archive, $"{Current}/{ExportDirectory.GapsFile}", failure, cancellation);
             else if (Directory.Exists(current))
                 await AddAsync(archive, current, Current, cancellation);
-            SavedSide[] saved = [.. store.FindExports(snapshot.Cluster).SelectMany(export => export.Summary.Sides)];
-            foreach (var (name, path) in store.FindEntries(snapshot.Cluster))
-            {
-                // Nothing of it is lost so far.
-                if (
-                    BranchDirectory.ReadManifest(path) is { Precaution: true } wal
-                    && wal.FindPrimary(snapshot.View) is { }
-                )
-                    continue;
-                var staleness = FindStaleness(path, saved, snapshot.View);
-                if (await AddAsync(archive, path, name, cancellation) && staleness is { })
-                    await AddTextAsync(archive, $"{name}/{StaleFile}", staleness, cancellation);
-            }
+            await AddSavedAsync(archive, snapshot.View, cancellation);
             await archive.DisposeAsync();
         }
         finally
         {
             LoserRowExport.TryDelete(Path.GetDirectoryName(current)!);
+        }
+    }
+
+    async Task AddSavedAsync(TarWriter archive, ClusterView view, CancellationToken cancellation)
+    {
+        SavedSide[] saved = [.. store.FindExports(view.Cluster).SelectMany(export => export.Summary.Sides)];
+        foreach (var (name, path) in store.FindEntries(view.Cluster))
+        {
+            // Nothing of it is lost so far.
+            if (BranchDirectory.ReadManifest(path) is { Precaution: true } wal && wal.FindPrimary(view) is { })
+                continue;
+            var (staleness, failure) = (FindStaleness(path, saved, view), recordings.FindFailure(path));
+            if (!await AddAsync(archive, path, name, cancellation))
+                continue;
+            if (staleness is { })
+                await AddTextAsync(archive, $"{name}/{StaleFile}", staleness, cancellation);
+            if (failure is { })
+                await AddTextAsync(archive, $"{name}/{ExportDirectory.GapsFile}", failure, cancellation);
         }
     }
 

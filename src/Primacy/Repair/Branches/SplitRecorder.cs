@@ -69,7 +69,7 @@ internal sealed partial class SplitRecorder(
             await StopAsync(target);
     }
 
-    /// <summary>A primary that does not answer keeps its recording: in a smart shutdown, its clients still commit.</summary>
+    /// <summary>A primary that does not answer keeps its recording: its clients may still commit.</summary>
     async Task UpdateAsync(ClusterSnapshot snapshot, bool exportsRows)
     {
         var (view, split) = (snapshot.View, snapshot.FindSplit());

@@ -81,7 +81,7 @@ internal sealed class SplitRecording(
         }
     }
 
-    /// <summary>Adds the segment before the first one, beside <see cref="RecordAsync"/>; false if none is due.</summary>
+    /// <summary>Adds the segment before the first, beside <see cref="RecordAsync"/>; false if none is due.</summary>
     /// <exception cref="BranchStorageException">There is no space for it.</exception>
     public async Task<bool> TryRecordEarlierAsync(ConnectionSettings settings, CancellationToken cancellation)
     {

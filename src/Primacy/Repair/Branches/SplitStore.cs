@@ -76,7 +76,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         : Path.Combine(entry, DecodedRows) is var rows && ExportSummary.Read(rows) is { } decoded ? (rows, decoded)
         : null;
 
-    /// <summary>Notes that the kept primary has the first commits of a branch. Their exports may then be deleted.</summary>
+    /// <summary>Notes that the kept primary has the first commits of a branch. Their exports may then go.</summary>
     /// <exception cref="IOException">The note cannot be written.</exception>
     public void MarkMerged(string cluster, InstanceId instance, Lsn fork, long commits)
     {
@@ -123,7 +123,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
-    /// <summary>Makes room for more bytes: deletes spare WAL, then merged rows, and for a split then old data.</summary>
+    /// <summary>Makes room: deletes spare WAL, then merged rows, and for a split then old data.</summary>
     /// <exception cref="BranchStorageException">They do not fit.</exception>
     public void EnsureSpace(long bytes, SpacePriority priority = SpacePriority.Rows)
     {

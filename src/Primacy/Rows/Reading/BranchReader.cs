@@ -114,9 +114,11 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         var segment = Server.SegmentBytes;
         // In segments before the start: the farthest that was read, and the nearest that is known to be missing.
         var (read, missing) = (-1L, (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment) + 1);
+        // A recording begins at that checkpoint, so there is no need to search within it.
+        var recorded = Math.Min((long)(_start.BytesSince(Recorded?.Start ?? _start) / segment), missing - 1);
         while (read + 1 < missing && server.Error is null && begin() is { IsDone: false } replay)
         {
-            var back = Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
+            var back = read == 0 && recorded > 0 ? recorded : Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
             try
             {

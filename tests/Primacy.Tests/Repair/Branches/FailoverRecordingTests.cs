@@ -1,7 +1,12 @@
+using System.Globalization;
+using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Repair;
 using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Monitoring;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Repair.Branches;
@@ -108,6 +113,60 @@ public sealed class FailoverRecordingTests : IDisposable
         await UntilAsync(servers, 1, $"SELECT count(*) = 0 {Readers}");
     }
 
+    [Fact]
+    public async Task Recording_StandbyFollowsAtADistance_StaysWithinItsShare()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 1, segmentMebibytes: 1);
+        var (settings, time) = (WalEvidenceLab.Settings(servers.Lab, 1), TimeProvider.System);
+        await using var server = new ComparedServer(new("db1"), settings, ProbeExtensions.GenerousTimeout, time);
+        await server.IdentifyAsync(Cancellation);
+        var info = Assert.IsType<WalServerInfo>(server.Info);
+        var system = new SystemIdentifier(Convert.ToUInt64(info.System, CultureInfo.InvariantCulture));
+        var target = new RepairTarget("orders", new("db1"), settings.Host, settings.Port, system, new(1), info.StartedAt);
+        using var recording = new SplitRecording(target, new(info.FlushedLsn), 8 << 20, new(_files.Path, new(), time), time)
+        {
+            IsShuttingDown = () => false,
+        };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        var run = Task.CompletedTask;
+
+        for (var i = 0; i < 12; i++)
+        {
+            var segment = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+            await Eventually.Holds(() => IsRecorded(segment), $"{segment} is recorded");
+            recording.Need = new(WalSegmentWriter.ParseFileName(segment, info.SegmentBytes) ?? default);
+        }
+        await stop.CancelAsync();
+        await run.ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+
+        Assert.InRange(Directory.GetFiles(_files.Path, "0*", SearchOption.AllDirectories).Length, 5, 8);
+
+        bool IsRecorded(string segment)
+        {
+            run = run.IsCompleted ? recording.RecordAsync(settings, stop.Token) : run;
+            return File.Exists($"{recording.Directory}/{segment}");
+        }
+    }
+
+    [Fact]
+    public async Task Failover_OnlyAnEarlierIncidentIsSaved_ExportNamesNoScript()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: observe");
+        var earlier = Directory.CreateDirectory($"{Path.GetDirectoryName(service.ConfigFile)}/state/rows/orders/db1-T");
+        var script = $"{earlier.CreateSubdirectory("shop")}/merge.db1.sql";
+        await File.WriteAllTextAsync(script, "-- Carries the transactions of db1", Cancellation);
+        earlier.LastWriteTimeUtc -= TimeSpan.FromHours(1);
+
+        await servers.Lab.KillAsync(1, Cancellation);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await Eventually.Holds(() => service.Primaries is ["node-2"], "the failover is seen");
+        var run = await service.CommandAsync("divergence", "--export", _files["export"]);
+
+        Assert.Contains("stale: It is from an incident before node-2", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("psql", run.Error, StringComparison.Ordinal);
+    }
+
     internal static async Task DetachAsync(WalEvidenceLab servers)
     {
         await servers.CatchUpAsync(1, 2);
@@ -129,6 +188,7 @@ public sealed class FailoverRecordingTests : IDisposable
         var script = run.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
         var merge = await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         Assert.True(merge.IsSuccess, merge.StandardError);
+        Assert.True(merge.StandardOutput.Contains(" 0 held back", StringComparison.Ordinal), $"{run}{merge.StandardOutput}");
         return merge.StandardOutput;
     }
 }
