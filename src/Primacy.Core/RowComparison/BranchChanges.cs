@@ -353,7 +353,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         return _recentFiles[id.Number % RecentFiles] = file;
     }
 
-    /// <summary>ANALYZE changes planner statistics, and Primacy's fence the options of databases.</summary>
+    /// <summary>ANALYZE changes planner statistics, and Primacy's fence the options of databases and roles.</summary>
     static bool IsHousekeeping(RelationFile file) =>
-        CatalogFiles.IsStatistics(file.Number) || file.Number == CatalogFiles.Databases;
+        CatalogFiles.IsStatistics(file.Number) || file.Number is CatalogFiles.Databases or CatalogFiles.DefaultSettings;
 }

@@ -72,6 +72,19 @@ internal static class ExportDownload
         }
     }
 
+    /// <summary>Returns a repair's export that has all of one side of another export: that side has lost.</summary>
+    static DirectoryInfo? FindFenced(DirectoryInfo download, DirectoryInfo export)
+    {
+        var sides = ExportSummary.Read(export.FullName)?.Sides ?? [];
+        return download
+            .EnumerateDirectories("rows")
+            .SelectMany(kind => kind.EnumerateDirectories())
+            .FirstOrDefault(one =>
+                ExportSummary.Read(one.FullName) is { Sides: [var loser], Gaps: [] }
+                && sides.Any(side => side.IsSameBranch(loser) && side.Commits <= loser.Commits)
+            );
+    }
+
     static string Describe(string directory)
     {
         var stale = Path.Combine(directory, SavedData.StaleFile);
@@ -90,7 +103,7 @@ internal static class ExportDownload
         if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
             return;
         var lines =
-            from script in MergeScript.FindAll(newest)
+            from script in MergeScript.FindAll(FindFenced(root, newest) ?? newest)
             let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
             orderby script.FullName
             select $"PGDATABASE={database} psql -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";

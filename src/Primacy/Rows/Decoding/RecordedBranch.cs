@@ -54,7 +54,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         if (survey.Created.Count > 0)
             Gaps.Add($"{recorded.Instance} has created, truncated or rewritten tables or indexes.");
         var known = survey.Pages.Select(page => page.File).Except(survey.Created).ToHashSet();
-        var tables = await StoredTableReader.ReadAsync(primary.Settings, known, Timeout, cancellation);
+        var tables = await StoredTableReader.ReadAsync(primary.Settings, known, Gaps, Timeout, cancellation);
         var printer = new RowPrinter(tables);
         WriteChanges(
             new RowDecoder(

@@ -37,9 +37,11 @@ internal static class StoredTableReader
     const uint FirstOidOfUsers = 16384;
 
     /// <summary>Returns the relations of those files that a server has.</summary>
+    /// <param name="gaps">Gets a sentence for each database that refuses the role.</param>
     public static async Task<Dictionary<RelationFile, StoredTable>> ReadAsync(
         ConnectionSettings server,
         IReadOnlySet<RelationFile> files,
+        List<string> gaps,
         TimeSpan timeout,
         CancellationToken cancellation
     )
@@ -52,8 +54,9 @@ internal static class StoredTableReader
             .ToListAsync(cancellation);
         foreach (var (oid, name) in databases.IntersectBy(files.Select(file => file.Database), one => one.Oid))
         {
-            var settings = server with { Database = name };
-            await using var connection = await PostgresConnection.OpenAsync(settings, timeout, cancellation);
+            await using var connection = await TryOpenAsync(name);
+            if (connection is null)
+                continue;
             var values = await ReadTypesAsync(new RowReader(connection).ReadAllAsync, cancellation);
             var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
             var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
@@ -66,6 +69,20 @@ internal static class StoredTableReader
             }
         }
         return tables;
+
+        async Task<PostgresConnection?> TryOpenAsync(string database)
+        {
+            try
+            {
+                return await PostgresConnection.OpenAsync(server with { Database = database }, timeout, cancellation);
+            }
+            catch (ServerErrorException fault)
+                when (fault.SqlState is SqlStates.InsufficientPrivilege or SqlStates.InvalidAuthorizationSpecification)
+            {
+                gaps.Add($"The rows of database {database} were not decoded: {ConnectionErrors.Describe(fault)}.");
+                return null;
+            }
+        }
     }
 
     /// <summary>Reads what is needed to print the values of a database.</summary>

@@ -102,6 +102,24 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         Assert.Contains($"-f {_directory["export/rows/whole"]}", run.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Download_OneSideWasFenced_PointsOnlyToItsScript()
+    {
+        SavedSide[] sides = [new("db1", "0/1", 2, []), new("db2", "0/1", 5, [])];
+        foreach (var (directory, count) in ((string, int)[])[("rows/orders/db1-T", 1), ("splits/orders/rows-U", 2)])
+        {
+            foreach (var side in sides[..count])
+                Write($"state/{directory}/shop/merge.{side.Instance}.sql", "-- Carries the transactions of one side");
+            new ExportSummary(default, sides[..count], []).Write(_directory[$"state/{directory}"]);
+        }
+        File.SetLastWriteTimeUtc(_directory["state/rows/orders/db1-T/shop/merge.db1.sql"], DateTime.UnixEpoch);
+
+        var run = await DownloadAsync("approve");
+
+        Assert.Contains("merge.db1.sql", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("merge.db2.sql", run.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("mute", "approve")]
     [InlineData("approve", "no rows or WAL of orders are saved")]

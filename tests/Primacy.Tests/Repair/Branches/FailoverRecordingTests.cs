@@ -34,6 +34,9 @@ public sealed class FailoverRecordingTests : IDisposable
         await servers.RunAsync(2, "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()");
         await servers.RunAsync(
             1,
+            "CREATE DATABASE closed",
+            "REVOKE CONNECT ON DATABASE closed FROM PUBLIC",
+            "SELECT pg_switch_wal()",
             "CREATE TABLE accounts (id int PRIMARY KEY, balance int, filler char(84), note text) WITH (fillfactor = 30)",
             $"INSERT INTO accounts SELECT n, 0, '', {Large} FROM generate_series(1, 9) AS n"
         );
@@ -48,6 +51,9 @@ public sealed class FailoverRecordingTests : IDisposable
             $"INSERT INTO accounts VALUES (10, 0, '', {Large})",
             "DELETE FROM accounts WHERE id = 6"
         );
+        // A database that refuses Primacy costs only its own rows.
+        await using (var closed = await servers.ConnectAsync(1, "closed"))
+            await WalEvidenceLab.RunAsync(closed, "CREATE SCHEMA hidden");
         var last = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
         var expected = await servers.QueryAsync(1, Dump);
         await Eventually.Holds(() => service.HasRecorded(images) && service.HasRecorded(last), "the WAL is recorded");
