@@ -118,7 +118,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         var recorded = Math.Min((long)(_start.BytesSince(Recorded?.Start ?? _start) / segment), missing - 1);
         while (read + 1 < missing && server.Error is null && begin() is { IsDone: false } replay)
         {
-            var back = read == 0 && recorded > 0 ? recorded : Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
+            var back =
+                read == 0 && recorded > 0 ? recorded : Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
             try
             {

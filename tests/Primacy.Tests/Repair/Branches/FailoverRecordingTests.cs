@@ -36,7 +36,9 @@ public sealed class FailoverRecordingTests : IDisposable
             1,
             "CREATE DATABASE closed",
             "REVOKE CONNECT ON DATABASE closed FROM PUBLIC",
+            // One segment gets the images and the checkpoint, which shows where transactions began.
             "SELECT pg_switch_wal()",
+            "CHECKPOINT",
             "CREATE TABLE accounts (id int PRIMARY KEY, balance int, filler char(84), note text) WITH (fillfactor = 30)",
             $"INSERT INTO accounts SELECT n, 0, '', {Large} FROM generate_series(1, 9) AS n"
         );
@@ -128,8 +130,22 @@ public sealed class FailoverRecordingTests : IDisposable
         await server.IdentifyAsync(Cancellation);
         var info = Assert.IsType<WalServerInfo>(server.Info);
         var system = new SystemIdentifier(Convert.ToUInt64(info.System, CultureInfo.InvariantCulture));
-        var target = new RepairTarget("orders", new("db1"), settings.Host, settings.Port, system, new(1), info.StartedAt);
-        using var recording = new SplitRecording(target, new(info.FlushedLsn), 8 << 20, new(_files.Path, new(), time), time)
+        var target = new RepairTarget(
+            "orders",
+            new("db1"),
+            settings.Host,
+            settings.Port,
+            system,
+            new(1),
+            info.StartedAt
+        );
+        using var recording = new SplitRecording(
+            target,
+            new(info.FlushedLsn),
+            8 << 20,
+            new(_files.Path, new(), time),
+            time
+        )
         {
             IsShuttingDown = () => false,
         };
@@ -143,7 +159,9 @@ public sealed class FailoverRecordingTests : IDisposable
             recording.Need = new(WalSegmentWriter.ParseFileName(segment, info.SegmentBytes) ?? default);
         }
         await stop.CancelAsync();
-        await run.ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        await run.ConfigureAwait(
+            ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing
+        );
 
         Assert.InRange(Directory.GetFiles(_files.Path, "0*", SearchOption.AllDirectories).Length, 5, 8);
 
@@ -194,7 +212,10 @@ public sealed class FailoverRecordingTests : IDisposable
         var script = run.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
         var merge = await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         Assert.True(merge.IsSuccess, merge.StandardError);
-        Assert.True(merge.StandardOutput.Contains(" 0 held back", StringComparison.Ordinal), $"{run}{merge.StandardOutput}");
+        Assert.True(
+            merge.StandardOutput.Contains(" 0 held back", StringComparison.Ordinal),
+            $"{run}{merge.StandardOutput}"
+        );
         return merge.StandardOutput;
     }
 }
