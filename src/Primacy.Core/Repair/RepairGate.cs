@@ -69,7 +69,9 @@ internal static class RepairGate
             _ => null,
         };
 
-    /// <summary>Returns why a primary must not be fenced in favour of another one at the moment; null if it may.</summary>
+    /// <summary>
+    /// Returns why a primary must not be fenced in favour of another one at the moment; null if it may.
+    /// </summary>
     public static Objection? CheckPair(
         ClusterView view,
         InstanceId keep,

@@ -16,7 +16,9 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
     /// <summary>The effects that have begun, and whose results are missing.</summary>
     public EquatableArray<RepairEffect> Pending { get; init; }
 
-    /// <summary>Returns the member whose fence may show already, but is not verified yet; null if there is none.</summary>
+    /// <summary>
+    /// Returns the member whose fence may show already, but is not verified yet; null if there is none.
+    /// </summary>
     public InstanceId? FindUnverified() =>
         Servers
             .FirstOrDefault(one =>

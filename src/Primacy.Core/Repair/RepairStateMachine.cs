@@ -129,7 +129,9 @@ internal sealed class RepairStateMachine
             ? RepairAuthority.Approval
             : RepairAuthority.Automation;
 
-    /// <summary>Returns the effect that completes a fence which was only found; null if none is needed or allowed.</summary>
+    /// <summary>
+    /// Returns the effect that completes a fence which was only found; null if none is needed or allowed.
+    /// </summary>
     RepairEffect? FindConfirmation(Member member, ServerRepair server)
     {
         if (

@@ -32,7 +32,9 @@ internal interface IRejoiner
         CancellationToken cancellation
     );
 
-    /// <summary>Returns why it would fail after this fork, although it is available; null if nothing shows that.</summary>
+    /// <summary>
+    /// Returns why it would fail after this fork, although it is available; null if nothing shows that.
+    /// </summary>
     Task<ActionAvailability.Impossible?> FindObstacleAsync(
         RepairTarget loser,
         RepairTarget keep,
