@@ -52,9 +52,9 @@ sealed class CloudNativePgStandIn(ControlPlane plane, string ns, WalEvidenceLab 
         await servers.RunAsync(1, "DROP TABLE t");
         await Lab.CreateShopAsync(1, Cancellation);
         // The operator's way to disable ALTER SYSTEM before PostgreSQL 17.
-        File.SetUnixFileMode(
+        File.SetAttributes(
             Path.Combine(Lab.Instances[0].DataDirectory, "postgresql.auto.conf"),
-            UnixFileMode.UserRead
+            FileAttributes.ReadOnly
         );
         foreach (var server in Lab.Instances)
         {
