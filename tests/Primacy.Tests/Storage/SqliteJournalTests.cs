@@ -323,12 +323,15 @@ public abstract class JournalContract : IDisposable
                 (memory, incidents) =>
                 {
                     var cluster = $"cluster {Interlocked.Increment(ref number)}";
-                    EquatableArray<Incident> open =
-                    [
-                        .. incidents.Select(i => i with { Cluster = cluster, Key = $"{cluster}/{i.Key}" }),
-                    ];
+                    var isLoss = incidents
+                        .Select(i => i with { Cluster = cluster, Key = $"{cluster}/{i.Key}" })
+                        .ToLookup(i => i.Code is Analysis.VerdictCode.LostCommits);
+                    EquatableArray<Incident> open = [.. isLoss[false]];
+                    foreach (var loss in isLoss[true])
+                        Open().Append(new LossChange(loss, null));
                     Open().Append(cluster, memory, open, []);
                     Assert.Equal(new ClusterState(memory, open), Open().Load(cluster));
+                    Assert.Equal(isLoss[true].ToHashSet(), [.. Open().LoadLosses().Where(i => i.Cluster == cluster)]);
                 },
                 iter: 100,
                 threads: 1
