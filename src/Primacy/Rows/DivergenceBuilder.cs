@@ -70,12 +70,17 @@ internal sealed class DivergenceBuilder(
 
     async Task CompareAsync(uint oid, string name, bool isChanged, CancellationToken cancellation)
     {
-        var sessions = await Task.WhenAll(
+        Task<DatabaseSession?>[] opening =
+        [
             reader.OpenAsync(one, oid, name, cancellation),
-            reader.OpenAsync(other, oid, name, cancellation)
-        );
-        await using var first = sessions[0];
-        await using var second = sessions[1];
+            reader.OpenAsync(other, oid, name, cancellation),
+        ];
+        Task both = Task.WhenAll(opening);
+        await both.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // Each is closed even if the other has failed: a reserved session would otherwise stay taken for ever.
+        await using var first = opening[0].IsCompletedSuccessfully ? await opening[0] : null;
+        await using var second = opening[1].IsCompletedSuccessfully ? await opening[1] : null;
+        await both;
         try
         {
             await reader.FindHiddenChangesAsync(one, first);
