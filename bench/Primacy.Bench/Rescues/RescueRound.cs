@@ -63,6 +63,17 @@ internal sealed partial class RescueRound : IAsyncDisposable
         await _clients.RunAsync(New, transactions: 10);
         // Before the first checkpoint since the promotion, pg_rewind would find nothing to do.
         await _stack.QueryAsync(New, "CHECKPOINT");
+        if (_stack is RepmgrStack)
+            await _hosts.UntilAsync(
+                async () =>
+                    await _stack.QueryAsync(
+                        New,
+                        "SELECT node_name FROM repmgr.nodes WHERE type = 'primary' AND active",
+                        "repmgr"
+                    )
+                        is [New],
+                "repmgr has registered the promotion"
+            );
         var returned = Note("the rejoin begins");
         await RejoinAsync();
         var rejoined = _stack.Starts().Last(one => one.Node == Old).At;
