@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Wal;
 
 namespace Primacy.Incidents;
 
@@ -10,6 +11,28 @@ internal static class LossTracker
 
     /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>
     public static readonly TimeSpan UnknownDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>The time after a split in which the recording of a stopped side is decoded, with retries.</summary>
+    static readonly TimeSpan DecodingTime = TimeSpan.FromMinutes(5);
+
+    /// <summary>
+    /// Checks for a side that had no commit when it was last counted. Without a fence, clients may have committed
+    /// afterwards, which only its recording shows.
+    /// </summary>
+    public static bool AwaitsRecording(EquatableArray<Incident> known, Incident incident, DateTimeOffset now) =>
+        incident is { ResolvedAt: { } at, Loss: { Split: not null, Commits: null or 0, IsExact: false } loss }
+        && (now - at).Duration() < DecodingTime
+        && Find(known, loss)?.Key == incident.Key;
+
+    /// <summary>Returns such a loss as open if its export has rows of clients; otherwise null.</summary>
+    public static Loss? Reopen(Loss exported, EquatableArray<TablePattern> bookkeeping) =>
+        exported.Tables.Any(table => !bookkeeping.Any(pattern => pattern.Matches(table.Database, table.Name)))
+            ? exported with
+            {
+                Outcome = null,
+                IsQuiet = false,
+            }
+            : null;
 
     /// <summary>Returns the newest incident about a branch, open or closed; null if there is none.</summary>
     public static Incident? Find(EquatableArray<Incident> known, Loss loss) =>

@@ -5,6 +5,11 @@ namespace Primacy.Wal;
 /// <param name="Name">The table; null for all.</param>
 internal sealed record TablePattern(string? Database, string Schema, string? Name)
 {
+    /// <param name="table">The schema and name of a table.</param>
+    public bool Matches(string database, string table) =>
+        (Database ?? database) == database
+        && (Name is null ? table.StartsWith($"{Schema}.", StringComparison.Ordinal) : table == $"{Schema}.{Name}");
+
     /// <summary>Reads SCHEMA.TABLE or DATABASE.SCHEMA.TABLE, where TABLE may be "*"; null for other texts.</summary>
     public static TablePattern? Parse(string text)
     {

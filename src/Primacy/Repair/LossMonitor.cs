@@ -35,6 +35,12 @@ internal sealed partial class LossMonitor(
             losses.Synchronize();
             foreach (var incident in losses.All.Where(one => one.Phase is not IncidentPhase.Resolved))
                 Follow(incident, stop);
+            foreach (
+                var closed in losses.All.Where(one =>
+                    LossTracker.AwaitsRecording(losses.Of(one.Cluster), one, time.GetUtcNow())
+                )
+            )
+                Recheck(closed);
             await Task.Delay(PollInterval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await Task.WhenAll(_readers.Values);
@@ -59,6 +65,22 @@ internal sealed partial class LossMonitor(
         );
         if (reader is null || hasRead)
             _readers[incident.Key] = Task.Run(() => ReadAsync(incident, snapshot.View, stop), CancellationToken.None);
+    }
+
+    void Recheck(Incident closed)
+    {
+        if (closed.Loss is not { } loss || lookup.FindCluster(closed.Cluster) is not { } cluster)
+            return;
+        try
+        {
+            var exported = store.FindExports(cluster.Name).Aggregate(loss, WithExport);
+            if (LossTracker.Reopen(exported, cluster.Bookkeeping) is { } reopened)
+                losses.Add(cluster.Name, reopened);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            LogUnread(cluster.Name, fault.Message);
+        }
     }
 
     /// <summary>A former primary that runs as a standby has the whole branch, and adds nothing to it.</summary>

@@ -167,6 +167,34 @@ public sealed class LossTests
         Assert.Equal("b", Assert.Single(_losses, one => one.ResolvedAt is null).Loss?.Instance.Name);
     }
 
+    [Theory]
+    [InlineData("public.heartbeat", true)]
+    [InlineData("other.public.*", true)]
+    [InlineData("shop.public.*", false)]
+    public void Split_CommitsAfterTheLastCount_AreNotifiedFromTheRecording(string bookkeeping, bool isNotified)
+    {
+        var side = new Loss(new("b"), new("a"), new TimelineId(4), new Lsn(0x5000))
+        {
+            Split = "split",
+            IsQuiet = true,
+            Commits = 0,
+            Outcome = "No commit was counted.",
+        };
+        Apply(LossTracker.Add(_losses, "orders", side, _cluster.Now));
+        Assert.True(LossTracker.AwaitsRecording(_losses, _losses[0], _cluster.Now));
+
+        var exported = side.WithExport(new(null, "rows", 7, []), [Orders]);
+        if (
+            LossTracker.Reopen(exported, [Assert.IsType<Wal.TablePattern>(Wal.TablePattern.Parse(bookkeeping))]) is
+            { } reopened
+        )
+            Apply(LossTracker.Add(_losses, "orders", reopened, _cluster.Now));
+        Wait(3);
+
+        Assert.Equal(isNotified ? ["Fired: At least 7 transactions of b are missing on a."] : [], _notified);
+        Assert.NotEqual(isNotified, LossTracker.AwaitsRecording(_losses, _losses[0], _cluster.Now));
+    }
+
     void FailOver(string last, string other = "c standby of=b")
     {
         Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");

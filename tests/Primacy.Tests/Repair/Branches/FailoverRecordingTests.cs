@@ -173,6 +173,25 @@ public sealed class FailoverRecordingTests : IDisposable
     }
 
     [Fact]
+    public async Task Split_NewPrimaryStopsRightAfterItsFirstCommit_IsALoss()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "CREATE TABLE orders (id int PRIMARY KEY)");
+        await servers.CatchUpAsync(1, 2);
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await Eventually.Holds(() => service.HasRecorded("00000002*.partial"), "the new primary is recorded");
+
+        await servers.RunAsync(2, "INSERT INTO orders VALUES (1)");
+        await servers.Lab.StopAsync(2, Cancellation);
+        await servers.Lab.RejoinAsync(2, 1, Cancellation);
+
+        await service.NotifiedAsync("At least 1 transaction");
+        TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', service.Receiver.Bodies));
+        Assert.Equal("0", await servers.QueryAsync(1, "SELECT count(*)::text FROM orders"));
+    }
+
+    [Fact]
     public async Task Failover_OnlyAnEarlierIncidentIsSaved_ExportNamesNoScript()
     {
         await using var servers = await WalEvidenceLab.StartAsync();
