@@ -328,10 +328,13 @@ public abstract class JournalContract : IDisposable
                         .ToLookup(i => i.Code is Analysis.VerdictCode.LostCommits);
                     EquatableArray<Incident> open = [.. isLoss[false]];
                     foreach (var loss in isLoss[true])
-                        Open().Append(new LossChange(loss, null));
+                        ((ILossStore)Open()).Append(new LossChange(loss, null));
                     Open().Append(cluster, memory, open, []);
                     Assert.Equal(new ClusterState(memory, open), Open().Load(cluster));
-                    Assert.Equal(isLoss[true].ToHashSet(), [.. Open().LoadLosses().Where(i => i.Cluster == cluster)]);
+                    Assert.Equal(
+                        isLoss[true].ToHashSet(),
+                        [.. ((ILossStore)Open()).LoadLosses().Where(i => i.Cluster == cluster)]
+                    );
                 },
                 iter: 100,
                 threads: 1
