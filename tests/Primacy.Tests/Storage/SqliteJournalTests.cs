@@ -327,14 +327,13 @@ public abstract class JournalContract : IDisposable
                         .Select(i => i with { Cluster = cluster, Key = $"{cluster}/{i.Key}" })
                         .ToLookup(i => i.Code is Analysis.VerdictCode.LostCommits);
                     EquatableArray<Incident> open = [.. isLoss[false]];
-                    foreach (var loss in isLoss[true])
+                    // A resolved loss with a generated date would be past its retention.
+                    var losses = isLoss[true].Select(i => i with { Phase = IncidentPhase.Firing }).ToHashSet();
+                    foreach (var loss in losses)
                         ((ILossStore)Open()).Append(new LossChange(loss, null));
                     Open().Append(cluster, memory, open, []);
                     Assert.Equal(new ClusterState(memory, open), Open().Load(cluster));
-                    Assert.Equal(
-                        isLoss[true].ToHashSet(),
-                        [.. ((ILossStore)Open()).LoadLosses().Where(i => i.Cluster == cluster)]
-                    );
+                    Assert.Equal(losses, [.. ((ILossStore)Open()).LoadLosses().Where(i => i.Cluster == cluster)]);
                 },
                 iter: 100,
                 threads: 1

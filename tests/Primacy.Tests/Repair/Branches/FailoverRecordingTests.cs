@@ -181,12 +181,20 @@ public sealed class FailoverRecordingTests : IDisposable
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
         await servers.Lab.PromoteAsync(2, Cancellation);
         await Eventually.Holds(() => service.HasRecorded("00000002*.partial"), "the new primary is recorded");
+        await Eventually.Holds(
+            async () =>
+                !(await service.GetAsync("/api/v1/clusters/orders")).Contains(
+                    "being compared",
+                    StringComparison.Ordinal
+                ),
+            "its commits are counted"
+        );
 
         await servers.RunAsync(2, "INSERT INTO orders VALUES (1)");
         await servers.Lab.StopAsync(2, Cancellation);
         await servers.Lab.RejoinAsync(2, 1, Cancellation);
 
-        await service.NotifiedAsync("At least 1 transaction");
+        await service.PageShowsAsync("/api/v1/losses", "1 transaction of node-2 is missing on node-1");
         TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', service.Receiver.Bodies));
         Assert.Equal("0", await servers.QueryAsync(1, "SELECT count(*)::text FROM orders"));
     }
