@@ -57,7 +57,7 @@ internal static class AbandonedBranches
         var wasPrimary = former is { Reached: not null } || (view[instance] is { } member && view.WasPrimary(member));
         var isExact = rescue.IsExact && wasPrimary && stopped.All(one => one == instance);
         var loss = rescue with { Instance = instance, Kept = former?.Kept ?? rescue.Kept, IsExact = isExact };
-        // A complete rescue without commits is no reason to suspect a loss.
+        // A complete rescue without commits does not indicate a loss.
         if (rescue is { Commits: 0, IsExact: true })
             return isExact ? loss.WithCount(0, isExact) : null;
         return loss;

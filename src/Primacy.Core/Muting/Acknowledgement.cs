@@ -30,7 +30,7 @@ internal sealed record Acknowledgement
 
     /// <summary>
     /// Checks whether the acknowledgement belongs to the incident. Replicas use different keys for the same incident,
-    /// so it also matches if cluster and topic are equal and the incident had started by then.
+    /// so it also matches if cluster and topic are equal and the incident had already started.
     /// </summary>
     public bool IsOf(Incident incident) =>
         incident.Key == Incident.Key
