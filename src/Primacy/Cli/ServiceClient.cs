@@ -5,7 +5,6 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Files;
@@ -183,19 +182,9 @@ internal static class ServiceConnection
 
     static SslStreamCertificateContext Identity(string file, string keyFile)
     {
-        var chain = ReadFile(file, ReadChain);
-        return ReadFile(
-            keyFile,
-            key =>
-                SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(file, key), chain, offline: true)
-        );
-    }
-
-    static X509Certificate2Collection ReadChain(string file)
-    {
-        var chain = new X509Certificate2Collection();
-        chain.ImportFromPemFile(file);
-        return chain;
+        var chain = ReadFile(file, path => CertificateFiles.Read(path));
+        var own = ReadFile(keyFile, key => CertificateFiles.ReadWithKey(file, key, password: null).Own);
+        return SslStreamCertificateContext.Create(own, chain, offline: true);
     }
 
     static void RequireCertificate(OptionResult result)

@@ -4,7 +4,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -162,7 +161,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
         if (options.AuthorityFile is { } authority)
             tls.CertificateChainPolicy = CertificateFiles.TrustOnly(authority);
         if (options.CertificateFile is { } certificate)
-            tls.ClientCertificates = [X509Certificate2.CreateFromPemFile(certificate, options.KeyFile)];
+            tls.ClientCertificates = [CertificateFiles.ReadWithKey(certificate, options.KeyFile, password: null).Own];
         return tls;
     }
 

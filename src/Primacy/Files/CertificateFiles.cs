@@ -26,12 +26,12 @@ internal static partial class CertificateFiles
     {
         try
         {
-            var certificates = new X509Certificate2Collection();
-            if (IsPkcs12(path))
-                certificates = X509CertificateLoader.LoadPkcs12Collection(InputFile.ReadAllBytes(path), password);
-            else
-                certificates.ImportFromPemFile(path);
-            return certificates.Count > 0 ? certificates : [X509CertificateLoader.LoadCertificateFromFile(path)];
+            var certificates = IsPkcs12(path)
+                ? X509CertificateLoader.LoadPkcs12Collection(InputFile.ReadAllBytes(path), password)
+                : ReadPem(path);
+            return certificates.Count > 0
+                ? certificates
+                : [X509CertificateLoader.LoadCertificate(InputFile.ReadAllBytes(path))];
         }
         catch (CryptographicException)
         {
@@ -65,8 +65,15 @@ internal static partial class CertificateFiles
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
         };
-        trust.CustomTrustStore.ImportFromPemFile(path);
+        trust.CustomTrustStore.AddRange(ReadPem(path));
         return trust;
+    }
+
+    static X509Certificate2Collection ReadPem(string path)
+    {
+        var certificates = new X509Certificate2Collection();
+        certificates.ImportFromPem(InputFile.ReadAllText(path));
+        return certificates;
     }
 
     static X509Certificate2 WithKey(X509Certificate2 certificate, string path, string password)

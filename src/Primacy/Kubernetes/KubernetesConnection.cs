@@ -8,6 +8,7 @@ using System.Text.Json.Nodes;
 using k8s;
 using k8s.Authentication;
 using k8s.Exceptions;
+using Primacy.Files;
 using Primacy.Kubernetes.Api;
 
 namespace Primacy.Kubernetes;
@@ -200,6 +201,6 @@ internal sealed class TokenFileProvider(string file) : ITokenProvider
     /// <summary>The path of the service account token in every pod.</summary>
     public const string PodTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
-    public async Task<AuthenticationHeaderValue> GetAuthenticationHeaderAsync(CancellationToken cancellationToken) =>
-        new("Bearer", (await File.ReadAllTextAsync(file, cancellationToken)).Trim());
+    public Task<AuthenticationHeaderValue> GetAuthenticationHeaderAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(new AuthenticationHeaderValue("Bearer", InputFile.ReadAllText(file).Trim()));
 }

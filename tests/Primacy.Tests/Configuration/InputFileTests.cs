@@ -22,6 +22,17 @@ public sealed class InputFileTests
         Assert.Contains("the file is larger than 64 MiB", run.Error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("status --url https://127.0.0.1:1 --ca")]
+    [InlineData("status --url https://127.0.0.1:1 --cert")]
+    [InlineData("discover --kubeconfig")]
+    public async Task FileOfAnOption_BeyondTheLimit_IsRefusedWithTheReason(string command)
+    {
+        var run = await CliRun.Of([.. command.Split(' '), "/dev/zero"]);
+
+        Assert.Contains("the file is larger than 64 MiB", run.Error, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void PassFile_BeyondTheLimit_GivesAWarning()
     {

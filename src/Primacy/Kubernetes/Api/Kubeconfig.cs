@@ -1,6 +1,7 @@
 using k8s;
 using k8s.Exceptions;
 using k8s.KubeConfigModels;
+using Primacy.Files;
 using YamlDotNet.Core;
 using YamlDotNet.Serialization;
 using YamlDotNet.Serialization.NamingConventions;
@@ -53,7 +54,7 @@ internal static class Kubeconfig
 
     static K8SConfiguration Parse(string path)
     {
-        using var text = File.OpenText(path);
+        using var text = InputFile.OpenText(path);
         try
         {
             return new StaticDeserializerBuilder(new k8s.KubeConfigModels.StaticContext())
