@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Primacy.Incidents;
 using Primacy.Notifications.Http;
 using Primacy.Repair.Rejoin;
 using Primacy.Topology;
@@ -33,19 +32,14 @@ internal sealed class RescueReport(CommandCall call)
 
     public Task SendAsync(RescueResult result, string path)
     {
-        var tables =
-            from table in result.Tables.Take(TablesMax)
-            from rows in table.Sides
-            select new LostTable(
-                table.Database,
-                $"{table.Schema}.{table.Name}",
-                rows.Inserted,
-                rows.Updated,
-                rows.Deleted
-            );
         Fork ??= result.Fork;
         return SendAsync(
-            new(Path: path, Commits: result.Commits, Tables: [.. tables], Gaps: [.. result.Gaps.Take(GapsMax)])
+            new(
+                Path: path,
+                Commits: result.Commits,
+                Tables: [.. result.Tables.Take(TablesMax)],
+                Gaps: [.. result.Gaps.Take(GapsMax)]
+            )
         );
     }
 

@@ -33,14 +33,13 @@ internal sealed partial class LossMonitor(
         while (!stop.IsCancellationRequested)
         {
             losses.Synchronize();
-            foreach (var incident in losses.All.Where(one => one.Phase is not IncidentPhase.Resolved))
-                Follow(incident, stop);
-            foreach (
-                var closed in losses.All.Where(one =>
-                    LossTracker.AwaitsRecording(losses.Of(one.Cluster), one, time.GetUtcNow())
-                )
-            )
-                Recheck(closed);
+            foreach (var incident in losses.All)
+            {
+                if (incident.Phase is IncidentPhase.Resolved)
+                    FollowClosed(incident, stop);
+                else
+                    Follow(incident, stop);
+            }
             await Task.Delay(PollInterval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await Task.WhenAll(_readers.Values);
@@ -64,23 +63,28 @@ internal sealed partial class LossMonitor(
             mayFire: hasRead || incident.Loss is { IsCertain: true }
         );
         if (reader is null || hasRead)
-            _readers[incident.Key] = Task.Run(() => ReadAsync(incident, snapshot.View, stop), CancellationToken.None);
+            StartReader(incident, () => ReadEvidenceAsync(incident, snapshot.View, stop), stop);
     }
 
-    void Recheck(Incident closed)
+    void FollowClosed(Incident closed, CancellationToken stop)
     {
-        if (closed.Loss is not { } loss || lookup.FindCluster(closed.Cluster) is not { } cluster)
+        if (_readers.GetValueOrDefault(closed.Key) is { IsCompleted: false })
             return;
-        try
+        if (LossTracker.AwaitsRecording(losses.Of(closed.Cluster), closed, time.GetUtcNow()))
+            StartReader(closed, () => ReopenAsync(closed), stop);
+        else
+            _readers.Remove(closed.Key);
+    }
+
+    Task ReopenAsync(Incident closed)
+    {
+        if (closed.Loss is { } loss && lookup.FindCluster(closed.Cluster) is { } cluster)
         {
             var exported = store.FindExports(cluster.Name).Aggregate(loss, WithExport);
             if (LossTracker.Reopen(exported, cluster.Bookkeeping) is { } reopened)
                 losses.Add(cluster.Name, reopened);
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            LogUnread(cluster.Name, fault.Message);
-        }
+        return Task.CompletedTask;
     }
 
     /// <summary>A former primary that runs as a standby has the whole branch, and adds nothing to it.</summary>
@@ -112,13 +116,15 @@ internal sealed partial class LossMonitor(
         return loss;
     }
 
-    async Task ReadAsync(Incident incident, ClusterView view, CancellationToken stop)
+    void StartReader(Incident incident, Func<Task> read, CancellationToken stop) =>
+        _readers[incident.Key] = Task.Run(() => ReadAndPauseAsync(incident, read, stop), CancellationToken.None);
+
+    async Task ReadAndPauseAsync(Incident incident, Func<Task> read, CancellationToken stop)
     {
         var started = time.GetTimestamp();
         try
         {
-            await ReadShutdownAsync(incident, view, stop);
-            await ReadMergesAsync(ReadExports(incident), view, stop);
+            await read();
         }
         // Whatever has failed, the loss is notified and stays open.
         catch (Exception fault)
@@ -132,6 +138,12 @@ internal sealed partial class LossMonitor(
             PauseMax.Ticks
         );
         await Task.Delay(TimeSpan.FromTicks(pause), time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    async Task ReadEvidenceAsync(Incident incident, ClusterView view, CancellationToken stop)
+    {
+        await ReadShutdownAsync(incident, view, stop);
+        await ReadMergesAsync(ReadExports(incident), view, stop);
     }
 
     async Task ReadShutdownAsync(Incident incident, ClusterView view, CancellationToken stop)
@@ -170,15 +182,7 @@ internal sealed partial class LossMonitor(
         foreach (var side in export.Summary.Sides.Where(one => loss.IsBranchOf(new(one.Instance), one.Fork)))
             loss = loss.WithExport(
                 new(null, export.Directory, side.Commits, [.. export.Summary.Gaps]),
-                [
-                    .. side.Tables.Select(one => new LostTable(
-                        one.Database,
-                        one.Name,
-                        one.Inserted,
-                        one.Updated,
-                        one.Deleted
-                    )),
-                ]
+                [.. side.Tables]
             );
         return loss;
     }

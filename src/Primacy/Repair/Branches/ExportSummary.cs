@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Primacy.Incidents;
 using Primacy.RowComparison;
 
 namespace Primacy.Repair.Branches;
@@ -43,7 +44,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             from table in export.Tables
             from own in table.Sides
             where own.Instance == side.Instance && own.Inserted + own.Updated + own.Deleted > 0
-            select new SavedTable(
+            select new LostTable(
                 table.Database,
                 $"{table.Schema}.{table.Name}",
                 own.Inserted,
@@ -55,11 +56,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 }
 
 /// <summary>The transactions of one server in an export.</summary>
-internal sealed record SavedSide(string Instance, string Fork, long Commits, SavedTable[] Tables)
+internal sealed record SavedSide(string Instance, string Fork, long Commits, LostTable[] Tables)
 {
     public bool IsSameBranch(SavedSide other) => (Instance, Fork) == (other.Instance, other.Fork);
 }
-
-/// <summary>The rows that a server has changed in a table.</summary>
-/// <param name="Name">Its schema and name.</param>
-internal sealed record SavedTable(string Database, string Name, long Inserted, long Updated, long Deleted);

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Postgres;
 using Primacy.Repair.Branches;
 using Primacy.RowComparison;
@@ -27,7 +28,8 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
     {
         await CheckStoppedAsync(cancellation);
         var read = await ExportDirectory.WriteAsync(path, files => ExportAsync(primary, fork, files, cancellation));
-        var result = new RescueResult(read.Sides[0].Fork, read.Sides[0].Commits, read.Tables, read.Gaps);
+        var saved = ExportSummary.Of(read).Sides[0];
+        var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps);
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
         else
@@ -98,7 +100,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 internal sealed record RescueResult(
     Lsn Fork,
     long Commits,
-    EquatableArray<DivergedTable> Tables,
+    EquatableArray<LostTable> Tables,
     EquatableArray<string> Gaps
 )
 {
