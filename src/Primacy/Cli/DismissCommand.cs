@@ -42,7 +42,9 @@ internal static class DismissCommand
             foreach (var match in matches)
                 call.Report($"{match.Key}: {match.State.Headline}");
             return call.Fail(
-                matches is [] ? $"'{name}' has no open loss" : $"'{name}' has several open losses; give the key of one"
+                matches is []
+                    ? $"'{name}' has no open loss; 'primacy incidents' lists the clusters and keys"
+                    : $"'{name}' has several open losses; give the key of one"
             );
         }
         var body = new DismissalBody(loss.Key, call.GetRequiredValue(Comment));

@@ -79,7 +79,7 @@ internal static class RescueCommand
                 call.Cancellation
             );
             if (!result.IsEmpty)
-                ExportDownload.PointToMerge(call.Error, path);
+                ExportDownload.PointToMerge(call.Error, path, (primary.ServerName, primary.Port));
             await report.SendAsync(result, path);
             return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
         }

@@ -63,7 +63,7 @@ internal sealed class RescueReport(CommandCall call)
         call.Report(
             await TrySendAsync(url, body)
                 ? "the result is reported to the service"
-                : "warning: the result is not reported to the service"
+                : "warning: the result is not reported to the service: check its URL and the token"
         );
     }
 

@@ -39,6 +39,11 @@ public sealed class LossServiceTests
         await service.PageShowsAsync("/api/v1/incidents", "lost-commits");
         await Eventually.Holds(() => service.RoutesAsync("primary/node-2"), "clients are routed");
         var export = await service.CommandAsync("divergence", "--export", files["export"]);
+        Assert.Contains(
+            $"psql -h 127.0.0.1 -p {servers.Lab.Instances[1].Port} -U postgres",
+            export.Error,
+            StringComparison.Ordinal
+        );
         var script = export.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
         await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         await service.NotifiedAsync("The merge has brought back");
