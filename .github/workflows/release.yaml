@@ -21,7 +21,7 @@ jobs:
     steps:
       - name: Install what the checkout and .NET need
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git libicu72 procps xz-utils
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v5.0.0
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
@@ -29,7 +29,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Primacy -getProperty:Version)"
       - run: ./package
       - run: eng/package/test
-      - uses: actions/upload-artifact@v4.6.2
+      - uses: actions/upload-artifact@v6.0.0
         with:
           name: release
           path: artifacts/release
@@ -46,14 +46,14 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v5.0.0
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2.0.5
+      - uses: mamba-org/setup-micromamba@v3.2.1
         with:
           micromamba-version: 2.3.2-0
           init-shell: none
-      - uses: actions/download-artifact@v4.3.0
+      - uses: actions/download-artifact@v7.0.0
         with:
           name: release
           path: artifacts/release

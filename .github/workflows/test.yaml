@@ -20,7 +20,7 @@ jobs:
     steps:
       - name: Install what the checkout and .NET need
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git libicu72 procps xz-utils
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v5.0.0
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
