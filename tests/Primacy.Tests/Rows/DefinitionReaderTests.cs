@@ -104,6 +104,29 @@ public sealed class DefinitionReaderTests
         Assert.Equal([], result.Definitions.Select(Describe));
     }
 
+    /// <summary>Spilo runs such a script at every promotion.</summary>
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Read_ScriptRunsAgain_ListsOnlyWhatDiffers(int? major)
+    {
+        string[] script =
+        [
+            "CREATE OR REPLACE FUNCTION price() RETURNS int LANGUAGE sql AS 'SELECT 1'",
+            "CREATE OR REPLACE VIEW totals AS SELECT total FROM orders",
+            "REVOKE ALL ON FUNCTION price FROM PUBLIC",
+            "GRANT USAGE ON SCHEMA public TO pg_monitor",
+        ];
+        await using var servers = await WalEvidenceLab.StartAsync(major);
+        await servers.RunAsync(1, [.. Schema, .. script]);
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, [.. script, "REVOKE ALL ON FUNCTION both_drop FROM PUBLIC"]);
+
+        var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2);
+
+        Assert.Equal(["node-2 Altered function public.both_drop() in postgres"], result.Definitions.Select(Describe));
+    }
+
     [Theory]
     [InlineData("VACUUM FULL pg_proc", "pg_proc was rewritten")]
     [InlineData("CREATE ROLE anna", "may not read pg_authid")]

@@ -81,8 +81,11 @@ internal sealed record DefinitionCatalog(string Name)
     /// <summary>The relation that the object belongs to, and is created and dropped with.</summary>
     string Relation { get; init; } = "0";
 
-    /// <summary>The columns that define the object, if maintenance such as TRUNCATE changes others.</summary>
-    string Content { get; init; } = "NULL";
+    /// <summary>
+    /// The columns that define the object, if maintenance such as TRUNCATE changes others. Otherwise a hash of the row,
+    /// so that passwords and the text of functions stay on the server.
+    /// </summary>
+    string Content { get; init; } = "sha256(convert_to(c::text, getdatabaseencoding()))";
 
     /// <summary>
     /// Selects a row's position, object, relation and content, and the object's type and name. Temporary and internal
