@@ -122,7 +122,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
 
     static IncidentStatus AfterSplit(Incident incident)
     {
-        if (RemovedCluster.HasEnded(incident))
+        if (incident.IsClusterRemoved)
             return new("The cluster is no longer monitored. It may still be split.", NextAction.None);
         var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
         var names = HumanReadable.List(lost.Select(side => side.Instance));

@@ -13,11 +13,8 @@ internal static class RemovedCluster
             {
                 Phase = IncidentPhase.Resolved,
                 ResolvedAt = now,
+                IsClusterRemoved = true,
                 Verdict = incident.Verdict with { Summary = Notice + incident.Verdict.Summary },
             }
         );
-
-    /// <summary>Checks for an incident that ended in this way, so that its condition may still hold.</summary>
-    public static bool HasEnded(Incident incident) =>
-        incident.Verdict.Summary.StartsWith(Notice, StringComparison.Ordinal);
 }

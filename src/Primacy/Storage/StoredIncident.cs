@@ -22,7 +22,8 @@ internal sealed record StoredIncident(
     [property: JsonPropertyName("observed")] TimeSpan ObservedFor = default,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false
 )
 {
     public static string Write(Incident incident) =>
