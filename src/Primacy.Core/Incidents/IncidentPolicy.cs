@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Topology;
 
 namespace Primacy.Incidents;
 
@@ -31,6 +32,9 @@ internal sealed record IncidentPolicy
     /// <summary>The time at which members were last added, which need time to start; null if unknown.</summary>
     public DateTimeOffset? GrownAt { get; init; }
 
+    /// <summary>The last replacement of each member's pod, as in a rolling update.</summary>
+    public EquatableArray<MemberReplacement> Replacements { get; init; }
+
     /// <summary>Configured durations that replace the defaults of <see cref="For"/>.</summary>
     public EquatableArray<VerdictDuration> ForOverrides { get; init; }
 
@@ -54,6 +58,9 @@ internal sealed record IncidentPolicy
     static TimeSpan? Find(EquatableArray<VerdictDuration> times, VerdictCode code) =>
         times.FirstOrDefault(time => time.Code == code)?.For;
 }
+
+/// <summary>The time at which a member was found to have a new pod, by Primacy's clock.</summary>
+internal sealed record MemberReplacement(InstanceId Instance, DateTimeOffset At);
 
 /// <summary>A duration for one verdict code.</summary>
 internal sealed record VerdictDuration(VerdictCode Code, TimeSpan For);

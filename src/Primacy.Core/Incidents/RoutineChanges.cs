@@ -27,10 +27,32 @@ internal static class RoutineChanges
             || (grownAt is { } created && AwaitsPrimary(view, created))
         )
             return Without(assessment, open, code => !code.Descriptor.IsConflict);
+        if (AwaitsOnlyReplacedMembers(assessment, open, view, policy))
+            assessment = assessment.With(VerdictCode.ReplicationBroken, Detection.None);
         return grownAt is { } grown && AwaitsOnlyNewMembers(view, grown)
             ? Without(assessment, open, code => code is VerdictCode.Blind or VerdictCode.ReplicationBroken)
             : assessment;
     }
+
+    /// <summary>The old pod stops before the new one exists, so an incident may be pending already.</summary>
+    static bool AwaitsOnlyReplacedMembers(
+        Assessment assessment,
+        EquatableArray<Incident> open,
+        ClusterView view,
+        IncidentPolicy policy
+    ) =>
+        policy.Replacements.Count > 0
+        && assessment.Of(VerdictCode.ReplicationBroken) is Detection.Present broken
+        && !open.Any(incident => incident is { Code: VerdictCode.ReplicationBroken, Phase: IncidentPhase.Firing })
+        && broken.Verdict.Subjects.All(id =>
+            policy.Replacements.Any(one => one.Instance == id && IsStarting(one, view))
+        );
+
+    /// <summary>The time counts from the last answer, so that replacing a pod again does not extend it.</summary>
+    static bool IsStarting(MemberReplacement replacement, ClusterView view) =>
+        view[replacement.Instance] is { State: null, LastKnown.SeenAt: var seenAt }
+        && seenAt < replacement.At
+        && view.At - seenAt < StartTimeMax;
 
     static bool AwaitsPrimary(ClusterView view, DateTimeOffset since) =>
         AwaitsOnlyNewMembers(view, since)

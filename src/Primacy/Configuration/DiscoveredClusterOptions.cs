@@ -91,6 +91,7 @@ internal static class DiscoveredClusterOptions
                     IsInstalling = cluster.IsInstalling,
                     IsStopping = cluster.IsStopping,
                     GrownAt = cluster.GrownAt,
+                    Replacements = cluster.Replacements,
                 },
             },
             // Otherwise every user who can create a pod could have the commands run against it.

@@ -30,6 +30,22 @@ public sealed class RoutineChangesTests
         Assert.NotEmpty(Findings(Grown, A, Silent("b") with { LastKnown = B.LastKnown }, Silent("c")));
     }
 
+    [Theory]
+    [InlineData("c", 90, true)]
+    [InlineData("c", 300, false)]
+    [InlineData("c", 40, false)]
+    [InlineData("b", 90, false)]
+    public void ReplacedMember_IsAwaitedUntilItAnswersOrForFiveMinutes(string replaced, int silentFor, bool isAwaited)
+    {
+        var findings = Findings(Replaced(replaced), A, B, Stopped(Standby("c", "a"), silentFor));
+
+        Assert.Equal(isAwaited ? [] : [VerdictCode.ReplicationBroken], findings);
+    }
+
+    [Fact]
+    public void ReplacedPrimary_WithoutASuccessor_IsReported() =>
+        Assert.NotEmpty(Findings(Replaced("a"), Stopped(A, 90), B, Standby("c", "a")));
+
     [Fact]
     public void StoppingCluster_ReportsOnlyConflicts()
     {
@@ -39,6 +55,14 @@ public sealed class RoutineChangesTests
             Findings(new() { IsStopping = true }, A, Primary("b", 3, 0x5000))
         );
     }
+
+    static IncidentPolicy Replaced(string name) => new() { Replacements = [new(new(name), Noon.AddMinutes(-1))] };
+
+    static Member Stopped(Member member, int seconds) =>
+        Silent(member.Id.Name) with
+        {
+            LastKnown = member.LastKnown! with { SeenAt = Noon.AddSeconds(-seconds) },
+        };
 
     static IEnumerable<VerdictCode> Findings(IncidentPolicy policy, params Member[] members)
     {

@@ -153,6 +153,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
             {
                 Address = pod.Address,
                 DnsName = pod.DnsName,
+                CreatedAt = pod.Meta.CreatedAt,
                 StatefulSet = pod.Meta.Owner is { Kind: "StatefulSet", Name: var name } ? name : null,
             })
             .ToDictionary(instance => instance.Name);

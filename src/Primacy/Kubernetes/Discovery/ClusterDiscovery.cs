@@ -39,6 +39,7 @@ internal sealed partial class ClusterDiscovery(
         loggers.CreateLogger<ClusterDiscovery>()
     );
     readonly Dictionary<ClusterKey, DateTimeOffset> _grownAt = [];
+    readonly PodReplacementTracker _replacements = new();
     ClusterKey[]? _keys;
     PresetCache[] _presets = [];
     EquatableArray<ExpectedCluster> _expected;
@@ -126,6 +127,7 @@ internal sealed partial class ClusterDiscovery(
         };
         var known = ExpectedMembership.Reconcile(_expected, found, now, options.Forget);
         NoteGrowth(known, now);
+        _replacements.Update(known, found, now);
         Save(known);
         Volatile.Write(ref _keys, [.. known.Select(cluster => cluster.Key)]);
         _locks.RemoveUnused();
@@ -283,6 +285,7 @@ internal sealed partial class ClusterDiscovery(
                 current is { DeclaredCount: 0 }
                 || (cluster.WasDeclared && current is { IsDeclared: false, IsTerminating: true }),
             GrownAt = _grownAt.TryGetValue(cluster.Key, out var grown) ? grown : null,
+            Replacements = _replacements.Of(cluster),
             AltersRoles = preset is { AltersRoles: true },
         };
     }
@@ -337,6 +340,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.GrownAt"/>
     public DateTimeOffset? GrownAt { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.Replacements"/>
+    public EquatableArray<Incidents.MemberReplacement> Replacements { get; init; }
 
     /// <inheritdoc cref="IPreset.AltersRoles"/>
     public bool AltersRoles { get; init; }

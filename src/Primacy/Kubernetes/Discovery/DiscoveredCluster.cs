@@ -52,6 +52,9 @@ internal sealed record DiscoveredInstance(string Name, int Port)
 
     public string? DnsName { get; init; }
 
+    /// <summary>The creation of the pod; null while there is none.</summary>
+    public DateTimeOffset? CreatedAt { get; init; }
+
     /// <summary>The StatefulSet that controls the pod; null if another controller does.</summary>
     public string? StatefulSet { get; init; }
 }
