@@ -77,8 +77,14 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             return "An operator rejoins it.";
         return FindObjection(RepairAction.Rejoin) is { } brake
             ? $"An operator rejoins it. {brake.Reason}"
-            : $"Rejoined {Limit}.";
+            : $"Rejoined {Limit}.{DescribeProbes()}";
     }
+
+    string DescribeProbes() =>
+        context.Options is { VetoTimeMax: { } longest } options && options.VetoTime > longest
+            ? " Probes may restart the primary to keep before that: raise their failureThreshold, or lower 'vetoTime' "
+                + $"to {HumanReadable.Elapsed(longest)}."
+            : "";
 
     InstanceId[] Lacking(string requirement) =>
         [

@@ -5,6 +5,12 @@ namespace Primacy.Repair;
 /// <summary>The commands and limits for repairs of a cluster.</summary>
 internal sealed record RepairOptions
 {
+    /// <summary>From a promotion until DNS has dropped the losing pods, without the veto times.</summary>
+    static readonly TimeSpan ReplacementTime = TimeSpan.FromSeconds(40);
+
+    /// <summary>Not zero, so that a receiver still has to accept the announcement.</summary>
+    static readonly TimeSpan FittedVetoTimeMin = TimeSpan.FromSeconds(1);
+
     public static RepairOptions Default { get; } = new();
 
     /// <summary>Automation only records what it would do.</summary>
@@ -12,6 +18,14 @@ internal sealed record RepairOptions
 
     /// <summary>Time from the delivery of the announcement to the start of an automatic repair.</summary>
     public TimeSpan VetoTime { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>True if <see cref="VetoTime"/> is configured, and not a default.</summary>
+    public bool HasVetoTime { get; init; }
+
+    /// <summary>
+    /// The longest veto time with which a repair precedes the restart of a primary by its probes; null for any.
+    /// </summary>
+    public TimeSpan? VetoTimeMax { get; private init; }
 
     /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>
     public TimeSpan RouterTime { get; init; } = TimeSpan.FromMinutes(1);
@@ -47,6 +61,17 @@ internal sealed record RepairOptions
     public EquatableArray<string> CheckCommand { get; init; }
 
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromHours(6);
+
+    /// <summary>
+    /// Fits the default veto time, which passes before the fence and again before the rejoin, into the time after which
+    /// probes restart a primary in a split. That may be the one to keep, which then copies the loser's data.
+    /// </summary>
+    public RepairOptions WithSplitTolerance(TimeSpan tolerance)
+    {
+        var half = (tolerance - ReplacementTime) / 2;
+        var longest = half > FittedVetoTimeMin ? half : FittedVetoTimeMin;
+        return this with { VetoTimeMax = longest, VetoTime = HasVetoTime || VetoTime < longest ? VetoTime : longest };
+    }
 
     public RepairOptions WithoutCommands() => this with { StopCommand = [], RejoinCommand = [], CheckCommand = [] };
 }

@@ -58,6 +58,8 @@ internal static class DiscoveredClusterOptions
         var connection = Connection(cluster, defaults);
         var managers = Managers(cluster, defaults, connection, reports);
         var (template, repair) = (defaults.Template, defaults.Template.RepairOptions);
+        if (cluster.SplitTolerance is { } tolerance)
+            repair = repair.WithSplitTolerance(tolerance);
         if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)
             repair = repair with { RouterTime = PgpoolTime };
         if (cluster.AltersRoles)

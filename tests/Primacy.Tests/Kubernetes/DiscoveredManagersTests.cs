@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Primacy.Configuration;
 using Primacy.Evidence;
 using Primacy.Kubernetes.Discovery;
@@ -40,6 +41,40 @@ public sealed class DiscoveredManagersTests
         var cluster = Assert.Single(ManifestDiscovery.In(OperatorClusters.Bitnami.Manifests).Clusters);
 
         Assert.Equal([("10.5.0.8", 5432)], cluster.Pgpools.Select(pgpool => (pgpool.Address, pgpool.Port)));
+    }
+
+    [Theory]
+    [InlineData("probe.sh", 6, 6, false, 5)]
+    [InlineData("probe.sh", 6, 6, true, 30)]
+    [InlineData("probe.sh", 30, 6, false, 5)]
+    [InlineData("probe.sh", 9, 30, false, 20)]
+    [InlineData("probe.sh", 11, 11, false, 30)]
+    [InlineData("probe.sh", int.MaxValue, int.MaxValue, false, 30)]
+    [InlineData("probe.sh", 1, 6, false, 1)]
+    [InlineData("other.sh", 6, 6, false, 30)]
+    public void VetoTime_UnlessConfigured_EndsBeforeTheProbesOfTheChartAct(
+        string script,
+        int liveness,
+        int readiness,
+        bool isConfigured,
+        int seconds
+    )
+    {
+        var set = OperatorClusters.Bitnami.Manifests.First(one => (string?)one["kind"] == "StatefulSet").DeepClone();
+        foreach (var (kind, threshold) in new[] { ("liveness", liveness), ("readiness", readiness) })
+        {
+            set["spec"]!["template"]!["spec"]!["containers"]![0]![$"{kind}Probe"] = JsonNode.Parse(
+                $$"""{ "exec": { "command": ["/{{kind}}-{{script}}"] }, "failureThreshold": {{threshold}} }"""
+            );
+        }
+        var found = Assert.Single(ManifestDiscovery.In([set.AsObject()]).Clusters);
+        var cluster = Story with { SplitTolerance = found.SplitTolerance };
+        var template = Defaults.Template with { RepairOptions = new() { HasVetoTime = isConfigured } };
+        var defaults = Defaults with { Template = template };
+
+        var options = DiscoveredClusterOptions.ToOptions("shop.story", cluster, defaults, new EmptyFeed());
+
+        Assert.Equal(TimeSpan.FromSeconds(seconds), options.RepairOptions.VetoTime);
     }
 
     [Fact]

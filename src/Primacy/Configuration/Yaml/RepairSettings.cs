@@ -55,6 +55,7 @@ internal static class RepairSettings
         {
             IsShadow = keys.TakeFlag("shadow") ?? defaults.IsShadow,
             VetoTime = keys.TakeDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
+            HasVetoTime = keys.Has("vetoTime") || defaults.HasVetoTime,
             RouterTime = keys.TakeDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
             HasRouterTime = keys.Has("routerTime") || defaults.HasRouterTime,
             Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,

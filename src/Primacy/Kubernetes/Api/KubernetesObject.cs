@@ -204,6 +204,9 @@ internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)
 
     public EquatableArray<NamedPort> Ports { get; init; }
 
+    /// <summary>The liveness and readiness probes of the pod template that run a command.</summary>
+    public EquatableArray<ContainerProbe> Probes { get; init; }
+
     /// <summary>The variables of the pod template that name a user.</summary>
     public EquatableArray<KeyValue> Users { get; init; }
 
@@ -213,3 +216,7 @@ internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)
     public IEnumerable<string> PodNames =>
         Enumerable.Range(FirstOrdinal, Replicas).Select(ordinal => $"{Name}-{ordinal}");
 }
+
+/// <summary>A probe of the kubelet.</summary>
+/// <param name="Tolerance">The time from its first failure until the kubelet acts.</param>
+internal sealed record ContainerProbe(string Program, TimeSpan Tolerance);

@@ -75,6 +75,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             FirstOrdinal = spec?.Ordinals?.Start ?? 0,
             ServiceName = spec?.ServiceName is { Length: > 0 } service ? service : null,
             Ports = Ports(spec?.Template?.Spec),
+            Probes = Probes(spec?.Template?.Spec),
             Users = Present(
                 Variables(spec)
                     .Where(one => one.Name is "POSTGRES_USER" or "REPMGR_USERNAME")
@@ -86,6 +87,16 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                     .Concat((spec?.Template?.Spec?.Volumes ?? []).Select(one => (one.Name, one.Secret?.SecretName)))
             ),
         };
+
+    static EquatableArray<ContainerProbe> Probes(RawObject.SpecPart? pod) =>
+        [
+            .. from container in pod?.Containers ?? []
+            from probe in new[] { container.LivenessProbe, container.ReadinessProbe }.OfType<RawObject.Probe>()
+            let program = probe.Exec?.Command?.FirstOrDefault()
+            where program is not null
+            let seconds = ((probe.FailureThreshold ?? 3) - 1L) * (probe.PeriodSeconds ?? 10)
+            select new ContainerProbe(program, TimeSpan.FromSeconds(Math.Clamp(seconds, 0, int.MaxValue))),
+        ];
 
     static IEnumerable<RawObject.Variable> Variables(RawObject.SpecPart? set) =>
         (set?.Template?.Spec?.Containers ?? []).SelectMany(container => container.Env ?? []);

@@ -55,7 +55,11 @@ internal sealed record RawObject
 
     internal sealed record TemplatePart(SpecPart? Spec);
 
-    internal sealed record Container(List<Port>? Ports, List<Variable>? Env);
+    internal sealed record Container(List<Port>? Ports, List<Variable>? Env, Probe? LivenessProbe, Probe? ReadinessProbe);
+
+    internal sealed record Probe(ProbeCommand? Exec, int? PeriodSeconds, int? FailureThreshold);
+
+    internal sealed record ProbeCommand(List<string?>? Command);
 
     internal sealed record Variable(string? Name, string? Value, VariableSource? ValueFrom);
 

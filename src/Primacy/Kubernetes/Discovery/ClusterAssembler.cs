@@ -124,6 +124,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                     .OrderBy(set => set.Name, StringComparer.Ordinal)
                     .Select(set => new DiscoveredCluster.StatefulSetRange(set.Name, set.FirstOrdinal, set.Replicas)),
             ],
+            SplitTolerance = StatefulSets.Min(preset.GetSplitTolerance),
             Pgpools =
             [
                 .. from pod in Pgpools

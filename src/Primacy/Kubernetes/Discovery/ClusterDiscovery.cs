@@ -279,6 +279,7 @@ internal sealed partial class ClusterDiscovery(
         {
             PatroniPort = preset?.PatroniPort,
             RepmgrDatabase = preset?.RepmgrDatabase,
+            SplitTolerance = current?.SplitTolerance,
             Pgpools = current?.Pgpools ?? [],
             IsInstalling = IsInstalling(current),
             IsStopping =
@@ -354,6 +355,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
     public string? RepmgrDatabase { get; init; }
 
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
+
+    /// <inheritdoc cref="IPreset.GetSplitTolerance"/>
+    public TimeSpan? SplitTolerance { get; init; }
 }
 
 /// <summary>Credentials read from a Secret. The password is never printed.</summary>

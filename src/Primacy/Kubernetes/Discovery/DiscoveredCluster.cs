@@ -23,6 +23,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 
+    /// <inheritdoc cref="Presets.IPreset.GetSplitTolerance"/>
+    public TimeSpan? SplitTolerance { get; init; }
+
     /// <summary>The logins of its operator, the best one first.</summary>
     public EquatableArray<SecretReference> Secrets { get; init; }
 

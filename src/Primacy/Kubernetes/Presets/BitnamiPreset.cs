@@ -10,6 +10,10 @@ internal sealed class BitnamiPreset : IPreset
 {
     const string Component = "app.kubernetes.io/component";
     const string Chart = "postgresql-ha";
+    const string LivenessScript = "/liveness-probe.sh";
+
+    /// <summary>Older charts may have it too, but without the check for a split.</summary>
+    const string ReadinessScript = "/readiness-probe.sh";
 
     public string Name => "bitnami";
 
@@ -47,6 +51,15 @@ internal sealed class BitnamiPreset : IPreset
     public int? GetPgpoolPort(Pod pod) =>
         pod.Meta.Label(Component) == "pgpool"
             ? PostgresPorts.Named(pod.Ports, "postgresql") ?? PostgresPorts.Default
+            : null;
+
+    /// <summary>
+    /// From chart 16.3.0 on, both probes fail on a primary that finds a promoted standby or waits for a silent member.
+    /// One restarts its container, and the other takes its name out of DNS.
+    /// </summary>
+    public TimeSpan? GetSplitTolerance(StatefulSet set) =>
+        set.Probes.Any(probe => probe.Program is LivenessScript)
+            ? set.Probes.Where(probe => probe.Program is LivenessScript or ReadinessScript).Min(probe => probe.Tolerance)
             : null;
 
     public bool HasInstances(StatefulSet set) =>

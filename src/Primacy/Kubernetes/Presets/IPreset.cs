@@ -34,6 +34,9 @@ internal interface IPreset
 
     int? GetPgpoolPort(Pod pod) => null;
 
+    /// <summary>Returns how long the probes of its pods tolerate a split; null if they do not notice one.</summary>
+    TimeSpan? GetSplitTolerance(StatefulSet set) => null;
+
     /// <summary>
     /// Returns the name of the cluster that an object belongs to; null if it does not belong to a cluster of this
     /// preset.
