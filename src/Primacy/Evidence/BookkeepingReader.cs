@@ -21,6 +21,9 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     /// <summary>The catalog of roles, in which only updates are bookkeeping.</summary>
     public static TablePattern Roles { get; } = new(null, "pg_catalog", "pg_authid");
 
+    /// <summary>True if the last result may lack files because a server was slow.</summary>
+    public bool HasTimedOut { get; private set; }
+
     /// <summary>
     /// Returns the files that are bookkeeping on both servers. After the fork, a number may mean different tables.
     /// </summary>
@@ -32,6 +35,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     {
         using var deadline = new Deadline(Timeout, time, cancellation);
         var sides = await Task.WhenAll(ReadAsync(one, deadline.Token), ReadAsync(other, deadline.Token));
+        HasTimedOut = deadline.HasExpired;
         return sides[0].Intersect(sides[1]).Concat(tables.Contains(Roles) ? [ClientChanges.Roles] : []).ToHashSet();
     }
 

@@ -17,6 +17,9 @@ internal sealed class WalEvidenceReader(
     /// <summary>Time limit of one comparison; the next call reads the rest.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
+    /// <summary>A catalog that stays locked must not keep a long comparison from ever ending.</summary>
+    const int RecountsMax = 2;
+
     readonly ConcurrentDictionary<(InstanceId, InstanceId), ComparisonProgress> _progress = new();
 
     /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
@@ -56,7 +59,9 @@ internal sealed class WalEvidenceReader(
         if (obstacle is { })
             return KeepLastResult(key, progress, Describe(one, other, null, FindTimeout(deadline) ?? obstacle));
         if (progress?.AppliesTo(one.Info!, other.Info!) is not true)
-            progress = await StartAsync(reader, fork, cancellation);
+            progress = await StartAsync(reader, fork, RecountsMax, cancellation);
+        else if (progress.Recounts > 0)
+            progress = await StartAsync(reader, fork, progress.Recounts - 1, cancellation);
         var (comparer, recycled) = (progress.Comparer, progress.Recycled);
         if (recycled is { IsIntact: true })
             await recycled.ContinueAsync(reader, cancellation);
@@ -70,7 +75,12 @@ internal sealed class WalEvidenceReader(
         return result;
     }
 
-    async Task<ComparisonProgress> StartAsync(WalPairReader reader, Lsn? fork, CancellationToken cancellation)
+    async Task<ComparisonProgress> StartAsync(
+        WalPairReader reader,
+        Lsn? fork,
+        int recounts,
+        CancellationToken cancellation
+    )
     {
         var (one, other) = (reader.One, reader.Other);
         var bookkeeping = new BookkeepingReader(Bookkeeping, time);
@@ -80,7 +90,7 @@ internal sealed class WalEvidenceReader(
             comparer is { HasCommonPast: true } || reader.FindFailure(comparer) is { }
                 ? null
                 : await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation);
-        return new(comparer, recycled, one.Info!, other.Info!);
+        return new(comparer, recycled, one.Info!, other.Info!) { Recounts = bookkeeping.HasTimedOut ? recounts : 0 };
     }
 
     /// <summary>Keeps the last result while a server cannot be read; reading continues later.</summary>
@@ -140,6 +150,9 @@ internal sealed record ComparisonProgress(
 )
 {
     public WalComparison? Result { get; set; }
+
+    /// <summary>The attempts that are left to start over, if bookkeeping may have counted as client work.</summary>
+    public int Recounts { get; init; }
 
     /// <summary>Returns whether both servers are still the same, on the same timelines.</summary>
     public bool AppliesTo(WalServerInfo one, WalServerInfo other) => IsSame(One, one) && IsSame(Other, other);

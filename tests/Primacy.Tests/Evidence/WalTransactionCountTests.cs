@@ -117,6 +117,34 @@ public sealed class WalTransactionCountTests
         Assert.Equal(1, comparison.OtherWrote?.ClientCommits);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Compare_BookkeepingWasNotReadInTime_CountsAgain()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (2)");
+        var settings = Enumerable
+            .Range(1, 2)
+            .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
+        var reader = new WalEvidenceReader(settings, TimeProvider.System) { Bookkeeping = [new(null, "public", "t")] };
+        EvidenceRequest.CompareWal pair = new(
+            WalEvidenceLab.Id(1),
+            WalEvidenceLab.Id(2),
+            await servers.ForkByHistoryAsync(2)
+        );
+        await using var blocker = await servers.ConnectAsync(2);
+        await WalEvidenceLab.RunAsync(blocker, "BEGIN; LOCK pg_depend");
+
+        var first = await reader.CompareAsync(pair, null, Cancellation);
+        await WalEvidenceLab.RunAsync(blocker, "ROLLBACK");
+        var second = await reader.CompareAsync(pair, first, Cancellation);
+
+        Assert.Equal(1, first.OtherWrote?.ClientCommits);
+        Assert.Equal(0, second.OtherWrote?.ClientCommits);
+    }
+
     /// <summary>Transactions of all kinds; the last three commit nothing.</summary>
     static readonly string[] Work =
     [
