@@ -1,3 +1,4 @@
+using System.Net;
 using Primacy.Postgres;
 
 namespace Primacy.Repair.Fencing;
@@ -18,6 +19,15 @@ internal static class ClientSessions
     /// <summary>Ends open transactions and waiting commits, and makes clients look for the primary again.</summary>
     public static Task EndAllAsync(PostgresConnection session, DatabaseAccess access) =>
         session.QueryAsync($"SELECT count({access.TerminateCall}) {All}");
+
+    /// <summary>Ends all sessions but those from some addresses whose transaction has not written.</summary>
+    public static Task EndAllButReadersAsync(PostgresConnection session, DatabaseAccess access, IPAddress[] from) =>
+        session.QueryAsync(
+            $$"""
+            SELECT count({{access.TerminateCall}}) {{All}}
+               AND (backend_xid IS NULL AND client_addr = ANY ('{{{string.Join<IPAddress>(',', from)}}}')) IS NOT TRUE
+            """
+        );
 
     public static Task EndWritersAsync(PostgresConnection session, DatabaseAccess access) =>
         session.QueryAsync($"SELECT count({access.TerminateCall}) {Writers}");

@@ -1,3 +1,4 @@
+using System.Net;
 using Primacy.Postgres;
 using Primacy.Rows.Reading;
 
@@ -27,6 +28,12 @@ internal sealed class FenceAttempt(
     string _undo = Undo(loser);
 
     public RouterMove? MoveRouter { get; init; }
+
+    /// <summary>
+    /// The pods of pgpool, whose readers the settings leave alone. pgpool detaches a backend that ends a session. Its
+    /// probe attaches it again, and pgpool then sends writes to the primary with the highest number, fenced or not.
+    /// </summary>
+    public IPAddress[] PgpoolPods { get; init; } = [];
 
     /// <summary>The sessions that read rows in closed databases, and their login; null to reserve none.</summary>
     public (ReservedSessions Sessions, ConnectionSettings Login)? Readers { get; init; }
@@ -83,10 +90,12 @@ internal sealed class FenceAttempt(
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
         _hasEndedSessions = true;
-        await ClientSessions.EndAllAsync(session, access);
+        var spared = access.Bypass is null ? PgpoolPods : [];
+        await ClientSessions.EndAllButReadersAsync(session, access, spared);
         if (access.Bypass is null || !await FindMoreToCloseAsync())
         {
-            var result = await VerifyAsync($"{loser.Instance} is read-only, the sessions of clients were terminated");
+            var ended = $"the sessions of clients were terminated{(spared is [] ? "" : " except pgpool's readers")}";
+            var result = await VerifyAsync($"{loser.Instance} is read-only, {ended}");
             if (result is FenceResult.Fenced || !await FindMoreToCloseAsync())
                 return result;
         }

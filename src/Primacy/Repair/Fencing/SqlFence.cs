@@ -1,3 +1,4 @@
+using System.Net;
 using Primacy.Postgres;
 using Primacy.Rows.Reading;
 
@@ -275,6 +276,7 @@ internal sealed class SqlFence(
                 return await new FenceAttempt(session, loser, access, objection, time, within)
                 {
                     MoveRouter = moveRouter,
+                    PgpoolPods = [.. lookup.FindPgpools(loser.Cluster).Select(pod => IPAddress.Parse(pod.Address))],
                     Readers = ReadersOn(loser),
                 }.FenceAsync();
             },
