@@ -65,6 +65,21 @@ internal sealed class PgpoolServer : IAsyncDisposable
         return RestartDiscardingAsync(cancellation);
     }
 
+    /// <summary>Restarts it so that neither a failed login nor the health check detaches a server soon.</summary>
+    public Task RestartWithSlowHealthCheckAsync(CancellationToken cancellation)
+    {
+        File.AppendAllLines(
+            _environment["pgpool.conf"],
+            [
+                "failover_on_backend_error = off",
+                "health_check_period = 600",
+                // The lab's proxy would accept a connection for a server that is down.
+                .. _lab.Instances.Select((instance, index) => $"backend_port{index} = {instance.RealPort}"),
+            ]
+        );
+        return RestartDiscardingAsync(cancellation);
+    }
+
     /// <summary>Restarts it with the option -D, which discards the saved state of the servers.</summary>
     public async Task RestartDiscardingAsync(CancellationToken cancellation)
     {
@@ -83,10 +98,10 @@ internal sealed class PgpoolServer : IAsyncDisposable
         && File.ReadAllText(_environment["pgpool.log"]).Split("successfully started").Length > _starts;
 
     /// <summary>A regular shutdown releases the shared memory.</summary>
-    async Task StopAsync()
+    public async Task StopAsync(string signal = "INT")
     {
         if (_process > 0)
-            await _environment.StopProcessAsync("INT", _process, CancellationToken.None);
+            await _environment.StopProcessAsync(signal, _process, CancellationToken.None);
         _process = 0;
     }
 

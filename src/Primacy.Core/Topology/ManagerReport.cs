@@ -53,6 +53,12 @@ internal sealed record ManagerReport
     /// <summary>True if a repair has a login with which it can point this router to another primary.</summary>
     public bool CanBeMoved { get; init; }
 
+    /// <summary>True if this router cannot reach a backend that it has not detached. This is not stored.</summary>
+    public bool MissesBackend { get; init; }
+
+    /// <summary>True if this router rejects new sessions until it is restarted. This is not stored.</summary>
+    public bool IsStuck { get; init; }
+
     /// <summary>Its settings for a failover; null if unknown. They are not stored.</summary>
     public FailoverRules? Rules { get; init; }
 

@@ -20,6 +20,9 @@ internal sealed record ManagerOptions
     /// <summary>All pgpool instances; each is queried separately.</summary>
     public EquatableArray<ConnectionSettings> Pgpools { get; init; }
 
+    /// <summary>True for a cluster that was discovered in Kubernetes; no other has a feed.</summary>
+    public bool IsDiscovered => ReportFeed is not null;
+
     /// <summary>The login with which repairs move every pgpool; null if they cannot.</summary>
     public PcpOptions? Pcp { get; init; }
 

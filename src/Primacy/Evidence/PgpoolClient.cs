@@ -12,22 +12,37 @@ namespace Primacy.Evidence;
 internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
     : SqlManagerClient("pgpool", source: null, settings with { IsRouter = true }, timeout, time)
 {
+    const string Stuck = "rejects new sessions since a backend has returned, and needs a restart";
+
     /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
     public bool CanBeMoved { get; init; }
 
-    public override async Task<ManagerReport> GetReportAsync(CancellationToken cancellation) =>
-        await base.GetReportAsync(cancellation) with
-        {
-            IsRouter = true,
-            CanBeMoved = CanBeMoved,
-        };
+    /// <summary>
+    /// True to log in for each report. The kubelet restarts pgpool by a smart shutdown, in which it accepts no client
+    /// and waits for every session. A kept session also works while all new ones fail.
+    /// </summary>
+    public bool IsInPod { get; init; }
+
+    public override async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
+    {
+        var report = await base.GetReportAsync(cancellation);
+        if (IsInPod)
+            await Connection.DisconnectAsync();
+        return report with { IsRouter = true, CanBeMoved = CanBeMoved, IsStuck = report.Error is Stuck };
+    }
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
         var result = await Connection.QueryAsync("SHOW POOL_NODES", cancellation);
         if (result.Rows.Count == 0)
             return empty with { Error = "returns no backends" };
-        return empty with { Members = [.. result.Rows.Select(row => ReadMember(result, row))] };
+        return empty with
+        {
+            Members = [.. result.Rows.Select(row => ReadMember(result, row))],
+            MissesBackend = result.Rows.Any(row =>
+                result.Get(row, "status") is "up" or "waiting" && result.Get(row, "pg_status") is "down"
+            ),
+        };
     }
 
     /// <summary>Reads columns by name, since 4.0 to 4.6 inserted some in the middle.</summary>
@@ -57,7 +72,14 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
         };
 
     protected override string? Explain(Exception error) =>
-        error is ServerErrorException { SqlState: SqlStates.UndefinedObject }
-            ? "is not pgpool but PostgreSQL itself: configure the port of pgpool, which is 9999 by default"
-            : null;
+        error switch
+        {
+            ServerErrorException { SqlState: SqlStates.UndefinedObject } =>
+                "is not pgpool but PostgreSQL itself: configure the port of pgpool, which is 9999 by default",
+            // With failover_on_backend_error off, a login that misses the first backend makes the next one the main
+            // node. If the first returns, its answer is compared with one that is not read yet (pool_read_kind).
+            ServerErrorException { Detail: { } detail }
+                when detail.StartsWith("kind does not match between main(0)", StringComparison.Ordinal) => Stuck,
+            _ => null,
+        };
 }

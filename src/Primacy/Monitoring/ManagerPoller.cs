@@ -113,7 +113,11 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
         }
         foreach (var pgpool in managers.Pgpools)
             yield return new HostAliasResolver(
-                new PgpoolClient(pgpool, timeout, time) { CanBeMoved = managers.Pcp is not null },
+                new PgpoolClient(pgpool, timeout, time)
+                {
+                    CanBeMoved = managers.Pcp is not null,
+                    IsInPod = managers.IsDiscovered,
+                },
                 managers.HostAliases
             );
         if (managers.PgAutoFailover is { } monitor)

@@ -191,7 +191,7 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
         while (type is 'N' or 'v');
         if (type is not 'E')
             return type;
-        var error = ServerErrorException.Parse(connection.Message.Span);
+        var error = ServerErrorException.Parse(connection.Message.Span, isLogin: true);
         // As psql does, because this file is used without being configured.
         throw error.SqlState is SqlStates.InvalidPassword && settings is { Password: null, PasswordFile: null }
             ? Failure($"{error.MessageText}; the password is from {PassFile.PathOf(settings)}")

@@ -23,7 +23,7 @@ internal sealed class ServerErrorException(string sqlState, string messageText) 
     /// <summary>
     /// Parses an ErrorResponse message. See https://www.postgresql.org/docs/current/protocol-error-fields.html.
     /// </summary>
-    public static ServerErrorException Parse(ReadOnlySpan<byte> body)
+    public static ServerErrorException Parse(ReadOnlySpan<byte> body, bool isLogin = false)
     {
         var fields = new Dictionary<char, string>();
         foreach (var range in body.Split((byte)0))
@@ -36,7 +36,7 @@ internal sealed class ServerErrorException(string sqlState, string messageText) 
         {
             Severity = severity,
             // The details of a failed statement may contain data of users.
-            Detail = severity is "FATAL" ? fields.GetValueOrDefault('D') : null,
+            Detail = isLogin || severity is "FATAL" ? fields.GetValueOrDefault('D') : null,
             Routine = fields.GetValueOrDefault('R'),
         };
     }

@@ -135,6 +135,8 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
+    [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]
+    [MapperIgnoreTarget(nameof(ManagerReport.IsStuck))]
     [MapperIgnoreTarget(nameof(ManagerReport.HasNeverAnswered))]
     [MapperIgnoreTarget(nameof(ManagerReport.Promotion))]
     private static partial ManagerReport ToReport(StoredManagerReport stored);

@@ -85,6 +85,20 @@ public sealed class ProtectModeTests
         Assert.Equal("fence a now", Outcome(Returned, context));
     }
 
+    [Theory]
+    [InlineData(true, 50, true)]
+    [InlineData(true, 100, false)]
+    [InlineData(false, 50, false)]
+    public void Outlook_VetoTimeOutlastsTheProbes_Warns(bool isConfigured, int tolerance, bool warns)
+    {
+        var options = new RepairOptions { HasVetoTime = isConfigured };
+        var context = Protect with { Options = options.WithSplitTolerance(TimeSpan.FromSeconds(tolerance)) };
+
+        var outlook = new AutomationOutlook(context, Returned.View, []).Describe();
+
+        Assert.Equal(warns, outlook.Any(one => one.Detail.Contains("failureThreshold", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void ReturnedPrimary_BehindAPgpoolInAPod_WaitsForTheFirstClientWork_AndNotForOneAfterTheDecision()
     {

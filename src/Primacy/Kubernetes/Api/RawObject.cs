@@ -55,7 +55,12 @@ internal sealed record RawObject
 
     internal sealed record TemplatePart(SpecPart? Spec);
 
-    internal sealed record Container(List<Port>? Ports, List<Variable>? Env, Probe? LivenessProbe, Probe? ReadinessProbe);
+    internal sealed record Container(
+        List<Port>? Ports,
+        List<Variable>? Env,
+        Probe? LivenessProbe,
+        Probe? ReadinessProbe
+    );
 
     internal sealed record Probe(ProbeCommand? Exec, int? PeriodSeconds, int? FailureThreshold);
 

@@ -59,7 +59,9 @@ internal sealed class BitnamiPreset : IPreset
     /// </summary>
     public TimeSpan? GetSplitTolerance(StatefulSet set) =>
         set.Probes.Any(probe => probe.Program is LivenessScript)
-            ? set.Probes.Where(probe => probe.Program is LivenessScript or ReadinessScript).Min(probe => probe.Tolerance)
+            ? set
+                .Probes.Where(probe => probe.Program is LivenessScript or ReadinessScript)
+                .Min(probe => probe.Tolerance)
             : null;
 
     public bool HasInstances(StatefulSet set) =>

@@ -12,15 +12,12 @@ namespace Primacy.Repair.Routers;
 /// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
 internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<string, string?> beforeDeletion)
 {
-    /// <summary>pgpool rejects clients until DNS has the new pods, which a restart does not speed up.</summary>
-    static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(45);
-
     /// <summary>A pod that is being replaced is missing for a moment.</summary>
     readonly int _expected = Math.Min(1, lookup.FindPgpools(keep.Cluster).Count);
 
     readonly HashSet<string> _deleted = [];
+    readonly Dictionary<string, RouterRecovery> _recoveries = [];
     int _deletionsMax;
-    DateTimeOffset? _wholeSince;
 
     /// <summary>Returns what is still missing, one sentence each.</summary>
     /// <param name="isWhole">
@@ -28,29 +25,24 @@ internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<st
     /// </param>
     public async Task<List<string>> CheckAsync(ClusterView view, bool isWhole, CancellationToken cancellation)
     {
-        _wholeSince = isWhole ? _wholeSince ?? view.At : null;
         if (!isWhole)
+        {
+            _recoveries.Clear();
             return [];
+        }
         var pgpools = lookup.FindPgpools(keep.Cluster);
         _deletionsMax = Math.Max(_deletionsMax, pgpools.Count);
         List<string> missing = pgpools.Count < _expected ? ["No pod of pgpool is running."] : [];
         foreach (var pgpool in pgpools)
         {
-            var report = view.Evidence.ManagerReports.FirstOrDefault(one =>
-                one.Source == $"{pgpool.Address}:{pgpool.Port}" && one.At > _wholeSince
-            );
-            var answers = report?.IsFresh(view.At) is true;
-            if (answers && view.IsNamedPrimary(report!, keep.Instance))
-            {
-                if (!pgpool.IsReady)
-                    missing.Add($"The pod {pgpool.Pod} is not ready.");
+            var before = _recoveries.GetValueOrDefault(pgpool.Pod) ?? new(view.At);
+            var recovery = before.Next(view, $"{pgpool.Address}:{pgpool.Port}", pgpool.IsReady, keep.Instance);
+            _recoveries[pgpool.Pod] = recovery;
+            if (recovery.Missing is null)
                 continue;
-            }
-            var reason = $"pgpool in {pgpool.Pod} {report?.Error ?? $"does not send writes to {keep.Instance}"}.";
+            var reason = $"pgpool in {pgpool.Pod} {recovery.Missing}.";
             missing.Add(reason);
-            // A pod that is ready serves clients, and may only reject Primacy.
-            var isDead = !pgpool.IsReady && view.At - _wholeSince > SilenceMax;
-            if ((answers || isDead) && _deleted.Count < _deletionsMax)
+            if (recovery.NeedsRestart && _deleted.Count < _deletionsMax)
                 missing.AddRange(await DeleteAsync(pgpool, reason, cancellation) is { } error ? [error] : []);
         }
         return missing;
