@@ -54,8 +54,9 @@ items:
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: repmgr-password } }
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe:
-                { exec: &answers { command: [pg_isready, -h, /tmp] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
-              readinessProbe: { exec: *answers, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
+                { exec: { command: [/liveness-probe.sh] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
+              readinessProbe:
+                { exec: { command: [/readiness-probe.sh] }, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
               volumeMounts: [{ name: data, mountPath: /volume }]
       volumeClaimTemplates:
         - metadata: { name: data }
@@ -74,7 +75,7 @@ items:
               command: [/pgpool, start]
               env: *logins
               ports: [{ name: postgresql, containerPort: 5432 }]
-              livenessProbe: { exec: { command: [/pgpool, check] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 5 }
+              livenessProbe: { exec: { command: [/pgpool, check] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
               readinessProbe:
                 exec: { command: [sh, -c, 'PGPASSWORD=$POSTGRES_PASSWORD psql -h /tmp -U test postgres -c "SELECT 1"'] }
                 initialDelaySeconds: 5
