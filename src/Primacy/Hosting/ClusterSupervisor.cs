@@ -50,7 +50,7 @@ internal sealed partial class ClusterSupervisor(
         }
         finally
         {
-            await Task.WhenAll(_running.Values.Select(r => r.StopAsync()));
+            await Task.WhenAll(_running.Values.Select(r => r.CloseAsync()));
             _running.Clear();
             ClearTextLogins.Found -= LogClearTextLogin;
         }
@@ -67,30 +67,32 @@ internal sealed partial class ClusterSupervisor(
             if (optionsByName.GetValueOrDefault(name) == watcher.Options)
                 continue;
             _running.Remove(name);
-            await watcher.StopAsync();
-            if (optionsByName.ContainsKey(name))
+            if (optionsByName.TryGetValue(name, out var changed))
+            {
+                await watcher.StopAsync();
+                Start(changed, watcher.Handover, stoppingToken);
                 continue;
+            }
+            await watcher.CloseAsync();
             feed.Remove(name);
             keepers.Remove(name);
             LogStopped(name);
         }
         foreach (var cluster in clusters.Where(c => !_running.ContainsKey(c.Name)))
-        {
-            _running[cluster.Name] = Start(cluster, stoppingToken);
-            LogStarted(cluster.Name, cluster.Instances.Count, cluster.Interval.TotalMilliseconds);
-        }
+            Start(cluster, new(), stoppingToken);
     }
 
-    RunningWatcher Start(ClusterOptions cluster, CancellationToken stoppingToken)
+    void Start(ClusterOptions cluster, ProbeHandover handover, CancellationToken stoppingToken)
     {
         var (watcher, stop) = (create(cluster), CancellationTokenSource.CreateLinkedTokenSource(stoppingToken));
         var run = Supervision.RunAsync(
             $"{cluster.Name}: monitoring",
-            () => watcher.RunAsync(stop.Token),
+            () => watcher.RunAsync(handover, stop.Token),
             logger,
             stop.Token
         );
-        return new RunningWatcher(cluster, run, stop);
+        _running[cluster.Name] = new(cluster, handover, run, stop);
+        LogStarted(cluster.Name, cluster.Instances.Count, cluster.Interval.TotalMilliseconds);
     }
 
     [LoggerMessage(
@@ -106,8 +108,20 @@ internal sealed partial class ClusterSupervisor(
     partial void LogStopped(string cluster);
 }
 
-internal sealed record RunningWatcher(ClusterOptions Options, Task Run, CancellationTokenSource Stop)
+internal sealed record RunningWatcher(
+    ClusterOptions Options,
+    ProbeHandover Handover,
+    Task Run,
+    CancellationTokenSource Stop
+)
 {
+    public async Task CloseAsync()
+    {
+        await StopAsync();
+        await Handover.CloseAsync();
+    }
+
+    /// <summary>Leaves the probes connected for the next watcher.</summary>
     public async Task StopAsync()
     {
         await Stop.CancelAsync();

@@ -10,10 +10,14 @@ namespace Primacy.Monitoring;
 /// Observes one cluster: it probes the members at every check, and collects manager reports and WAL evidence in the
 /// background. Not thread-safe.
 /// </summary>
-internal sealed class ClusterObserver(ClusterOptions cluster, AdmissionControl admission, TimeProvider time)
-    : IAsyncDisposable
+internal sealed class ClusterObserver(
+    ClusterOptions cluster,
+    AdmissionControl admission,
+    TimeProvider time,
+    ProbeHandover? handover = null
+) : IAsyncDisposable
 {
-    readonly ClusterProbes _probes = new(cluster, admission, time);
+    readonly ClusterProbes _probes = new(cluster, admission, time, handover);
     readonly ManagerPoller _managers = new(cluster, time);
     readonly EvidenceCollector _evidenceCollector = new(
         new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)

@@ -29,6 +29,9 @@ internal sealed record ClusterOptions
     /// <summary>Whether repairs may be carried out.</summary>
     public RepairMode Repair { get; init; }
 
+    /// <inheritdoc cref="SessionParameters.EntersFullServer"/>
+    public bool EntersFullServers => Repair is not RepairMode.Observe;
+
     public RepairOptions RepairOptions { get; init; } = RepairOptions.Default;
 
     /// <summary>The role that stops servers by SQL; null for that of the probes.</summary>

@@ -1,12 +1,16 @@
 using Primacy.Postgres;
-using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
 
 /// <summary>Probes the members of one cluster and keeps the newest result of each. Not thread-safe.</summary>
-internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl admission, TimeProvider time)
-    : IAsyncDisposable
+/// <param name="handover">Supplies connected probes, and gets them back; null to close them at the end.</param>
+internal sealed class ClusterProbes(
+    ClusterOptions cluster,
+    AdmissionControl admission,
+    TimeProvider time,
+    ProbeHandover? handover = null
+) : IAsyncDisposable
 {
     /// <summary>
     /// Time without a change after which a cluster with a missing standby, or a standby cluster, counts as steady.
@@ -18,10 +22,13 @@ internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl adm
 
     readonly InstanceProbe[] _probes =
     [
-        .. cluster.Instances.Select(i => new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)
-        {
-            EntersFullServer = cluster.Repair is not RepairMode.Observe,
-        }),
+        .. cluster.Instances.Select(i =>
+            handover?.Take(cluster, i)
+            ?? new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)
+            {
+                EntersFullServer = cluster.EntersFullServers,
+            }
+        ),
     ];
 
     readonly Observation?[] _newest = new Observation?[cluster.Instances.Count];
@@ -147,7 +154,10 @@ internal sealed class ClusterProbes(ClusterOptions cluster, AdmissionControl adm
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var probe in _probes)
-            await probe.DisposeAsync();
+        foreach (var (probe, instance) in _probes.Zip(cluster.Instances))
+        {
+            if (handover?.TryKeep(cluster, instance, probe) is not true)
+                await probe.DisposeAsync();
+        }
     }
 }

@@ -23,11 +23,11 @@ internal sealed partial class ClusterWatcher(
     Permit? _fastPolling;
 
     /// <summary>Monitors the cluster until it is cancelled. Does not block until the first check has ended.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    public async Task RunAsync(ProbeHandover handover, CancellationToken cancellation)
     {
         try
         {
-            await Task.Run(() => WatchAsync(cancellation), CancellationToken.None);
+            await Task.Run(() => WatchAsync(handover, cancellation), CancellationToken.None);
         }
         finally
         {
@@ -35,9 +35,10 @@ internal sealed partial class ClusterWatcher(
         }
     }
 
-    async Task WatchAsync(CancellationToken cancellation)
+    async Task WatchAsync(ProbeHandover handover, CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, admission, time);
+        await using var observer = new ClusterObserver(cluster, admission, time, handover);
+        await handover.CloseAsync();
         using var timer = new PeriodicTimer(cluster.Interval, time);
         var (state, interval) = (journal.Load(), cluster.Interval);
         observer.Start();

@@ -28,6 +28,8 @@ internal sealed class InstanceProbe(
     /// <inheritdoc cref="SessionParameters.EntersFullServer"/>
     public bool EntersFullServer { get; init; }
 
+    public bool IsConnected => Connection is not null;
+
     /// <summary>Whether the first attempt has ended, or has had the time that a slow server needs.</summary>
     public bool HasHadTimeToAnswer =>
         _backoff.Condition is not ServerCondition.Untried || _firstAttempt?.Elapsed > ProbeConnection.GiveUpAfter;

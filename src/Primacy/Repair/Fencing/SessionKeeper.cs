@@ -38,7 +38,7 @@ internal sealed class SessionKeeper(
             foreach (var options in cluster.Instances)
             {
                 var member = view[options.Instance.Id];
-                if (member is { Newest.Failure: ProbeFailure.TimedOut })
+                if (member is { Newest: null or { Failure: ProbeFailure.TimedOut } })
                     slow.Add((cluster.Name, member.Id));
                 if (member is not { State.Role: ServerRole.Primary })
                     continue;

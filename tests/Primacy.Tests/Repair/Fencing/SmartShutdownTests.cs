@@ -48,6 +48,39 @@ public sealed class SmartShutdownTests
     }
 
     [Fact]
+    public async Task Shutdown_WhileTheMembersChange_KeepsTheSessions_UntilTheServerIsRemoved()
+    {
+        const string Sessions = """
+            SELECT count(DISTINCT usename) FROM pg_stat_activity
+            WHERE application_name = 'primacy' AND backend_type = 'client backend'
+            """;
+        await using var server = await InitializedServer.StartAsync();
+        await using var other = await FenceLab.StartAsync();
+        var (fixture, lab) = (server.Fixture, server.Fixture.Servers.Lab);
+        var repair = $"mode: propose, user: {server.Login.User}, passwordFile: {server.Login.PasswordFile}";
+        List<int> ports = [fixture.Loser.Port];
+        await using var service = await ConfiguredRepairService.StartAsync(ports, lab.Password, repair);
+        await HasKeptSessionAsync(fixture);
+        await using var client = await fixture.ConnectAsync("later");
+        await using var roles = new NpgsqlCommand(Sessions, client);
+        lab.BeginSmartShutdown(1);
+        await LabPolling.UntilAsync(async () => !await server.SucceedsAsync("SELECT"));
+
+        ports.Add(other.Loser.Port);
+        service.Configure(repair);
+
+        await service.PageShowsAsync("/api/v1/clusters/orders", "node-2");
+        await Eventually.Holds(() => service.Cycle > 10, "the new members have been probed");
+        Assert.Contains("node-1", service.Primaries);
+        Assert.Equal(2L, await roles.ExecuteScalarAsync(Cancellation));
+
+        ports.RemoveAt(0);
+        service.Configure(repair);
+
+        await Eventually.Holds(async () => await roles.ExecuteScalarAsync(Cancellation) is 0L, "both roles have left");
+    }
+
+    [Fact]
     public async Task Shutdown_WithTwoServices_Ends()
     {
         await using var server = await InitializedServer.StartAsync();
