@@ -48,8 +48,6 @@ sealed class CloudNativePgStandIn(ControlPlane plane, string ns, WalEvidenceLab 
     {
         await PostAsync("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", Definition);
         await Eventually.Holds(() => PostAsync(Clusters, Cluster), "the resource is served");
-        // The application has a database of its own, and postgres is empty.
-        await servers.RunAsync(1, "DROP TABLE t");
         await Lab.CreateShopAsync(1, Cancellation);
         // The operator's way to disable ALTER SYSTEM before PostgreSQL 17.
         File.SetAttributes(

@@ -40,13 +40,15 @@ internal sealed class FenceAttempt(
 
     string Ending => _move is null ? _undo : $"{_move.Outcome} {_undo}";
 
+    bool MayClose => access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null;
+
     public static string Undo(RepairTarget loser) => $"To undo it: primacy plan {loser.Cluster} --reopen";
 
     public async Task<FenceResult> FenceAsync()
     {
         try
         {
-            return await (access.MaySet ? SetAsync() : CloseAsync());
+            return await (access.MaySet ? SetAsync() : CloseAllAsync());
         }
         catch (IOException) when (_hasEndedSessions && session.HasLeftForShutdown)
         {
@@ -60,7 +62,7 @@ internal sealed class FenceAttempt(
     public async Task<FenceResult> TightenAsync()
     {
         _isReadOnly = await SettingsFence.ReadAsync(session) is not null;
-        if (await FindMoreToCloseAsync() || await MayCloseAllAsync(countsAllTables: true))
+        if (await FindMoreToCloseAsync() || (MayClose && !await HasUsedSparedAsync(countsAllTables: true)))
         {
             var result = await CloseAsync();
             // Without ordinary roles a lockout changes nothing, and the writers are privileged.
@@ -80,8 +82,8 @@ internal sealed class FenceAttempt(
     async Task<FenceResult> SetAsync()
     {
         if (await TrySetAsync() is { } error)
-            return await MayCloseAllAsync(countsAllTables: false)
-                ? await CloseAsync()
+            return MayClose && (access.MayLockOut || !await HasUsedSparedAsync(countsAllTables: false))
+                ? await CloseAllAsync()
                 : new FenceResult.Refused(
                     $"ALTER SYSTEM has no effect on {loser.Instance}: {error}.",
                     IsUnavailable: true
@@ -119,6 +121,12 @@ internal sealed class FenceAttempt(
         }
     }
 
+    async Task<FenceResult> CloseAllAsync()
+    {
+        await FindMoreToCloseAsync();
+        return await CloseAsync();
+    }
+
     async Task<FenceResult> CloseAsync()
     {
         // A client that cancels its waiting commit meanwhile would get it acknowledged.
@@ -128,7 +136,7 @@ internal sealed class FenceAttempt(
         var lockouts = _toLock.Select(one => ClientLockout.Lock(access, one, (Readers?.Login ?? access.Login).User));
         if (await DatabaseClosure.CloseAsync(session, access, lockouts, objection, EndWritersAsync) is { } refusal)
             return new FenceResult.Refused($"{loser.Instance} was not closed: {refusal}");
-        if (access.Open.Any() && !_isReadOnly)
+        if (access.Open.Any() && !_isReadOnly && _toLock is [])
             _undo += $", or: {access.ReopenScript}";
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
@@ -151,10 +159,9 @@ internal sealed class FenceAttempt(
     async Task<bool> FindMoreToCloseAsync()
     {
         if (
-            _isReadOnly
-            && access.MayLockOut
+            access.MayLockOut
             && !await ClientLockout.IsSetOnPrimaryAsync(session)
-            && await access.FindUsedSparedAsync(session, countsAll: true, cancellation) is not null
+            && await HasUsedSparedAsync(countsAllTables: true)
         )
             _toLock = [.. access.Spared];
         return access.Open.Any() || _toLock is not [];
@@ -176,9 +183,8 @@ internal sealed class FenceAttempt(
 
     async Task<bool> IsRouterMovedAsync() => MoveRouter is null || (_move ??= await MoveRouter()).IsDone;
 
-    async Task<bool> MayCloseAllAsync(bool countsAllTables) =>
-        access.FindClosingObstacle(loser.Instance.Name, loser.Instance.Name) is null
-        && await access.FindUsedSparedAsync(session, countsAllTables, cancellation) is null;
+    async Task<bool> HasUsedSparedAsync(bool countsAllTables) =>
+        await access.FindUsedSparedAsync(session, countsAllTables, cancellation) is not null;
 
     async Task<FenceResult> VerifyAsync(string effect)
     {

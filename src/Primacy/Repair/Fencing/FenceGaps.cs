@@ -22,11 +22,7 @@ internal static class FenceGaps
             yield return Advice(
                 "closing",
                 $"The database {used.Quoted} contains tables, but stays open because Primacy or an HA manager connects to it. "
-                    + (
-                        access is { MaySet: true, MayLockOut: true }
-                            ? "Superusers and other privileged roles"
-                            : "Its clients"
-                    )
+                    + (access.MayLockOut ? "Superusers and other privileged roles" : "Its clients")
                     + " can pass the fence. Unless a manager needs it, run CREATE DATABASE primacy; "
                     + "set 'database: primacy', and run 'primacy init' again."
             );

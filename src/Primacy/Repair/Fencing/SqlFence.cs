@@ -232,18 +232,22 @@ internal sealed class SqlFence(
                     + FenceAttempt.Undo(loser),
                 ""
             );
-        if (await access.FindUsedSparedAsync(session, countsAll: false, cancellation) is { } used)
+        var obstacle = access.FindClosingObstacle(loser.Instance.Name, grantOn);
+        var locksOut = access.MayLockOut && obstacle is null;
+        var used = await access.FindUsedSparedAsync(session, countsAll: locksOut, cancellation);
+        if (used is not null && !locksOut)
             return new ActionAvailability.Impossible(
                 $"The database {used.Quoted} of {loser.Instance} contains tables, but stays open because Primacy or an HA "
                     + "manager connects to it.",
                 access.RemedyBySettings(grantOn)
                     ?? "Use a superuser for repairs, or run CREATE DATABASE primacy; on every primary and set 'database: primacy'."
             );
-        return access.FindClosingObstacle(loser.Instance.Name, grantOn)
+        return obstacle
             ?? (ActionAvailability)
                 new ActionAvailability.Possible(
                     $"Blocks new connections to {access.Names} on {loser.Instance} and terminates their sessions. Templates and the "
-                        + $"databases of Primacy and of HA managers stay open. {FenceAttempt.Undo(loser)}",
+                        + $"databases of Primacy and of HA managers stay open{(used is null ? "" : ", the latter only for privileged roles")}. "
+                        + FenceAttempt.Undo(loser),
                     $"The databases to close are {access.Names}."
                 );
     }

@@ -84,7 +84,7 @@ public sealed class FenceClientTests
         foreach (var client in new[] { patroni, repmgr, primacy })
             await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
         var fenced = await server.ProbeAsync();
-        Assert.Equal(server.HasSettingsFence ? "later, orders, postgres" : "later, orders", fenced.ClosedDatabases);
+        Assert.Equal("later, orders, postgres", fenced.ClosedDatabases);
         Assert.False(fenced.IsFenceChosen);
         await server.FenceAsync(isChosen: true);
         await server.FenceAsync();
@@ -259,6 +259,37 @@ public sealed class FenceClientTests
 
         Assert.False(await server.SucceedsAsync(WriteUnwaited));
         await server.LiftAsync();
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Fence_WithoutAlterSystem_LocksClientsOutOfTheDatabaseOfPrimacy(int? major)
+    {
+        await using var server = await InitializedServer.StartAsync(major);
+        var data = server.Fixture.Loser.DataDirectory;
+        if (server.Fixture.Servers.Lab.PostgresMajor < 17)
+            File.SetAttributes(Path.Combine(data, "postgresql.auto.conf"), FileAttributes.ReadOnly);
+        else
+            await File.AppendAllLinesAsync(
+                Path.Combine(data, "postgresql.conf"),
+                ["allow_alter_system = off"],
+                Cancellation
+            );
+        await server.AdministerAsync(
+            "SELECT pg_reload_conf()",
+            "ALTER ROLE primacy_repair SUPERUSER",
+            "CREATE TABLE sold (x int); GRANT ALL ON sold TO shop"
+        );
+        await using var client = await server.ConnectAsync(WriteUnwaited, "postgres");
+
+        await server.FenceAsync();
+
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => WalEvidenceLab.RunAsync(client, WriteUnwaited));
+        Assert.False(await server.SucceedsAsync(WriteUnwaited));
+        Assert.False(await server.SucceedsAsync(WriteUnwaited, "postgres"));
+        Assert.True((await server.ProbeAsync()).IsFenced);
+        await server.LiftAsync();
+        Assert.True(await server.SucceedsAsync(WriteUnwaited, "postgres"));
     }
 
     [Fact]
