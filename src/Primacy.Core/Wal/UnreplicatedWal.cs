@@ -3,8 +3,8 @@ using Primacy.Topology;
 namespace Primacy.Wal;
 
 /// <summary>
-/// Follows whether the WAL of a primary reaches a standby in time. Only positions count: both ends report a stream for
-/// a minute after it was cut off or frozen.
+/// Follows whether the WAL of a primary reaches a standby in time. Only positions prove that: both ends report a stream
+/// for a minute after it was cut off or frozen.
 /// </summary>
 /// <param name="FirstSeen">The position of the primary when it was first observed.</param>
 /// <param name="Awaited">A position that it had written at <paramref name="AwaitedSince"/>.</param>
@@ -42,7 +42,7 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
         var state = before ?? new(primary.Lsn, primary.Lsn, view.At);
         state = state with { Received = FindReceived(view, primary).Append(state.Received).Max() };
         // Durations are absolute, because the clock may have been set back.
-        if (state.Received >= state.Awaited)
+        if (state.Received >= state.Awaited && !IsCutOff(view, primary))
             return state with
             {
                 Awaited = primary.Lsn,
@@ -58,6 +58,15 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
                 LateAt = view.At,
             };
     }
+
+    /// <summary>
+    /// Checks whether standbys could be promoted, but none streams. The first commit may come too late for a recording:
+    /// CloudNativePG starts a smart shutdown of such a primary, which refuses new connections.
+    /// </summary>
+    static bool IsCutOff(ClusterView view, ServerState primary) =>
+        view.Standbys.Count > 0
+        && view.Standbys.All(standby => standby.State is not { Upstream.IsStreaming: true })
+        && primary.Standbys.All(link => link.IsLogical || link.ReplayLsn is null);
 
     static IEnumerable<Lsn?> FindReceived(ClusterView view, ServerState primary)
     {

@@ -36,6 +36,16 @@ public sealed class UnreplicatedWalTests
             Assert.Null(Check(1000, "b refused"));
     }
 
+    [Fact]
+    public void Decide_StandbyIsCutOffAndNothingIsWritten_RecordsUntilItStreams()
+    {
+        const string CutOff = "b standby tl=3 lsn=0/1000";
+        Check(1000, Standby(1000));
+        Assert.Null(Check(1000, CutOff));
+        Assert.Equal(new RecordingNeed(new Lsn(0x1000)), Check(1000, CutOff));
+        Assert.True(Check(1000, Standby(1000))?.IsEnding);
+    }
+
     [Theory]
     [InlineData("b refused")]
     [InlineData("b standby tl=3 lsn=0/1000 of=a")]
