@@ -6,6 +6,8 @@ namespace Primacy.Incidents;
 /// <summary>Durations after which incidents fire and resolve.</summary>
 internal sealed record IncidentPolicy
 {
+    static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
+
     /// <summary>
     /// Time for which a condition must be absent before its incident resolves, so that flapping causes a single
     /// notification. Default 5 s.
@@ -25,6 +27,9 @@ internal sealed record IncidentPolicy
     /// True until the members have started for the first time. Until then, only conflicts are incidents.
     /// </summary>
     public bool IsInstalling { get; init; }
+
+    /// <summary>The end of the last switchover or restart that an operator has announced; null if unknown.</summary>
+    public DateTimeOffset? RestartsUntil { get; init; }
 
     /// <summary>True while all members are being stopped on purpose. Only conflicts are incidents then.</summary>
     public bool IsStopping { get; init; }
@@ -52,8 +57,21 @@ internal sealed record IncidentPolicy
     /// <summary>Returns how long a condition must hold before its incident fires; null if it never does.</summary>
     public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? code.Descriptor.FiresAfter;
 
+    /// <summary>Returns that time for one incident. The effects of a planned restart get time to pass.</summary>
+    public TimeSpan? ForIncident(Incident incident) =>
+        incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
+            ? Find(ForOverrides, incident.Code) ?? PlannedOutageMax
+            : For(incident.Code);
+
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringForCode(VerdictCode code) => Find(KeepFiringForOverrides, code) ?? KeepFiringFor;
+
+    static bool IsEffectOfRestart(VerdictCode code) =>
+        code
+            is VerdictCode.NoPrimary
+                or VerdictCode.Blind
+                or VerdictCode.ManagerDisagrees
+                or VerdictCode.ReplicationBroken;
 
     static TimeSpan? Find(EquatableArray<VerdictDuration> times, VerdictCode code) =>
         times.FirstOrDefault(time => time.Code == code)?.For;

@@ -41,7 +41,7 @@ internal static class IncidentStateMachine
             var observedFor = isInhibited ? TimeSpan.Zero : current.ObservedFor + observed;
             pending = current with { Verdict = verdict ?? current.Verdict, LastSeen = now, ObservedFor = observedFor };
         }
-        if (verdict is not null && !isInhibited && pending.ObservedFor >= policy.For(verdict.Code))
+        if (verdict is not null && !isInhibited && pending.ObservedFor >= policy.ForIncident(pending))
             return (Fire(pending, now), IncidentEventKind.Fired);
         return (pending, current is null ? IncidentEventKind.Opened : null);
     }

@@ -91,6 +91,7 @@ internal static class DiscoveredClusterOptions
                 {
                     RestartTime = RestartTime,
                     IsInstalling = cluster.IsInstalling,
+                    RestartsUntil = cluster.RestartsUntil,
                     IsStopping = cluster.IsStopping,
                     GrownAt = cluster.GrownAt,
                     Replacements = cluster.Replacements,

@@ -128,6 +128,35 @@ public sealed class IncidentStateMachineTests
         Assert.Null(Policy.For(VerdictCode.SwitchoverInProgress));
     }
 
+    [Theory]
+    [InlineData("NoPrimary", 1, 59, false)]
+    [InlineData("NoPrimary", 1, 60, true)]
+    [InlineData("NoPrimary", 0, 10, true)]
+    [InlineData("ManagerDisagrees", 1, 59, false)]
+    [InlineData("ReplicationBroken", 1, 59, false)]
+    [InlineData("Blind", 1, 59, false)]
+    [InlineData("IsolatedPrimarySuspected", 1, 5, true)]
+    [InlineData("MultiplePrimaries", 1, 0, true)]
+    public void Planned_restart_delays_only_its_own_effects(string code, int endsAfter, int seconds, bool fires)
+    {
+        var (_, kind) = IncidentStateMachine.Step(
+            Current("pending"),
+            "orders",
+            new Detection.Present(Verdict with { Code = Enum.Parse<VerdictCode>(code) }),
+            TimeSpan.FromSeconds(seconds),
+            Noon.AddSeconds(seconds),
+            new() { RestartsUntil = Noon.AddSeconds(endsAfter) }
+        );
+        Assert.Equal(fires, kind is IncidentEventKind.Fired);
+    }
+
+    [Fact]
+    public void Planned_restart_keeps_a_configured_duration()
+    {
+        var policy = Policy with { RestartsUntil = Noon.AddMinutes(1) };
+        Assert.Equal(TimeSpan.FromSeconds(10), policy.ForIncident(Current("pending")!));
+    }
+
     static Incident? Current(string phase) =>
         phase == "none"
             ? null

@@ -17,6 +17,11 @@ sealed class CloudNativePgStandIn(ControlPlane plane, string ns, WalEvidenceLab 
 {
     const string Label = "cnpg.io/cluster=orders";
 
+    const string EndSessions = """
+        SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        WHERE pid <> pg_backend_pid() AND backend_type = 'client backend'
+        """;
+
     const string Definition = """
         {
           "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -80,7 +85,7 @@ sealed class CloudNativePgStandIn(ControlPlane plane, string ns, WalEvidenceLab 
         await SetStatusAsync(new() { ["targetPrimary"] = "pending" });
         await SetStatusAsync(new() { ["targetPrimary"] = "node-2" });
         await Lab.PromoteAsync(2, Cancellation);
-        await servers.RunAsync(2, "CHECKPOINT", $"ALTER ROLE shop PASSWORD '{Lab.Password}'");
+        await servers.RunAsync(2, "CHECKPOINT", EndSessions, $"ALTER ROLE shop PASSWORD '{Lab.Password}'");
     }
 
     /// <summary>Discards the branch of the former primary, whatever it contains.</summary>
@@ -90,6 +95,13 @@ sealed class CloudNativePgStandIn(ControlPlane plane, string ns, WalEvidenceLab 
         await plane.LabelAsync(ns, "node-2", "role", "primary");
         await plane.LabelAsync(ns, "node-1", "role", "replica");
         await Lab.RejoinAsync(1, 2, Cancellation);
+    }
+
+    /// <summary>The last step of a rolling update, which by default has no switchover.</summary>
+    public async Task StopPrimaryForUpdateAsync()
+    {
+        await SetStatusAsync(new() { ["phase"] = "Primary instance is being restarted without a switchover" });
+        await Lab.StopAsync(1, Cancellation);
     }
 
     public async Task HibernateAsync()

@@ -81,13 +81,12 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
         await service.PlanShowsAsync("Fenced at once. CloudNativePG rejoins it.", "--readiness");
 
         await manager.CutAsync();
-        // The operator takes more than 20 s to react.
-        for (var i = 0; i < 30; i++)
-            Assert.True(await client.OrderAsync());
+        // The operator takes more than 20 s to react, in which the client may be idle.
         await Eventually.Holds(() => service.HasRecorded("0000*"), "the WAL is recorded");
         if (checksIsolation)
             lab.BeginSmartShutdown(1);
-        Assert.True(await client.OrderAsync());
+        for (var i = 0; i < 30; i++)
+            Assert.True(await client.OrderAsync());
         await manager.PromoteAsync();
         await Eventually.Holds(async () => !await client.OrderAsync(), "the former primary is fenced");
         if (checksIsolation)
@@ -100,6 +99,27 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
         await manager.HealAsync();
 
         await AssertOrdersComeBackAsync(service, client, lab.Instances[1].Port);
+    }
+
+    [Fact]
+    public async Task CloudNativePg_RestartsThePrimary_IsOnlyNotifiedAfterAMinute()
+    {
+        var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());
+        await using var servers = await WalEvidenceLab.StartAsync();
+        var manager = new CloudNativePgStandIn(plane, ns, servers);
+        await manager.CreateAsync();
+        await using var service = await ConfiguredRepairService.DiscoverAsync(
+            plane.Kubeconfig,
+            ns,
+            servers.Lab.Password
+        );
+        var started = TimeProvider.System.GetTimestamp();
+
+        await manager.StopPrimaryForUpdateAsync();
+
+        await service.NotifiedAsync("firing");
+        Assert.True(TimeProvider.System.GetElapsedTime(started) > TimeSpan.FromSeconds(55));
+        await service.NotifiedAsync("no-primary");
     }
 
     [Theory]

@@ -23,6 +23,9 @@ internal sealed record CnpgCluster(ObjectMeta Meta, ObjectKind Kind) : Kubernete
     /// <summary>The intended primary; differs from the current one during a switchover.</summary>
     public string? TargetPrimary { get; init; }
 
+    /// <summary>The operator's current activity, as in "Switchover in progress".</summary>
+    public string? Phase { get; init; }
+
     /// <summary>The number of instances that are meant to run: 0 from the start of a hibernation.</summary>
     public int? Instances { get; init; }
 

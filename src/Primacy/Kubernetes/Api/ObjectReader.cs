@@ -33,6 +33,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             {
                 CurrentPrimary = raw.Status?.CurrentPrimary,
                 TargetPrimary = raw.Status?.TargetPrimary,
+                Phase = raw.Status?.Phase,
                 Instances = raw.Status?.Conditions?.Exists(IsHibernation) is true ? 0 : raw.Spec?.Instances,
                 IsReplicaCluster = IsReplicaCluster(name, raw.Spec?.Replica),
             },

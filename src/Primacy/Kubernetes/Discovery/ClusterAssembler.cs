@@ -143,6 +143,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                     : null,
             IsDeclared = IsDeclared,
             DeclaredCount = DeclaredCount,
+            Phase = PlannedRestarts.PhaseOf(LeaderObjects.OfType<CnpgCluster>().FirstOrDefault()),
             IsTerminating = Pods.TrueForAll(pod => pod.IsTerminating),
             Reports = [.. new ManagerReportBuilder(preset, this).Build()],
         };

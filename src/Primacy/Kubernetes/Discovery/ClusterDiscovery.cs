@@ -41,6 +41,7 @@ internal sealed partial class ClusterDiscovery(
     readonly Dictionary<ClusterKey, DateTimeOffset> _grownAt = [];
     readonly PodReplacementTracker _replacements = new();
     ClusterKey[]? _keys;
+    Dictionary<ClusterKey, PlannedRestarts> _restarts = [];
     PresetCache[] _presets = [];
     EquatableArray<ExpectedCluster> _expected;
     ImmutableDictionary<ClusterKey, DatedReport[]> _reports = ImmutableDictionary<ClusterKey, DatedReport[]>.Empty;
@@ -129,6 +130,10 @@ internal sealed partial class ClusterDiscovery(
         NoteGrowth(known, now);
         _replacements.Update(known, found, now);
         Save(known);
+        _restarts = found.Clusters.ToDictionary(
+            one => one.Key,
+            one => _restarts.GetValueOrDefault(one.Key).After(one.Phase, now)
+        );
         Volatile.Write(ref _keys, [.. known.Select(cluster => cluster.Key)]);
         _locks.RemoveUnused();
         Volatile.Write(ref _result, found);
@@ -282,6 +287,7 @@ internal sealed partial class ClusterDiscovery(
             SplitTolerance = current?.SplitTolerance,
             Pgpools = current?.Pgpools ?? [],
             IsInstalling = IsInstalling(current),
+            RestartsUntil = _restarts.GetValueOrDefault(cluster.Key).Until,
             IsStopping =
                 current is { DeclaredCount: 0 }
                 || (cluster.WasDeclared && current is { IsDeclared: false, IsTerminating: true }),
@@ -335,6 +341,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.IsInstalling"/>
     public bool IsInstalling { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.RestartsUntil"/>
+    public DateTimeOffset? RestartsUntil { get; init; }
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.IsStopping"/>
     public bool IsStopping { get; init; }

@@ -20,6 +20,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>True if all its pods are being deleted.</summary>
     public bool IsTerminating { get; init; }
 
+    /// <inheritdoc cref="Api.CnpgCluster.Phase"/>
+    public string? Phase { get; init; }
+
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 

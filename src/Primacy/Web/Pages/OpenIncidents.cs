@@ -76,7 +76,7 @@ internal sealed record OpenIncidentLine(
     /// <summary>The reason why no notification has been sent yet; null once one has.</summary>
     public string? PendingReason =>
         Incident.Phase is not IncidentPhase.Pending ? null
-        : Policy.For(Incident.Code) is { } wait && Incident.ObservedFor < wait
+        : Policy.ForIncident(Incident) is { } wait && Incident.ObservedFor < wait
             ? $"observed for {HumanReadable.Elapsed(Incident.ObservedFor)}; notifications start after {HumanReadable.Elapsed(wait)}"
         : "held back, because a more severe incident covers it";
 }
