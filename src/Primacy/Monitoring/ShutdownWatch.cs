@@ -24,6 +24,7 @@ internal sealed class ShutdownWatch(
 
     Task<bool> _isShuttingDown = Task.FromResult(false);
     long _checkedAt = time.GetTimestamp();
+    bool _wasAlone;
 
     /// <summary>Called with each probe. It does not wait for the new connection that finds a shutdown.</summary>
     public async ValueTask CheckAsync()
@@ -33,8 +34,12 @@ internal sealed class ShutdownWatch(
         var isShuttingDown = await _isShuttingDown;
         if (!isShuttingDown && time.GetElapsedTime(_checkedAt) < Interval)
             return;
-        _checkedAt = time.GetTimestamp();
-        if (await read(HasClientsSql) is "true")
+        var isAlone = await read(HasClientsSql) is not "true";
+        // A client that connects for a moment must not postpone the check by a whole interval.
+        if (!isAlone && _wasAlone && time.GetElapsedTime(_checkedAt) < 2 * Interval)
+            return;
+        (_checkedAt, _wasAlone) = (time.GetTimestamp(), isAlone);
+        if (!isAlone)
             return;
         if (isShuttingDown)
             ServerSessions.Leave(settings);

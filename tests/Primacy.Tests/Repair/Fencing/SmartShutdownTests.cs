@@ -1,5 +1,7 @@
+using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 using Primacy.Evidence;
+using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -78,6 +80,33 @@ public sealed class SmartShutdownTests
         service.Configure(repair);
 
         await Eventually.Holds(async () => await roles.ExecuteScalarAsync(Cancellation) is 0L, "both roles have left");
+    }
+
+    [Fact]
+    public async Task Check_ClientAppears_IsRepeatedWithEachProbeForOneInterval()
+    {
+        await using var fixture = await FenceLab.StartAsync();
+        await using var session = await PostgresConnection.OpenAsync(
+            fixture.Settings,
+            ProbeExtensions.GenerousTimeout,
+            Cancellation
+        );
+        var (time, reads) = (new FakeTimeProvider(), 0);
+        var watch = new ShutdownWatch(fixture.Settings, session, _ => new(++reads == 1 ? "false" : "true"), time);
+        Assert.Equal(1, await CheckAfterAsync(1.4));
+        await CheckAfterAsync(1.4);
+        await Eventually.Holds(async () => reads == 2 || await CheckAfterAsync(0) == 2, "the client is seen");
+
+        Assert.Equal(3, await CheckAfterAsync(0.2));
+        Assert.Equal(4, await CheckAfterAsync(1.2));
+        Assert.Equal(4, await CheckAfterAsync(0.2));
+
+        async Task<int> CheckAfterAsync(double seconds)
+        {
+            time.Advance(TimeSpan.FromSeconds(seconds));
+            await watch.CheckAsync();
+            return reads;
+        }
     }
 
     [Fact]
