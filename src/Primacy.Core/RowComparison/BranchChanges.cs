@@ -272,6 +272,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void Commit(in TransactionEnd end, OpenTransaction? transaction, Lsn at)
     {
+        if (transaction?.IsVacuum() is true)
+            transaction = null;
         if (transaction is { } || end.DropsFiles)
             Commits++;
         var hasUnknownStart = !_baseline.Covers(end);

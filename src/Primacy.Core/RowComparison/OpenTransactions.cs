@@ -100,6 +100,17 @@ internal sealed class OpenTransaction
         return Created?[0].Id.Database;
     }
 
+    /// <summary>Checks for a VACUUM that has only cut empty blocks off a file.</summary>
+    public bool IsVacuum()
+    {
+        foreach (ref readonly var change in Rows)
+        {
+            if (change.To != RowChange.Truncated)
+                return false;
+        }
+        return Created is null;
+    }
+
     public void Clear() => (_count, Created) = (0, null);
 }
 

@@ -429,6 +429,20 @@ public sealed class DivergenceReaderTests
             "ANALYZE",
         ];
 
+    [Fact]
+    public async Task Read_VacuumShortensATable_CountsNoTransaction()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "BEGIN; INSERT INTO t SELECT generate_series(1, 5000); ROLLBACK", "VACUUM t");
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (2)");
+
+        var result = await ReadAsync(servers, 1, 2);
+
+        Assert.Equal([1L, 1L], result.Sides.Select(side => side.Commits));
+    }
+
     internal static async Task<DataDivergence> ReadAsync(
         WalEvidenceLab servers,
         int one,
