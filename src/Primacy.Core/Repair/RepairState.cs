@@ -84,6 +84,9 @@ internal sealed record Attempt(EffectResult Result, DateTimeOffset EndedAt)
     public RepairAction Action => Result.Effect.Action;
 
     public EffectStatus Status => Result.Status;
+
+    /// <summary>True for a failure that is only notified if the next attempt fails, too.</summary>
+    public bool IsTolerated { get; init; }
 }
 
 /// <summary>The phases of a server that loses a split. docs/design/repair.md has their transitions.</summary>

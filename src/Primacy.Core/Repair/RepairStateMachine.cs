@@ -325,10 +325,18 @@ internal sealed class RepairStateMachine
         if (result.Status is EffectStatus.Withheld)
             return;
         var server = Find(effect.Server);
-        if (RepairMessages.Outcome(result, server.Last(effect.Action)?.Result, View, Context.Order) is { } entry)
-            _entries.Add(entry);
-        Save(server.After(new(result, _now)));
+        var last = server.Last(effect.Action);
+        var isTolerated = last is null && IsFailedLiftOfStandby(result);
+        var notified = last is { IsTolerated: false } ? last.Result : null;
+        if (RepairMessages.Outcome(result, notified, View, Context.Order) is { } entry)
+            _entries.Add(isTolerated ? entry with { Next = null } : entry);
+        Save(server.After(new(result, _now) { IsTolerated = isTolerated }));
     }
+
+    /// <summary>Patroni runs a former primary briefly as a standby. Its rewind then ends the fence.</summary>
+    bool IsFailedLiftOfStandby(EffectResult result) =>
+        result is { Effect.Action: RepairAction.Lift, Status: not EffectStatus.Done }
+        && View[result.Effect.Server.Instance] is { LastKnown.Role: ServerRole.Standby };
 
     /// <summary>A missing right may have been granted, so SQL gets another chance after a while.</summary>
     bool IsBeyondSql(ServerRepair server) =>

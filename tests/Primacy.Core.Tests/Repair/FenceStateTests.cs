@@ -42,6 +42,26 @@ public sealed class FenceStateTests
     }
 
     [Fact]
+    public void Lift_FailsOnAStandby_IsNotifiedAtTheSecondAttempt()
+    {
+        var cluster = Both.With(Fenced(Standby("a", "b")));
+        var inputs = new RepairInputs(cluster.View, cluster.Assessment, [], Protect, _ => null);
+        var state = RepairState.Initial;
+
+        Assert.Null(Assert.Single(Fail(Noon.AddSeconds(-20))).Next);
+        Assert.Equal("Lift it by hand.", Assert.Single(Fail(Noon.AddSeconds(-10))).Next);
+        Assert.Empty(Fail(Noon));
+
+        EquatableArray<RepairLogEntry> Fail(DateTimeOffset at)
+        {
+            var begun = RepairStateMachine.Step(state, inputs, at);
+            var result = new EffectResult(Assert.Single(begun.Effects), EffectStatus.Failed, "It has stopped.");
+            (state, var entries, _) = RepairStateMachine.Step(begun.State, inputs with { Results = [result] }, at);
+            return entries;
+        }
+    }
+
+    [Fact]
     public void OnlyPrimary_WithClosedDatabases_IsCriticalAndNotRouted()
     {
         var open = Both.With(Standby("b", "a", 3)) with { Comparisons = [] };
