@@ -22,5 +22,8 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// </summary>
     public EquatableArray<ObservedFence> Fences { get; init; }
 
+    /// <summary>The system of a deleted cluster that had this name. It does not have to be persisted.</summary>
+    public SystemIdentifier? DeletedSystem { get; init; }
+
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

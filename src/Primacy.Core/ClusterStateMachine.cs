@@ -50,6 +50,8 @@ internal static class ClusterStateMachine
         ClusterPolicy policy
     )
     {
+        if (RoutineChanges.IsCreatedAgain(state.LastKnown, observations.Newest, now, policy.Incidents))
+            state = state with { LastKnown = LastKnownCluster.Empty, DeletedSystem = state.LastKnown.System };
         var previous = state.LastKnown.ClampTo(now);
         var lastKnown = previous.Update(declared, observations.Newest);
         var view = lastKnown.ToView(cluster, now, declared, observations);

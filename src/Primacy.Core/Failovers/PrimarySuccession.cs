@@ -53,6 +53,8 @@ internal sealed record PrimarySuccession
     public (PrimarySuccession Next, IncidentEvent? Failover) After(ClusterStep step)
     {
         var view = step.View;
+        if (IsDeleted(step.State))
+            return None.After(step);
         var former = Primary is null ? null : view[Primary.Instance];
         var current = this with
         {
@@ -105,6 +107,10 @@ internal sealed record PrimarySuccession
         view.Members.All(member => member.Newest is { })
         && !(only.State is { IsFenced: true } && IsOtherServer(only))
         && (WasSplit || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null }));
+
+    /// <summary>The first primary of a new cluster takes over from no other.</summary>
+    bool IsDeleted(ClusterState state) =>
+        Primary is { System: var system } && system == state.DeletedSystem && system != state.LastKnown.System;
 
     static bool IsSplit(ClusterState state) =>
         state.Incidents.Any(incident => incident.Code is VerdictCode.MultiplePrimaries);

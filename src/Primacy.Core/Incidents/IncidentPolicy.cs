@@ -34,6 +34,9 @@ internal sealed record IncidentPolicy
     /// <summary>True while all members are being stopped on purpose. Only conflicts are incidents then.</summary>
     public bool IsStopping { get; init; }
 
+    /// <summary>The creation of the cluster's oldest object in Kubernetes; null if unknown.</summary>
+    public DateTimeOffset? CreatedAt { get; init; }
+
     /// <summary>The time at which members were last added, which need time to start; null if unknown.</summary>
     public DateTimeOffset? GrownAt { get; init; }
 

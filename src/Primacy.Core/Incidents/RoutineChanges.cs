@@ -19,6 +19,8 @@ internal static class RoutineChanges
         bool isStarting
     )
     {
+        if (policy.Replacements.Count > 0)
+            assessment = WithoutReplacedMembers(assessment, open, view, policy);
         var grownAt = (view.At - policy.GrownAt)?.Duration() < StartTimeMax ? policy.GrownAt : null;
         if (
             isStarting
@@ -27,26 +29,54 @@ internal static class RoutineChanges
             || (grownAt is { } created && AwaitsPrimary(view, created))
         )
             return Without(assessment, open, code => !code.Descriptor.IsConflict);
-        if (AwaitsOnlyReplacedMembers(assessment, open, view, policy))
-            assessment = assessment.With(VerdictCode.ReplicationBroken, Detection.None);
         return grownAt is { } grown && AwaitsOnlyNewMembers(view, grown)
             ? Without(assessment, open, code => code is VerdictCode.Blind or VerdictCode.ReplicationBroken)
             : assessment;
     }
 
+    /// <summary>
+    /// Checks whether the last known state is that of a deleted cluster with the same name. A cluster that is created
+    /// on its former volumes keeps its system identifier, and so its history.
+    /// </summary>
+    public static bool IsCreatedAgain(
+        LastKnownCluster known,
+        IReadOnlyCollection<Observation> newest,
+        DateTimeOffset now,
+        IncidentPolicy policy
+    ) =>
+        (now - policy.CreatedAt)?.Duration() < StartTimeMax
+        && known.System is not null
+        && known.Instances.All(one => one.SeenAt < policy.CreatedAt)
+        && newest.Any(one => one.State is not null)
+        && newest.All(one => one.State?.System != known.System);
+
     /// <summary>The old pod stops before the new one exists, so an incident may be pending already.</summary>
-    static bool AwaitsOnlyReplacedMembers(
+    static Assessment WithoutReplacedMembers(
         Assessment assessment,
         EquatableArray<Incident> open,
         ClusterView view,
         IncidentPolicy policy
-    ) =>
-        policy.Replacements.Count > 0
-        && assessment.Of(VerdictCode.ReplicationBroken) is Detection.Present broken
-        && !open.Any(incident => incident is { Code: VerdictCode.ReplicationBroken, Phase: IncidentPhase.Firing })
-        && broken.Verdict.Subjects.All(id =>
-            policy.Replacements.Any(one => one.Instance == id && IsStarting(one, view))
+    )
+    {
+        var starting = policy.Replacements.Where(one => IsStarting(one, view)).Select(one => one.Instance);
+        Withdraw(VerdictCode.ReplicationBroken, starting);
+        // A primary that was not seen to stop may have been deleted by force, and still run.
+        Withdraw(
+            VerdictCode.IsolatedPrimarySuspected,
+            starting.Where(id => view[id] is { LastKnown.HasRefused: true })
         );
+        return assessment;
+
+        void Withdraw(VerdictCode code, IEnumerable<InstanceId> expected)
+        {
+            if (
+                assessment.Of(code) is Detection.Present found
+                && !found.Verdict.Subjects.Except(expected).Any()
+                && !open.Any(incident => incident.Code == code && incident.Phase is IncidentPhase.Firing)
+            )
+                assessment = assessment.With(code, Detection.None);
+        }
+    }
 
     /// <summary>The time counts from the last answer, so that replacing a pod again does not extend it.</summary>
     static bool IsStarting(MemberReplacement replacement, ClusterView view) =>

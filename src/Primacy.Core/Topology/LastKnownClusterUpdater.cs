@@ -186,7 +186,7 @@ internal static class LastKnownClusterUpdater
     static LastKnownState? Update(LastKnownState? previous, Observation? newest, Lsn written)
     {
         if (newest is not { State: { } state })
-            return newest is null ? previous : previous?.AfterFailedProbe();
+            return newest is null ? previous : previous?.AfterFailedProbe(newest.Failure);
         var sameRole = previous?.Role == state.Role;
         var isUnchangedLsn = previous is { } && previous.Lsn == state.Lsn;
         return new LastKnownState

@@ -92,7 +92,22 @@ internal sealed record LastKnownState
     /// <summary>The application name it uses, or would use, as a standby.</summary>
     public string? ApplicationName { get; init; }
 
-    internal LastKnownState AfterFailedProbe() => ReachableSince is null ? this : this with { ReachableSince = null };
+    /// <summary>True for a primary whose last reply was a refused connection. A restart forgets it.</summary>
+    public bool HasRefused { get; init; }
+
+    internal LastKnownState AfterFailedProbe(ProbeFailure? failure)
+    {
+        var hasRefused = failure is ProbeFailure.TimedOut or ProbeFailure.Unreachable or ProbeFailure.NameNotFound
+            ? HasRefused
+            : failure is ProbeFailure.Refused && Role is ServerRole.Primary;
+        return ReachableSince is null && hasRefused == HasRefused
+            ? this
+            : this with
+            {
+                ReachableSince = null,
+                HasRefused = hasRefused,
+            };
+    }
 
     /// <summary>
     /// Corrects times that are in the future because the clock was set back. The order of earlier times is kept, or
@@ -133,4 +148,14 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
 
     /// <summary>Members that were on a separate branch, until each one is proven to be rewound or rebuilt.</summary>
     public EquatableArray<DivergedMember> DivergedMembers { get; init; }
+
+    /// <summary>Keeps <see cref="LastKnownState.HasRefused"/> across the reload that a new pod causes.</summary>
+    public LastKnownCluster WithRefusalsOf(LastKnownCluster former)
+    {
+        var refused = former.Instances.Where(one => one.HasRefused).Select(one => one.Instance).ToHashSet();
+        return this with
+        {
+            Instances = [.. Instances.Select(one => one with { HasRefused = refused.Contains(one.Instance) })],
+        };
+    }
 }

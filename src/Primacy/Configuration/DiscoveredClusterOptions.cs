@@ -93,6 +93,7 @@ internal static class DiscoveredClusterOptions
                     IsInstalling = cluster.IsInstalling,
                     RestartsUntil = cluster.RestartsUntil,
                     IsStopping = cluster.IsStopping,
+                    CreatedAt = cluster.CreatedAt,
                     GrownAt = cluster.GrownAt,
                     Replacements = cluster.Replacements,
                 },

@@ -69,6 +69,8 @@ internal sealed partial class JournalWriter(
             var state = journal.Load(cluster);
             if (_newest is null)
                 Succession = PrimarySuccession.From(state);
+            else
+                state = state with { LastKnown = state.LastKnown.WithRefusalsOf(_newest.LastKnown) };
             (_newest, _written) = (state, state.LastKnown);
             return state;
         }

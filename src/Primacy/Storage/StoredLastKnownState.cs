@@ -38,6 +38,9 @@ internal sealed record StoredLastKnownState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStreaming { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasRefused { get; init; }
+
     public DateTimeOffset? StartedAt { get; init; }
 
     [JsonPropertyName("start_seen_at")]

@@ -1,5 +1,7 @@
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Repair;
+using Primacy.Scenarios;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Repair.SplitCluster;
@@ -45,6 +47,46 @@ public sealed class RoutineChangesTests
     [Fact]
     public void ReplacedPrimary_WithoutASuccessor_IsReported() =>
         Assert.NotEmpty(Findings(Replaced("a"), Stopped(A, 90), B, Standby("c", "a")));
+
+    [Theory]
+    [InlineData("shutting-down", "refused", false)]
+    [InlineData("shutting-down", "timed-out", true)]
+    [InlineData("refused", "starting-up", true)]
+    public void ReplacedPrimary_IsSuspectedUnlessItWasSeenToStop(string first, string second, bool isSuspected)
+    {
+        var cluster = new PollingSequence("a,b,c");
+        cluster.Look("a primary tl=3 lsn=0/5000", "b standby of=a", "c standby of=a");
+        cluster.Look($"a {first}", "b standby", "c standby");
+        cluster.Look($"a {second}");
+        cluster.Look("a timed-out", "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed", "c standby of=b");
+        Assert.True(IsSuspected());
+
+        cluster.IncidentPolicy = new() { Replacements = [new(new("a"), cluster.Now)] };
+        cluster.Look();
+
+        Assert.Equal(isSuspected, IsSuspected());
+
+        bool IsSuspected() => cluster.State.Incidents.Any(one => one.Code is VerdictCode.IsolatedPrimarySuspected);
+    }
+
+    [Theory]
+    [InlineData(30, "tl=1 lsn=0/1500000 system=9902", false, 0)]
+    [InlineData(30, "tl=4 lsn=0/5100 recovered=0/5000", false, 1)]
+    [InlineData(-30, "tl=1 lsn=0/1500000 system=9902", true, 0)]
+    public void Cluster_CreatedAgainWithNewData_HasNoHistory(int createdAt, string data, bool isForeign, int failovers)
+    {
+        var cluster = new PollingSequence("a,b,c");
+        cluster.Look("a primary tl=3 lsn=0/5000", "b standby of=a", "c standby of=a");
+        var succession = PrimarySuccession.From(cluster.State);
+        cluster.IncidentPolicy = new() { CreatedAt = cluster.Now.AddSeconds(createdAt) };
+        cluster.Now += TimeSpan.FromMinutes(1);
+        cluster.Look("a refused", "b refused", "c refused");
+
+        var step = cluster.Look($"b primary {data}");
+
+        Assert.Equal(isForeign, step.State.Incidents.Any(one => one.Code is VerdictCode.ForeignPrimary));
+        Assert.Equal(failovers, succession.After(step).Next.Failovers);
+    }
 
     [Fact]
     public void StoppingCluster_ReportsOnlyConflicts()

@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Topology;
 
 namespace Primacy.Scenarios;
@@ -15,6 +16,9 @@ sealed class PollingSequence(string instances)
 
     public DateTimeOffset Now { get; set; } = Noon;
 
+    /// <summary>Replaces the default policy for the following polls.</summary>
+    public IncidentPolicy? IncidentPolicy { get; set; }
+
     public ClusterState State { get; private set; } = ClusterState.Initial;
 
     /// <summary>Returns the step of the next poll, half a second later, after applying these lines.</summary>
@@ -28,7 +32,8 @@ sealed class PollingSequence(string instances)
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
         var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now));
-        var step = ClusterStateMachine.Confirm("orders", _cluster.Declared, State, seen, Now, _settings.Policy);
+        var policy = _settings.Policy with { Incidents = IncidentPolicy ?? _settings.Policy.Incidents };
+        var step = ClusterStateMachine.Confirm("orders", _cluster.Declared, State, seen, Now, policy);
         State = step.State;
         return step;
     }

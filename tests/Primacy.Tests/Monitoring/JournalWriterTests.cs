@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Incidents;
 using Primacy.Monitoring;
+using Primacy.Storage;
 using Primacy.Tests.Storage;
 using Primacy.Topology;
 using Xunit;
@@ -100,6 +101,29 @@ public sealed class JournalWriterTests
             }
         );
         Assert.Equal(2, _journal.Observations.Count);
+    }
+
+    [Fact]
+    public async Task Load_AfterAReload_KeepsThatThePrimaryHasStopped()
+    {
+        using var directory = new TemporaryDirectory();
+        using var journal = SqliteJournal.Open(directory.Path, _time);
+        var writer = new JournalWriter("orders", journal, _ => { }, _time, NullLogger<JournalWriter>.Instance);
+        ProbeOutcome[] outcomes =
+        [
+            Snapshots.Answered(Snapshots.Primary(1, "0/3000000")),
+            Snapshots.Failed(ProbeFailure.Refused),
+            Snapshots.Failed(ProbeFailure.TimedOut),
+        ];
+
+        foreach (var outcome in outcomes)
+            await writer.WriteAsync(
+                Snapshots
+                    .After(writer.Load(), "orders", _time.GetUtcNow(), SupplementaryEvidence.None, ("db1", outcome))
+                    .Step
+            );
+
+        Assert.True(Assert.Single(writer.Load().LastKnown.Instances).HasRefused);
     }
 
     ValueTask WriteAsync(ServerState state) => WriteAsync(Snapshots.Answered(state), SupplementaryEvidence.None);

@@ -100,6 +100,9 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
             ? StatefulSets.Sum(set => set.Replicas)
             : LeaderObjects.OfType<CnpgCluster>().FirstOrDefault()?.Instances;
 
+    DateTimeOffset? CreatedAt =>
+        Pods.Concat<KubernetesObject>(StatefulSets).Concat(Services).Min(one => one.Meta.CreatedAt);
+
     public void Add(KubernetesObject item)
     {
         if (item is StatefulSet set && preset.HasInstances(set))
@@ -138,9 +141,8 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
             ],
             Secrets = preset.GetSecrets(key.Name, StatefulSets),
             CreatedAtIfNotReady =
-                Pods.Count < (DeclaredCount ?? 1) || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady)
-                    ? Pods.Concat<KubernetesObject>(StatefulSets).Concat(Services).Min(one => one.Meta.CreatedAt)
-                    : null,
+                Pods.Count < (DeclaredCount ?? 1) || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady) ? CreatedAt : null,
+            CreatedAt = IsDeclared ? CreatedAt : null,
             IsDeclared = IsDeclared,
             DeclaredCount = DeclaredCount,
             Phase = PlannedRestarts.PhaseOf(LeaderObjects.OfType<CnpgCluster>().FirstOrDefault()),

@@ -291,6 +291,7 @@ internal sealed partial class ClusterDiscovery(
             IsStopping =
                 current is { DeclaredCount: 0 }
                 || (cluster.WasDeclared && current is { IsDeclared: false, IsTerminating: true }),
+            CreatedAt = current?.CreatedAt,
             GrownAt = _grownAt.TryGetValue(cluster.Key, out var grown) ? grown : null,
             Replacements = _replacements.Of(cluster),
             AltersRoles = preset is { AltersRoles: true },
@@ -347,6 +348,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.IsStopping"/>
     public bool IsStopping { get; init; }
+
+    /// <inheritdoc cref="Incidents.IncidentPolicy.CreatedAt"/>
+    public DateTimeOffset? CreatedAt { get; init; }
 
     /// <inheritdoc cref="Incidents.IncidentPolicy.GrownAt"/>
     public DateTimeOffset? GrownAt { get; init; }

@@ -32,6 +32,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>The logins of its operator, the best one first.</summary>
     public EquatableArray<SecretReference> Secrets { get; init; }
 
+    /// <summary>The creation of its oldest object; null if it has only pods, which come and go.</summary>
+    public DateTimeOffset? CreatedAt { get; init; }
+
     /// <summary>The creation of its oldest object, if a pod is missing or not ready; otherwise null.</summary>
     public DateTimeOffset? CreatedAtIfNotReady { get; init; }
 
