@@ -94,6 +94,9 @@ internal static class LossTracker
                 },
                 isPending ? IncidentEventKind.Withdrawn : IncidentEventKind.Resolved
             );
+        // The resolution of the split could not state an amount, so the first count is news.
+        if (before is { IsQuiet: true, Commits: null or 0 } && loss.Commits > 0)
+            return new(next with { Loss = loss with { IsQuiet = false }, FiredAt = now }, IncidentEventKind.Fired);
         var isDue = loss.IsQuiet || (now - incident.Since).Duration() >= (loss.IsCertain ? KnownDelay : UnknownDelay);
         if (isPending && mayFire && isDue)
             return new(next with { Phase = IncidentPhase.Firing, FiredAt = now }, IncidentEventKind.Fired);

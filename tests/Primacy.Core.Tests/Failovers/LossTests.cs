@@ -195,6 +195,29 @@ public sealed class LossTests
         Assert.NotEqual(isNotified, LossTracker.AwaitsRecording(_losses, _losses[0], _cluster.Now));
     }
 
+    [Theory]
+    [InlineData(null, true)]
+    [InlineData(0, true)]
+    [InlineData(2, false)]
+    public void Split_ResolvedWithoutAnAmount_ItsFirstCountIsNotified(int? counted, bool isNotified)
+    {
+        var side = new Loss(new("b"), new("a"), new TimelineId(4), new Lsn(0x5000))
+        {
+            Split = "split",
+            IsQuiet = true,
+            Commits = counted,
+        };
+        Apply(LossTracker.Add(_losses, "orders", side, _cluster.Now));
+
+        foreach (var commits in (int[])[7, 8])
+        {
+            var exported = Newest.WithExport(new(null, "rows", commits, []), [Orders]);
+            Apply(LossTracker.Update(_losses[0], exported, _cluster.Now, mayFire: false));
+        }
+
+        Assert.Equal(isNotified ? ["Fired: At least 7 transactions of b are missing on a."] : [], _notified);
+    }
+
     void FailOver(string last, string other = "c standby of=b")
     {
         Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");

@@ -195,7 +195,7 @@ public sealed class FailoverRecordingTests : IDisposable
         await servers.Lab.RejoinAsync(2, 1, Cancellation);
 
         await service.PageShowsAsync("/api/v1/losses", "1 transaction of node-2 is missing on node-1");
-        TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', service.Receiver.Bodies));
+        await service.NotifiedAsync("1 transaction");
         Assert.Equal("0", await servers.QueryAsync(1, "SELECT count(*)::text FROM orders"));
     }
 
