@@ -44,6 +44,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     static readonly string[] Kinds = ["rows", "branches", "splits"];
 
     readonly Lock _gate = new();
+    readonly DateTimeOffset _openedAt = time.GetUtcNow();
 
     public string Root { get; } = Path.Combine(Path.GetFullPath(stateDirectory), "splits");
 
@@ -91,7 +92,10 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
-    /// <summary>Notes that the rows of a recording are exported, and with them those of its other copies.</summary>
+    /// <summary>
+    /// Notes that the rows of a recording are exported, and with them those of its other copies. Copies of an earlier
+    /// process stay: version 0.2 promised to keep the branch of a repair until a person deletes it.
+    /// </summary>
     public void MarkExported(BranchManifest recording)
     {
         foreach (var (_, entry) in FindEntries(recording.Cluster))
@@ -99,7 +103,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             if (
                 BranchDirectory.ReadManifest(entry) is { State: not BranchManifest.Recording } copy
                 && (copy.Instance, copy.ServerStartedAt) == (recording.Instance, recording.ServerStartedAt)
-                && (copy.BeganAt == recording.BeganAt || recording.Why == BranchManifest.CompleteReason)
+                && (copy.BeganAt == recording.BeganAt || (recording.Why == BranchManifest.CompleteReason && copy.BeganAt >= _openedAt))
             )
                 BranchDirectory.WriteManifest(entry, copy with { Spare = true });
         }

@@ -116,6 +116,21 @@ public sealed class SplitStoreTests : IDisposable
         Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(7_501, SpacePriority.Precaution));
     }
 
+    [Theory]
+    [InlineData(-1, true)]
+    [InlineData(1, false)]
+    public void EnsureSpace_ExportedBranchOfARepair_StaysIfItIsFromBeforeTheStart(int hours, bool isKept)
+    {
+        var recording = Assert.IsType<BranchManifest>(BranchDirectory.ReadManifest(Record("db1", isSpare: false)));
+        var branch = Directory.CreateDirectory(_state["branches/orders/db1-1"]).FullName;
+        BranchDirectory.WriteManifest(branch, recording with { BeganAt = _time.GetUtcNow().AddHours(hours) });
+
+        _store.MarkExported(recording with { Why = BranchManifest.CompleteReason });
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(10_001));
+
+        Assert.Equal(isKept, Directory.Exists(branch));
+    }
+
     string Record(string instance, bool isSpare)
     {
         var directory = Directory.CreateDirectory(Path.Combine(_store.GetDirectory("orders"), instance)).FullName;
