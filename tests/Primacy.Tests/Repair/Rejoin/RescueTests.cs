@@ -171,6 +171,17 @@ public sealed class RescueTests
     }
 
     [Fact]
+    public async Task StandIn_PackageIsRemoved_KeepsTheWalAndRewinds()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        await failover.Lab.StopAsync(1, Cancellation);
+
+        var output = await failover.RewindAsync("PATH=/usr/bin:/bin");
+
+        Assert.Matches("(?s)is not installed.*the WAL is kept in.*Done!\nexit code 0", output);
+    }
+
+    [Fact]
     public async Task StandIn_RescueIsTooSlow_KeepsTheWalOrRefusesTheRewind()
     {
         const string Hurried = "PRIMACY_RESCUE_SECONDS=0.001";
