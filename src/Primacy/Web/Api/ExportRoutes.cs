@@ -1,3 +1,4 @@
+using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Branches;
@@ -6,7 +7,7 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>The download of saved rows and WAL.</summary>
-internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, RepairLog log)
+internal sealed partial class ExportRoutes(ClusterLookup clusters, SavedData saved, RepairLog log, ILogger<ExportRoutes> logger)
 {
     const string ContentType = "application/gzip";
 
@@ -31,7 +32,15 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, Repa
     public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor)
     {
         var snapshot = clusters.Get(cluster);
-        log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
+        try
+{
+log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
+}
+        // Fetching the rows is the way to free a full disk.
+        catch (JournalException fault)
+        {
+            LogUnaudited(snapshot.Cluster, actor.Name, fault.Message);
+        }
         var response = context.Response;
         response.ContentType = ContentType;
         response.Headers.ContentDisposition = $"attachment; filename={Uri.EscapeDataString(cluster)}.tar.gz";
@@ -46,4 +55,7 @@ internal sealed class ExportRoutes(ClusterLookup clusters, SavedData saved, Repa
         }
         return TypedResults.Empty;
     }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: {Actor} downloads the saved rows and WAL. The audit log cannot be written: {Reason}")]
+    partial void LogUnaudited(string cluster, string actor, string reason);
 }

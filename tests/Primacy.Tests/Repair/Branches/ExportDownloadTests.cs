@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Repair.Branches;
@@ -62,6 +63,21 @@ public sealed class ExportDownloadTests : IAsyncLifetime
                 || File.GetUnixFileMode(_directory["export"]) == Primacy.Files.PrivateDirectory.Mode
         );
         Assert.Contains("already exists", (await DownloadAsync("approve")).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Download_AuditLogCannotBeWritten_HasTheRows()
+    {
+        Write("state/rows/orders/db1-T/t.jsonl", "rows");
+        await using var journal = new SqliteConnection($"Data Source={_directory["state/primacy.db"]};Pooling=False");
+        await journal.OpenAsync(TestContext.Current.CancellationToken);
+        await using var command = journal.CreateCommand();
+        command.CommandText = "CREATE TRIGGER full BEFORE INSERT ON audit BEGIN SELECT RAISE(FAIL, 'full'); END";
+        await command.ExecuteNonQueryAsync(TestContext.Current.CancellationToken);
+
+        var run = await DownloadAsync("approve");
+
+        Assert.True(File.Exists(_directory["export/rows/db1-T/t.jsonl"]), run.Error);
     }
 
     [Fact]
