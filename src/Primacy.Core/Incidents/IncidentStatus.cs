@@ -26,13 +26,19 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         : incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved } ? AfterSplit(incident)
         : Of(incident.Cluster, incident.Verdict, incident.Repair);
 
-    /// <summary>Adds the newest loss to a verdict that is not critical. Its rows come before any rejoin.</summary>
+    /// <summary>Checks whether the next step of a loss comes before that of a verdict.</summary>
+    public static bool YieldsToLoss(Verdict verdict) =>
+        verdict is { Severity: not Severity.Critical } or { Code: VerdictCode.StandbyOnLosingBranch };
+
+    /// <summary>Adds the newest loss to a verdict. Its rows come before any rejoin, but not before an outage.</summary>
     public static IncidentStatus Of(string cluster, Verdict verdict, EquatableArray<Incident> losses)
     {
-        if (verdict.Severity is Severity.Critical || losses.Count == 0)
+        if (verdict.Code is VerdictCode.MultiplePrimaries || losses.Count == 0)
             return Of(cluster, verdict);
         var loss = Of(losses[^1]);
         var others = losses.Count > 1 ? $" {losses.Count} losses are open." : "";
+        if (!YieldsToLoss(verdict))
+            return Of(cluster, verdict) with { Headline = $"{verdict.Summary} {loss.Headline}{others}" };
         var fault = verdict.Code is VerdictCode.Healthy ? "" : $" {verdict.Summary}";
         return loss with { Headline = $"{loss.Headline}{others}{fault}" };
     }

@@ -42,6 +42,19 @@ public sealed class LossTests
     }
 
     [Theory]
+    [InlineData(false, "Fault. At least 512 bytes of the WAL of a is missing on b.")]
+    [InlineData(true, "At least 512 bytes of the WAL of a is missing on b. Fault.")]
+    public void Status_CriticalVerdict_StillShowsTheLoss(bool needsRejoin, string expected)
+    {
+        FailOver(Ahead);
+        var code = needsRejoin ? VerdictCode.StandbyOnLosingBranch : VerdictCode.NoPrimary;
+
+        var status = IncidentStatus.Of("orders", _losses[0].Verdict with { Code = code, Summary = "Fault." }, _losses);
+
+        Assert.Equal((expected, needsRejoin), (status.Headline, status.Action is NextAction.Recover));
+    }
+
+    [Theory]
     [InlineData("sync-names=b", "c refused", true)]
     [InlineData("sync-names=b local", "c standby of=b", false)]
     [InlineData("sync-names=c", "c refused", false)]

@@ -75,7 +75,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     /// <summary>Returns the newest open loss, unless a critical verdict needs the operator first.</summary>
     public static LossSection? FindLeading(ClusterSnapshot? snapshot) =>
-        snapshot is { Losses: [.., var newest], Assessment.Headline.Severity: not Severity.Critical }
+        snapshot is { Losses: [.., var newest] } && IncidentStatus.YieldsToLoss(snapshot.Assessment.Headline)
             ? Of(newest)
             : null;
 
