@@ -62,8 +62,8 @@ internal static class LossDescription
         return loss switch
         {
             { Export.Host: not null } => (
-                $"Rehearse each merge script against {loss.Kept}",
-                "psql CONNINFO -v dry_run=1 -f SCRIPT"
+                $"In that directory, rehearse each database's script against {loss.Kept}",
+                "psql -h HOST -U postgres -d DATABASE -v dry_run=1 -f DATABASE/merge.loser.sql"
             ),
             { Export: not null } or { IsReadable: true } => (
                 "Get the rows back",
@@ -74,7 +74,7 @@ internal static class LossDescription
                 "primacy rescue -D DIR --primary CONNINFO --export OUT"
             ),
             _ => (
-                "Look for a copy of its WAL, such as an archive, or accept the loss",
+                $"Look for DIR.rescue on {loss.Instance} and for archived WAL, or accept the loss",
                 $"primacy dismiss {cluster} --comment TEXT"
             ),
         };

@@ -82,6 +82,7 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
                 // With TLS 1.3, a server rejects a client certificate only after the handshake.
                 _ when service.Scheme == Uri.UriSchemeHttps =>
                     " Use --cert if the service requires client certificates.",
+                HttpRequestError.ResponseEnded => " If the service uses TLS, set --url https://HOST:PORT.",
                 _ => "",
             };
             error.WriteLine($"primacy: request to {service} failed: {e.GetBaseException().Message}{hint}");

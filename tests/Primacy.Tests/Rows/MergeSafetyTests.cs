@@ -164,6 +164,18 @@ public sealed partial class MergeSafetyTests
     }
 
     [Fact]
+    public async Task Merge_OnAStandby_NamesTheCause()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        await lab.Servers.Lab.RejoinAsync(Lost, Kept, Cancellation);
+
+        var refused = await lab.TryMergeAsync(Database, on: Lost);
+
+        Assert.Contains("This server is a standby", refused.StandardError, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Merge_SameTimelineAsTheLoser_IsRefusedOnlyWhereItsRowsAre()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());

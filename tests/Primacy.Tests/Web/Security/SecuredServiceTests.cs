@@ -230,6 +230,8 @@ public sealed class SecuredServiceTests
             StringComparison.Ordinal
         );
         Assert.Contains("Use --ca", (await CliRun.Of("incidents --url " + url)).Error, StringComparison.Ordinal);
+        var plain = await CliRun.Of($"incidents --url http://{service.Address.Authority}");
+        Assert.Contains("--url https://", plain.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -143,6 +143,7 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
     SELECT coalesce(nullif(rtrim(decided, E'\n'), ''), concat_ws(E'\n',
         '# Decisions for a merge. Copy this file, check and edit the copy, and pass it with -v decisions=FILE.',
         '# All lines below are guesses. One that begins with # is not in effect. A name may contain *.',
+        '# If all references in this database have foreign keys, one line answers for all columns: plain *.*',
         '#',
         '#   reference TABLE.COLUMN... TABLE.KEY [when COLUMN = VALUE] [after PREFIX]   follows new keys',
         '#   plain TABLE.COLUMN... [when COLUMN = VALUE]   is not a reference',

@@ -36,6 +36,9 @@
 \endif
 DISCARD TEMP;
 SET search_path = pg_catalog, pg_temp;
+DO $$ BEGIN
+    IF pg_is_in_recovery() THEN RAISE 'This server is a standby. Run the script on the kept primary.'; END IF;
+END $$;
 SET statement_timeout = 0;
 DO $$ BEGIN PERFORM pg_advisory_lock(hashtext('primacy_merge')); END $$;
 \if :dry_run
