@@ -103,7 +103,10 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             if (
                 BranchDirectory.ReadManifest(entry) is { State: not BranchManifest.Recording } copy
                 && (copy.Instance, copy.ServerStartedAt) == (recording.Instance, recording.ServerStartedAt)
-                && (copy.BeganAt == recording.BeganAt || (recording.Why == BranchManifest.CompleteReason && copy.BeganAt >= _openedAt))
+                && (
+                    copy.BeganAt == recording.BeganAt
+                    || (recording.Why == BranchManifest.CompleteReason && copy.BeganAt >= _openedAt)
+                )
             )
                 BranchDirectory.WriteManifest(entry, copy with { Spare = true });
         }

@@ -7,7 +7,12 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>The download of saved rows and WAL.</summary>
-internal sealed partial class ExportRoutes(ClusterLookup clusters, SavedData saved, RepairLog log, ILogger<ExportRoutes> logger)
+internal sealed partial class ExportRoutes(
+    ClusterLookup clusters,
+    SavedData saved,
+    RepairLog log,
+    ILogger<ExportRoutes> logger
+)
 {
     const string ContentType = "application/gzip";
 
@@ -33,9 +38,9 @@ internal sealed partial class ExportRoutes(ClusterLookup clusters, SavedData sav
     {
         var snapshot = clusters.Get(cluster);
         try
-{
-log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
-}
+        {
+            log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
+        }
         // Fetching the rows is the way to free a full disk.
         catch (JournalException fault)
         {
@@ -56,6 +61,9 @@ log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."),
         return TypedResults.Empty;
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: {Actor} downloads the saved rows and WAL. The audit log cannot be written: {Reason}")]
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: {Actor} downloads the saved rows and WAL. The audit log cannot be written: {Reason}"
+    )]
     partial void LogUnaudited(string cluster, string actor, string reason);
 }
