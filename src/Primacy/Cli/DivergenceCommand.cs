@@ -214,7 +214,7 @@ internal static class DivergenceCommand
             var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             call.Report($"the {rows} are in {Path.GetFullPath(path)}");
-            ExportDownload.PointToMerge(call.Error, path, kept: null);
+            new MergeHint().Print(call.Error, path);
             return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -3,8 +3,6 @@ using System.IO.Compression;
 using Primacy.Files;
 using Primacy.Repair.Branches;
 using Primacy.Rows.Exporting;
-using Primacy.Rows.Merging;
-using Primacy.Web.Api;
 
 namespace Primacy.Cli;
 
@@ -22,8 +20,7 @@ internal static class ExportDownload
         var partial = $"{target}.partial";
         if (new[] { target, partial }.FirstOrDefault(Path.Exists) is { } existing)
             throw new IOException($"'{existing}' already exists. Name a new directory.");
-        var resource = $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}";
-        var request = new ServiceRequest(HttpMethod.Post, $"{resource}/export")
+        var request = new ServiceRequest(HttpMethod.Post, $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/export")
         {
             Timeout = Timeout,
             Completion = HttpCompletionOption.ResponseHeadersRead,
@@ -41,7 +38,7 @@ internal static class ExportDownload
             Directory.Move(partial, target);
             foreach (var name in fetched)
                 call.Report(ConsoleOutput.Sanitize(Describe(Path.Combine(target, name))));
-            PointToMerge(call.Error, target, await FindPrimaryAsync(call, resource));
+            (await MergeHint.RequestAsync(call.Api, cluster)).Print(call.Error, target);
             return fetched;
         }
         finally
@@ -74,59 +71,11 @@ internal static class ExportDownload
         }
     }
 
-    /// <summary>Returns the address of the only primary; null if there is none, or the service does not say.</summary>
-    static async Task<(string Host, int Port)?> FindPrimaryAsync(CommandCall call, string resource)
-    {
-        var request = ServiceRequest.Get(resource) with { Errors = TextWriter.Null };
-        return
-            await call.Api.RequestAsync(request, ApiJson.Compact.ClusterReport) is { Primaries: [var name] } cluster
-            && cluster.Instances.FirstOrDefault(one => one.Name == name) is { } primary
-            ? (primary.Host, primary.Port)
-            : null;
-    }
-
-    /// <summary>Returns a repair's export that has all of one side of another export: that side has lost.</summary>
-    static DirectoryInfo? FindFenced(DirectoryInfo download, DirectoryInfo export)
-    {
-        var sides = ExportSummary.Read(export.FullName)?.Sides ?? [];
-        return download
-            .EnumerateDirectories("rows")
-            .SelectMany(kind => kind.EnumerateDirectories())
-            .FirstOrDefault(one =>
-                ExportSummary.Read(one.FullName) is { Sides: [var loser], Gaps: [] }
-                && sides.Any(side => side.IsSameBranch(loser) && side.Commits <= loser.Commits)
-            );
-    }
-
     static string Describe(string directory)
     {
         var stale = Path.Combine(directory, SavedData.StaleFile);
         return File.Exists(stale) ? $"fetched {directory}, which is stale: {File.ReadLines(stale).FirstOrDefault()}"
             : ExportDirectory.FindGap(directory) is { } gap ? $"fetched {directory}, which is incomplete: {gap}"
             : $"fetched {directory}";
-    }
-
-    /// <summary>Prints how to rehearse the newest merge scripts below a directory, unless all are stale.</summary>
-    /// <param name="kept">The address of the kept primary; null if it is not known.</param>
-    public static void PointToMerge(TextWriter error, string directory, (string Host, int Port)? kept)
-    {
-        var root = new DirectoryInfo(directory);
-        var stale = root.EnumerateFiles(SavedData.StaleFile, SearchOption.AllDirectories)
-            .SelectMany(note => MergeScript.FindAll(note.Directory ?? root), (_, script) => script.FullName);
-        var scripts = MergeScript.FindAll(root).ExceptBy(stale, script => script.FullName);
-        if (scripts.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
-            return;
-        var (psql, title) = kept is var (host, port)
-            ? (
-                $"psql -h {ConsoleOutput.ShellQuoted(host)} -p {port} -U postgres",
-                "Rehearse the merge as a superuser, and then run it without '-v dry_run=1':"
-            )
-            : ("psql", "Rehearse the script of the losing side. Add -h and -U for a superuser of the kept primary:");
-        var lines =
-            from script in MergeScript.FindAll(FindFenced(root, newest) ?? newest)
-            let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
-            orderby script.FullName
-            select $"PGDATABASE={database} {psql} -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";
-        new ConsoleOutput(error).Commands(title, [.. lines]);
     }
 }

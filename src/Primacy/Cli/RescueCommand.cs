@@ -79,7 +79,7 @@ internal static class RescueCommand
                 call.Cancellation
             );
             if (!result.IsEmpty)
-                ExportDownload.PointToMerge(call.Error, path, (primary.ServerName, primary.Port));
+                new MergeHint((primary.ServerName, primary.Port)).Print(call.Error, path);
             await report.SendAsync(result, path);
             return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
         }

@@ -168,6 +168,7 @@ public sealed partial class MergeSafetyTests
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
         await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        await lab.Servers.Lab.HealAsync(Kept, Cancellation);
         await lab.Servers.Lab.RejoinAsync(Lost, Kept, Cancellation);
 
         var refused = await lab.TryMergeAsync(Database, on: Lost);

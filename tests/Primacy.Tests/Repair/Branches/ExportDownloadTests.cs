@@ -136,6 +136,19 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         Assert.DoesNotContain("merge.db2.sql", run.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void Hint_ExportOfBothSides_NamesOnlyTheLosersScriptAndThePrimary()
+    {
+        Write("export/shop/merge.db1%3A5432.sql", "-- Carries the transactions of db1");
+        Write("export/shop/merge.db2%3A5432.sql", "-- Carries the transactions of db2");
+        using var error = new StringWriter();
+
+        new Primacy.Cli.MergeHint(("db3", 5433), "db2:5432").Print(error, _directory["export"]);
+
+        Assert.Matches("psql -h db3 -p 5433 -U postgres .*merge.db1", $"{error}");
+        Assert.DoesNotContain("merge.db2", $"{error}", StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("mute", "approve")]
     [InlineData("approve", "no rows or WAL of orders are saved")]

@@ -1,0 +1,73 @@
+using Primacy.Repair.Branches;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli;
+
+/// <summary>The commands that rehearse the merge scripts of an export.</summary>
+/// <param name="Primary">The address of the server to merge into; null if it is not known.</param>
+/// <param name="Kept">The member whose branch was kept, which may be a standby by now; null if it is not known.</param>
+internal sealed record MergeHint((string Host, int Port)? Primary = null, string? Kept = null)
+{
+    /// <summary>Asks a service. Errors only make the commands less specific.</summary>
+    public static async Task<MergeHint> RequestAsync(ServiceClient service, string name)
+    {
+        var path = $"/api/v1/clusters/{Uri.EscapeDataString(name)}";
+        if (await service.RequestAsync(Get(path), ApiJson.Compact.ClusterReport) is not { } cluster)
+            return new();
+        var losses = await service.RequestAsync(Get("/api/v1/losses"), ApiJson.Compact.IReadOnlyListLossReport);
+        var (target, kept) = cluster.Primaries is [var only]
+            ? (only, losses?.FirstOrDefault(loss => loss.Cluster == name)?.To)
+            : (cluster.Keep, cluster.Keep);
+        var primary = cluster.Instances.FirstOrDefault(one => one.Name == target);
+        return new(primary is null ? null : (primary.Host, primary.Port), kept);
+
+        static ServiceRequest Get(string path) => ServiceRequest.Get(path) with { Errors = TextWriter.Null };
+    }
+
+    /// <summary>Prints the commands for the newest scripts below a directory, unless all are stale.</summary>
+    public void Print(TextWriter error, string directory)
+    {
+        if (FindScripts(new DirectoryInfo(directory)) is not [_, ..] scripts)
+            return;
+        var (psql, title) = Primary is var (host, port)
+            ? (
+                $"psql -h {ConsoleOutput.ShellQuoted(host)} -p {port} -U postgres",
+                "Rehearse the script of the losing side, and then run it without '-v dry_run=1':"
+            )
+            : ("psql", "Rehearse the script of the losing side. Add -h and -U for a superuser of the kept primary:");
+        var lines =
+            from script in scripts
+            let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
+            orderby script.FullName
+            select $"PGDATABASE={database} {psql} -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";
+        new ConsoleOutput(error).Commands(title, [.. lines]);
+    }
+
+    FileInfo[] FindScripts(DirectoryInfo root)
+    {
+        var stale = root.EnumerateFiles(SavedData.StaleFile, SearchOption.AllDirectories)
+            .SelectMany(note => MergeScript.FindAll(note.Directory ?? root), (_, script) => script.FullName);
+        var current = MergeScript.FindAll(root).ExceptBy(stale, script => script.FullName);
+        if (current.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
+            return [];
+        var scripts = MergeScript.FindAll(FindFenced(root, newest) ?? newest).ToArray();
+        var lost = Array.FindAll(scripts, script => script.Name != $"{ExportDirectory.Escape($"merge.{Kept}")}.sql");
+        // An export of that member alone is from another loss.
+        return lost.Length > 0 ? lost : scripts;
+    }
+
+    /// <summary>Returns a repair's export that has all of one side of another export: that side has lost.</summary>
+    static DirectoryInfo? FindFenced(DirectoryInfo download, DirectoryInfo export)
+    {
+        var sides = ExportSummary.Read(export.FullName)?.Sides ?? [];
+        return download
+            .EnumerateDirectories("rows")
+            .SelectMany(kind => kind.EnumerateDirectories())
+            .FirstOrDefault(one =>
+                ExportSummary.Read(one.FullName) is { Sides: [var loser], Gaps: [] }
+                && sides.Any(side => side.IsSameBranch(loser) && side.Commits <= loser.Commits)
+            );
+    }
+}
