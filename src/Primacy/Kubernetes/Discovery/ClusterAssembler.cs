@@ -92,7 +92,8 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
     public List<KubernetesObject> LeaderObjects { get; } = [];
 
     /// <inheritdoc cref="DiscoveredCluster.IsDeclared"/>
-    public bool IsDeclared => Services.Count > 0 || DeclaredCount is not null;
+    /// <remarks>Patroni creates the Service "-config" itself, so it may outlast the cluster.</remarks>
+    public bool IsDeclared => Services.Exists(one => one.Name != $"{key.Name}-config") || DeclaredCount is not null;
 
     /// <inheritdoc cref="DiscoveredCluster.DeclaredCount"/>
     public int? DeclaredCount =>
