@@ -51,7 +51,7 @@ internal sealed record Incident
     /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
     public InstanceId? Kept { get; init; }
 
-    /// <summary>True if it ended because its cluster is no longer monitored. Its condition may still hold.</summary>
+    /// <summary>True if it ended because its cluster is no longer monitored. The fault may still exist.</summary>
     public bool IsClusterRemoved { get; init; }
 
     /// <summary>The lost commits; null unless that is its code. A cluster can have several such incidents.</summary>
