@@ -36,14 +36,8 @@ internal static class DissentingMembers
             view.FollowersOf(loser).Contains(standby)
             || (
                 (standby.KnownTimeline == keep.KnownTimeline || standby.KnownTimeline == loser.KnownTimeline)
-                && !ReceivesFromKept(standby)
+                && !Receives(view, standby, keep)
             );
-
-        // One that is cut off reports that it streams until its timeout, and may then promote itself.
-        bool ReceivesFromKept(Member standby) =>
-            standby.State!.Timeline == keep.KnownTimeline
-            && view.FollowersOf(keep).Contains(standby)
-            && ReplicationStatus.DescribeSilence(view, keep, standby) is null;
     }
 
     /// <summary>Checks that no counted client transaction of a primary is missing on the one to keep.</summary>
@@ -78,8 +72,8 @@ internal static class DissentingMembers
         LosingPods? replaced
     ) =>
         from report in view.Evidence.ManagerReports
-        // The losing primary's copy of a repmgr table is part of its branch and always names itself.
-        where report.IsFresh(view.At) && report.Source != loser.Id.Name && !report.CanBeMoved
+        where report.IsFresh(view.At) && !report.CanBeMoved
+        where view[new InstanceId(report.Source)] is not { } owner || HasLastingCopy(view, owner, keep, loser)
         where replaced is null || !(report.IsRouter || replaced.Contains(new(report.Source)))
         // Labels and Services follow a quorum, and a manager that hangs cannot remove its own label.
         where report.IsRouter || ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance != keep.Id
@@ -93,6 +87,22 @@ internal static class DissentingMembers
                 ? $"Set 'pcp' under 'managers', so that the plan moves it, or make {keep.Id} the primary in {report.Manager}, and request a new plan."
                 : $"Make {keep.Id} the primary in {report.Manager}, and request a new plan."
         );
+
+    /// <summary>
+    /// Checks whether a returning server could still read a member's copy of repmgr's table as it was reported. The
+    /// loser's is discarded, and that of a standby is overwritten by the primary whose WAL it replays.
+    /// </summary>
+    static bool HasLastingCopy(ClusterView view, Member owner, Member keep, Member loser)
+    {
+        var isHeldBack = owner.State is { IsReplayPaused: true } or { Setup.IsDelayed: true };
+        return owner.Id != loser.Id && !view.IsDown(owner) && (isHeldBack || !Receives(view, owner, keep));
+    }
+
+    /// <summary>One that is cut off reports that it streams until its timeout, and may then promote itself.</summary>
+    static bool Receives(ClusterView view, Member standby, Member primary) =>
+        standby.State?.Timeline == primary.KnownTimeline
+        && view.FollowersOf(primary).Contains(standby)
+        && ReplicationStatus.DescribeSilence(view, primary, standby) is null;
 
     static string? Contradicts(ClusterView view, ReportedMember reported, Member keep)
     {

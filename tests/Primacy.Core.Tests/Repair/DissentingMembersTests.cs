@@ -82,7 +82,7 @@ public sealed class DissentingMembersTests
     [Fact]
     public void Outdated_reports_and_the_losing_primarys_own_table_are_ignored()
     {
-        var report = SplitCluster.Report("repmgr", "c", ("a", ServerRole.Primary, "primary, active"));
+        var report = SplitCluster.Report("repmgr", "b", ("a", ServerRole.Primary, "primary, active"));
         Assert.Single((new SplitCluster() with { Claims = [report] }).Refusals());
         Assert.IsType<RepairCaseResult.Open>(
             (new SplitCluster() with { Claims = [report with { Source = "a" }] }).Find()
@@ -90,6 +90,40 @@ public sealed class DissentingMembersTests
         Assert.IsType<RepairCaseResult.Open>(
             (new SplitCluster() with { Claims = [report with { At = SplitCluster.Noon.AddMinutes(-1) }] }).Find()
         );
+    }
+
+    [Theory]
+    [InlineData(4, false, false, false)]
+    [InlineData(3, false, false, true)]
+    [InlineData(4, true, false, true)]
+    [InlineData(4, false, true, true)]
+    public void Old_table_of_a_standby_prevents_a_plan_unless_the_kept_primary_overwrites_it(
+        uint timeline,
+        bool isPaused,
+        bool isDelayed,
+        bool isPrevented
+    )
+    {
+        var standby = ProtectedSplits.Change(
+            SplitCluster.Standby("c", "b", timeline),
+            state =>
+                state with
+                {
+                    IsReplayPaused = isPaused,
+                    Setup = new() { IsDelayed = isDelayed },
+                }
+        );
+        var report = SplitCluster.Report("repmgr", "c", ("a", ServerRole.Primary, "primary, active"));
+
+        var found = new SplitCluster { Claims = [report] }
+            .With(standby)
+            .Find();
+
+        Assert.Equal(
+            isPrevented,
+            found is RepairCaseResult.Refused { Refusals: [{ Code: RefusalCode.MembersDisagree }] }
+        );
+        Assert.Equal(!isPrevented, found is RepairCaseResult.Open);
     }
 
     [Fact]

@@ -66,6 +66,30 @@ public sealed class LosingPodsTests
         Assert.Equal(["c"], Names(PlanValidator.WithCurrentPods(alone, Sided.View, Sided.Assessment)));
     }
 
+    [Fact]
+    public void Standby_ThatJoinsTheKeptPrimaryDuringThePlan_DoesNotStopItWithItsOldTable()
+    {
+        var plan = Plan(Sided, Actions(Yes));
+
+        var joined = Sided.With(Standby("c", "b"));
+
+        Assert.Empty(PlanValidator.BeforeFence(plan, joined.View, joined.Assessment, joined.Incidents));
+        Assert.Empty(Names(PlanValidator.WithCurrentPods(plan, joined.View, joined.Assessment)));
+    }
+
+    [Theory]
+    [InlineData(nameof(ProbeFailure.Refused), false)]
+    [InlineData(nameof(ProbeFailure.StartingUp), false)]
+    [InlineData(nameof(ProbeFailure.TimedOut), true)]
+    public void Standby_ThatStopsAnsweringDuringThePlan_StopsItOnlyIfItMayStillRun(string failure, bool isStopped)
+    {
+        var plan = Plan(Sided, Actions(Yes));
+
+        var away = Sided.With(Silent("c", Enum.Parse<ProbeFailure>(failure)));
+
+        Assert.Equal(isStopped, PlanValidator.BeforeFence(plan, away.View, away.Assessment, away.Incidents).Count > 0);
+    }
+
     [Theory]
     [InlineData(0, 0, "a", "c")]
     [InlineData(0, 1, "c", "a")]

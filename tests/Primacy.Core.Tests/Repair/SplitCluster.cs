@@ -119,10 +119,10 @@ sealed record SplitCluster
         );
 
     /// <summary>A member that does not answer.</summary>
-    public static Member Silent(string name) =>
+    public static Member Silent(string name, ProbeFailure failure = ProbeFailure.TimedOut) =>
         new(
             new Instance(new(name), name, 5432),
-            new Observation(new(name), Noon, TimeSpan.Zero, new ProbeOutcome.Failed(ProbeFailure.TimedOut, "")),
+            new Observation(new(name), Noon, TimeSpan.Zero, new ProbeOutcome.Failed(failure, "")),
             null
         );
 
