@@ -6,7 +6,7 @@ namespace Primacy.Repair;
 /// <summary>Checks before each step of a repair and after the last one.</summary>
 public sealed class PlanValidatorTests
 {
-    static readonly RepairPlan Approved = PlannerTests.Plan(new SplitCluster().Case());
+    static RepairPlan Approved => PlannerTests.Plan(new SplitCluster().Case());
 
     [Fact]
     public void Plan_stays_valid_while_the_losing_primary_keeps_writing()
