@@ -94,6 +94,51 @@ public sealed class PlanValidatorTests
         Assert.StartsWith("a is on the losing branch", Assert.Single(Missing(diverged)), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void Rejoin_needs_a_writable_primary_and_a_loser_that_has_not_come_back()
+    {
+        var quorum = ProtectedSplits.Quorum with { Members = [new("a", null, null, ServerRole.Primary, "leader")] };
+
+        Assert.Null(BeforeRejoin(new()));
+        Assert.Equal(
+            "b does not answer as the primary on timeline 4.",
+            BeforeRejoin(Rejoined(SplitCluster.Silent("b")))
+        );
+        Assert.Equal(
+            "Patroni (etcd) names a as the primary, with a quorum.",
+            BeforeRejoin(new() { Claims = [quorum] })
+        );
+        Assert.Equal(
+            "a was started again at 2026-01-01 11:00:01 UTC, is a primary and accepts writes.",
+            BeforeRejoin(Restarted("a", 3, 0x5000))
+        );
+
+        static string? BeforeRejoin(SplitCluster now) => PlanValidator.BeforeRejoin(Approved, now.View);
+    }
+
+    [Fact]
+    public void Silence_of_the_kept_primary_is_no_reversal()
+    {
+        Assert.Null(PlanValidator.FindReversal(Approved, Rejoined(SplitCluster.Silent("b")).View));
+        Assert.Equal(
+            "a is now the only primary, in place of b.",
+            PlanValidator.FindReversal(Approved, Rejoined(SplitCluster.Standby("b", "a", 3)).View)
+        );
+    }
+
+    [Fact]
+    public void Repair_has_not_succeeded_while_no_client_can_commit()
+    {
+        var whole = Rejoined(SplitCluster.Standby("a", "b"));
+        var readOnly = ProtectedSplits.Change(whole.Members[1], state => state with { IsReadOnly = true });
+
+        Assert.Equal(["b refuses writes."], Missing(whole.With(readOnly)));
+        Assert.Equal(
+            ["pgpool (pool:9999) does not send writes to b."],
+            Missing(whole with { Claims = [ProtectedSplits.Pgpool] })
+        );
+    }
+
     static EquatableArray<string> Before(RepairPlan plan, SplitCluster now) =>
         PlanValidator.BeforeFence(plan, now.View, now.Assessment, now.Incidents);
 

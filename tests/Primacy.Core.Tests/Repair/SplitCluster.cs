@@ -26,10 +26,12 @@ sealed record SplitCluster
 
     public string Key { get; init; } = Incident;
 
+    DateTimeOffset At { get; init; } = Noon;
+
     public ClusterView View =>
         new(
             "orders",
-            Noon,
+            At,
             new(7501),
             Members,
             new SupplementaryEvidence
@@ -84,6 +86,16 @@ sealed record SplitCluster
                 .. Members.Select(known => members.FirstOrDefault(m => m.Id == known.Id) ?? known),
                 .. members.Where(m => !Members.Any(known => known.Id == m.Id)),
             ],
+        };
+
+    /// <summary>Returns the same answers, from a poll at another time.</summary>
+    public SplitCluster PolledAt(DateTimeOffset at) =>
+        this with
+        {
+            At = at,
+            Members = [.. Members.Select(one => one with { Newest = one.Newest! with { At = at } })],
+            Claims = [.. Claims.Select(one => one with { At = at })],
+            Comparisons = [.. Comparisons.Select(one => one with { At = at })],
         };
 
     public static Member Primary(string name, uint timeline, ulong lsn) =>
