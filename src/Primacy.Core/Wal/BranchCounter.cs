@@ -5,7 +5,7 @@ namespace Primacy.Wal;
 /// <summary>
 /// Counts the transactions of one server after the fork that a timeline history names, without the other server's WAL.
 /// </summary>
-internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, IReadOnlySet<RelationFile>? bookkeeping)
+internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, Bookkeeping? bookkeeping)
 {
     readonly TransactionCounter _common = new(fork.SegmentStart(segmentBytes), bookkeeping);
 

@@ -16,8 +16,13 @@ internal sealed class TransactionCounter
     static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     readonly HashSet<uint> _clientTransactions;
+
+    /// <summary>Transactions whose changes are bookkeeping if they commit soon after a promotion.</summary>
+    readonly HashSet<uint> _definingTransactions = [];
+
     readonly Lsn _start;
-    readonly IReadOnlySet<RelationFile>? _bookkeeping;
+    readonly Bookkeeping? _bookkeeping;
+    DateTimeOffset? _promotedAt;
     uint _lastClientTransaction;
     TransactionBaseline _baseline;
     bool _isSaturated;
@@ -28,10 +33,10 @@ internal sealed class TransactionCounter
     (TimeSpan Length, DateTimeOffset? End) _longestPause;
 
     /// <param name="start">Start of reading; earlier changes are unknown.</param>
-    /// <param name="bookkeeping">Files that software changes by itself on every primary; null for none.</param>
-    public TransactionCounter(Lsn start, IReadOnlySet<RelationFile>? bookkeeping = null)
+    /// <param name="bookkeeping">The changes that are not the work of clients; null for none.</param>
+    public TransactionCounter(Lsn start, Bookkeeping? bookkeeping = null)
     {
-        _bookkeeping = bookkeeping is { Count: > 0 } ? bookkeeping : null;
+        _bookkeeping = bookkeeping is { Files.Count: 0, Operator: OperatorWrites.None } ? null : bookkeeping;
         (_clientTransactions, _start, From, To) = ([], start, start, start);
     }
 
@@ -40,6 +45,7 @@ internal sealed class TransactionCounter
     {
         (_clientTransactions, _start, From, To) = (clientTransactions, parent._start, from, to);
         (_baseline, _isSaturated, _bookkeeping) = (parent._baseline, parent._isSaturated, parent._bookkeeping);
+        (_definingTransactions, _promotedAt) = ([.. parent._definingTransactions], parent._promotedAt);
     }
 
     public Lsn From { get; }
@@ -81,14 +87,18 @@ internal sealed class TransactionCounter
                 Add(end);
         }
         else if (record.ResourceManager is ResourceManager.Xlog or ResourceManager.Standby)
+        {
             _baseline = _baseline.With(record, _start);
+            if (TransactionBaseline.FindPromotion(record) is { } promotedAt)
+                _promotedAt = Time(promotedAt);
+        }
         else if (
             record.TransactionId is var id and not 0
             && id != _lastClientTransaction
             && ClientChanges.Contains(record)
-            && (_bookkeeping is null || !ClientChanges.IsBookkeeping(record, _bookkeeping))
+            && _bookkeeping?.Contains(record) is not true
         )
-            AddClientTransaction(id);
+            AddChange(record, id);
     }
 
     /// <summary>
@@ -97,22 +107,33 @@ internal sealed class TransactionCounter
     /// </summary>
     public void ExtendTo(Lsn read) => To = read > To ? read : To;
 
-    void AddClientTransaction(uint id)
+    void AddChange(in WalRecord record, uint id)
     {
-        _lastClientTransaction = id;
-        if (_clientTransactions.Count < TransactionsMax)
-            _clientTransactions.Add(id);
+        var transactions = _definingTransactions;
+        if (_promotedAt is null || _bookkeeping?.MayBeOfPromotion(record) is not true)
+            (transactions, _lastClientTransaction) = (_clientTransactions, id);
+        if (transactions.Count < TransactionsMax)
+            transactions.Add(id);
         else
             _isSaturated = true;
+    }
+
+    /// <summary>Forgets a transaction and its subtransactions. Returns true if the set had one of them.</summary>
+    static bool Remove(HashSet<uint> transactions, in TransactionEnd end)
+    {
+        var isFound = transactions.Remove(end.TransactionId);
+        for (var i = 0; i < end.SubtransactionCount; i++)
+            isFound |= transactions.Remove(end.Subtransaction(i));
+        return isFound;
     }
 
     void Add(in TransactionEnd end)
     {
         _lastClientTransaction = 0;
         var isClientCommit = _isSaturated || !end.IsValid || end.DropsFiles || !_baseline.Covers(end);
-        isClientCommit |= _clientTransactions.Remove(end.TransactionId);
-        for (var i = 0; i < end.SubtransactionCount; i++)
-            isClientCommit |= _clientTransactions.Remove(end.Subtransaction(i));
+        isClientCommit |= Remove(_clientTransactions, end);
+        if (_definingTransactions.Count > 0 && Remove(_definingTransactions, end))
+            isClientCommit |= !((Time(end.At) - _promotedAt)?.Duration() < Bookkeeping.PromotionTime);
         if (!end.IsCommit)
             return;
         _commits++;
@@ -176,6 +197,13 @@ internal readonly record struct TransactionBaseline(uint? Next, bool IsFresh)
             ? Redo(record)
             : null;
 
+    /// <summary>Returns the time of a promotion, in microseconds since 2000; null for other records.</summary>
+    public static long? FindPromotion(in WalRecord record) =>
+        record is { ResourceManager: ResourceManager.Xlog, Operation: EndOfRecovery }
+        && BinaryPrimitives.TryReadInt64LittleEndian(WalRecordContent.Of(record).Main, out var at)
+            ? at
+            : null;
+
     /// <summary>A checkpoint contains the next transaction ID as of its start, not of the time it is written.</summary>
     static Lsn? Redo(in WalRecord record) =>
         BinaryPrimitives.TryReadUInt64LittleEndian(WalRecordContent.Of(record).Main, out var redo)
@@ -204,14 +232,7 @@ internal static class ClientChanges
     const byte Update = 0x20;
     const byte UpdateOnPage = 0x40;
 
-    /// <summary>The file of pg_authid, until a VACUUM FULL.</summary>
-    public static RelationFile Roles { get; } = new(Tablespace: 1664, Database: 0, Number: 1260);
-
-    /// <summary>Operators alter roles at a promotion. To create or drop one stays the work of a client.</summary>
-    public static bool IsBookkeeping(in WalRecord record, IReadOnlySet<RelationFile> files) =>
-        WalRecordContent.Of(record).First.File is var file
-        && files.Contains(file)
-        && (file != Roles || (record.Operation & HeapOperations) is Update or UpdateOnPage);
+    public static bool IsUpdate(in WalRecord record) => (record.Operation & HeapOperations) is Update or UpdateOnPage;
 
     public static bool Contains(in WalRecord record) =>
         record.ResourceManager switch
@@ -244,7 +265,7 @@ internal static class ClientChanges
     static bool IsDatabaseOption(in WalRecord record) =>
         WalRecordContent.Of(record).Relation switch
         {
-            CatalogFiles.Databases => (record.Operation & HeapOperations) is Update or UpdateOnPage,
+            CatalogFiles.Databases => IsUpdate(record),
             CatalogFiles.DefaultSettings => true,
             _ => false,
         };

@@ -22,8 +22,8 @@ internal sealed class WalComparer
     bool _hasCommonBackup;
 
     /// <param name="start">Start of a segment that both servers have.</param>
-    /// <param name="bookkeeping">Files whose changes are not the work of clients; null for none.</param>
-    public WalComparer(Lsn start, IReadOnlySet<RelationFile>? bookkeeping = null)
+    /// <param name="bookkeeping">The changes that are not the work of clients; null for none.</param>
+    public WalComparer(Lsn start, Bookkeeping? bookkeeping = null)
     {
         _common = new TransactionCounter(start, bookkeeping);
         (_one, _other) = (new BufferedWalStream(start), new BufferedWalStream(start));

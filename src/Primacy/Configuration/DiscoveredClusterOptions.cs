@@ -62,8 +62,6 @@ internal static class DiscoveredClusterOptions
             repair = repair.WithSplitTolerance(tolerance);
         if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)
             repair = repair with { RouterTime = PgpoolTime };
-        if (cluster.AltersRoles)
-            repair = repair with { Bookkeeping = [.. repair.Bookkeeping, BookkeepingReader.Roles] };
         return template with
         {
             Name = name,
@@ -107,6 +105,7 @@ internal static class DiscoveredClusterOptions
                 }
                 : null,
             Managers = managers,
+            OperatorWrites = cluster.OperatorWrites,
         };
     }
 

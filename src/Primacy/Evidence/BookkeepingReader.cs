@@ -18,9 +18,6 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     /// <summary>Any owner of a database can create a schema of that name, but not the extension.</summary>
     const string IsOfRepmgr = "n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')";
 
-    /// <summary>The catalog of roles, in which only updates are bookkeeping.</summary>
-    public static TablePattern Roles { get; } = new(null, "pg_catalog", "pg_authid");
-
     /// <summary>True if the last result may lack files because a server was slow.</summary>
     public bool HasTimedOut { get; private set; }
 
@@ -36,7 +33,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
         using var deadline = new Deadline(Timeout, time, cancellation);
         var sides = await Task.WhenAll(ReadAsync(one, deadline.Token), ReadAsync(other, deadline.Token));
         HasTimedOut = deadline.HasExpired;
-        return sides[0].Intersect(sides[1]).Concat(tables.Contains(Roles) ? [ClientChanges.Roles] : []).ToHashSet();
+        return sides[0].Intersect(sides[1]).ToHashSet();
     }
 
     async Task<IEnumerable<RelationFile>> ReadAsync(ConnectionSettings server, CancellationToken cancellation)

@@ -25,6 +25,8 @@ internal sealed class WalEvidenceReader(
     /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
     public EquatableArray<TablePattern> Bookkeeping { get; init; }
 
+    public OperatorWrites OperatorWrites { get; init; }
+
     /// <summary>Reads the history of an instance's timeline; null if that fails.</summary>
     public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
         new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
@@ -84,7 +86,8 @@ internal sealed class WalEvidenceReader(
     {
         var (one, other) = (reader.One, reader.Other);
         var bookkeeping = new BookkeepingReader(Bookkeeping, time);
-        reader.Bookkeeping = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
+        var files = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
+        reader.Bookkeeping = new(files, OperatorWrites);
         var comparer = await reader.StartAsync(fork, cancellation);
         var recycled =
             comparer is { HasCommonPast: true } || reader.FindFailure(comparer) is { }

@@ -14,8 +14,8 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
 
     public ComparedServer Other => other;
 
-    /// <summary>The files whose changes are not the work of clients; null for none.</summary>
-    public IReadOnlySet<RelationFile>? Bookkeeping { get; set; }
+    /// <summary>The changes that are not the work of clients; null for none.</summary>
+    public Bookkeeping? Bookkeeping { get; set; }
 
     /// <summary>The reason why reading stopped early, as a sentence without a full stop.</summary>
     public string? Error { get; private set; }

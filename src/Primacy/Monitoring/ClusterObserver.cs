@@ -23,6 +23,7 @@ internal sealed class ClusterObserver(
         new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)
         {
             Bookkeeping = cluster.Bookkeeping,
+            OperatorWrites = cluster.OperatorWrites,
         },
         admission.HistoryReads,
         time

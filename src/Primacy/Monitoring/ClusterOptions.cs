@@ -39,6 +39,8 @@ internal sealed record ClusterOptions
 
     public ClusterPolicy Policy { get; init; } = ClusterPolicy.Default;
 
+    public OperatorWrites OperatorWrites { get; init; }
+
     /// <summary>
     /// The tables that are known to be bookkeeping: the listed ones, and those of a configured repmgr.
     /// </summary>

@@ -217,9 +217,9 @@ static class WalReaderExtensions
 
     public static void Feed(WalReader reader, ReadOnlySpan<byte> bytes) => Feed(reader, ref bytes, bytes.Length);
 
-    public static TransactionCounter Count(WalBuilder text, Lsn start)
+    public static TransactionCounter Count(WalBuilder text, Lsn start, Bookkeeping? bookkeeping = null)
     {
-        var (reader, counter) = (new WalReader(start), new TransactionCounter(start));
+        var (reader, counter) = (new WalReader(start), new TransactionCounter(start, bookkeeping));
         ReadOnlySpan<byte> bytes = text.Bytes;
         Feed(reader, ref bytes, bytes.Length);
         while (reader.Read() == WalReadResult.Record)

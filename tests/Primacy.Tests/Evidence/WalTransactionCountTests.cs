@@ -1,4 +1,5 @@
 using Primacy.Evidence;
+using Primacy.Kubernetes.Presets;
 using Primacy.Topology;
 using Xunit;
 
@@ -103,18 +104,38 @@ public sealed class WalTransactionCountTests
         await servers.SplitAsync(2);
         await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
         await servers.RunAsync(2, "CREATE ROLE app", "ALTER ROLE app PASSWORD 'again'");
-        var settings = Enumerable
-            .Range(1, 2)
-            .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
-        var reader = new WalEvidenceReader(settings, TimeProvider.System) { Bookkeeping = [BookkeepingReader.Roles] };
 
-        var comparison = await reader.CompareAsync(
-            new(WalEvidenceLab.Id(1), WalEvidenceLab.Id(2), await servers.ForkByHistoryAsync(2)),
-            null,
-            Cancellation
-        );
+        var comparison = await CompareUnderAsync(CloudNativePgPreset.CloudNativePg, servers);
 
         Assert.Equal(1, comparison.OtherWrote?.ClientCommits);
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Compare_ScriptOfAnOperatorAtThePromotion_IsNoClientWork(int? major)
+    {
+        string[] script =
+        [
+            "ALTER ROLE watcher NOLOGIN",
+            "DROP SCHEMA IF EXISTS helpers CASCADE; CREATE SCHEMA helpers",
+            "CREATE TYPE helpers.pair AS (name text, value text)",
+            "CREATE OR REPLACE FUNCTION answer() RETURNS int LANGUAGE sql AS 'SELECT 42'",
+            "CREATE OR REPLACE VIEW answers AS SELECT answer(), * FROM pg_stat_activity",
+            "COMMENT ON VIEW answers IS 'for the watcher'",
+            "REVOKE ALL ON answers FROM watcher; GRANT SELECT ON answers TO watcher",
+        ];
+        string[] work = ["INSERT INTO t VALUES (1)", "SELECT lo_from_bytea(0, 'x')", "CREATE ROLE app", "DROP TABLE u"];
+        await using var servers = await WalEvidenceLab.StartAsync(major);
+        await servers.RunAsync(1, ["CREATE ROLE watcher", "CREATE TABLE u (x int)", .. script]);
+        await servers.SplitAsync(2);
+        await servers.RunAsync(2, [.. script, .. work]);
+        await servers.RunAsync(1, "ALTER TABLE t ADD COLUMN y int");
+
+        var withScript = await CompareUnderAsync(new ZalandoPreset(), servers);
+        var without = await CompareUnderAsync(new PatroniPreset(), servers);
+
+        Assert.Equal((1, work.Length), (withScript.OneWrote?.ClientCommits, withScript.OtherWrote?.ClientCommits));
+        Assert.Equal(script.Length + work.Length, without.OtherWrote?.ClientCommits);
     }
 
     [Fact]
@@ -143,6 +164,19 @@ public sealed class WalTransactionCountTests
 
         Assert.Equal(1, first.OtherWrote?.ClientCommits);
         Assert.Equal(0, second.OtherWrote?.ClientCommits);
+    }
+
+    static async Task<WalComparison> CompareUnderAsync(IPreset preset, WalEvidenceLab servers)
+    {
+        var settings = Enumerable
+            .Range(1, 2)
+            .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
+        var reader = new WalEvidenceReader(settings, TimeProvider.System) { OperatorWrites = preset.OperatorWrites };
+        return await reader.CompareAsync(
+            new(WalEvidenceLab.Id(1), WalEvidenceLab.Id(2), await servers.ForkByHistoryAsync(2)),
+            null,
+            Cancellation
+        );
     }
 
     /// <summary>Transactions of all kinds; the last three commit nothing.</summary>

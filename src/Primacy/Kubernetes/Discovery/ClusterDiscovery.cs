@@ -3,6 +3,7 @@ using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Presets;
 using Primacy.Monitoring;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Kubernetes.Discovery;
 
@@ -294,7 +295,7 @@ internal sealed partial class ClusterDiscovery(
             CreatedAt = current?.CreatedAt,
             GrownAt = _grownAt.TryGetValue(cluster.Key, out var grown) ? grown : null,
             Replacements = _replacements.Of(cluster),
-            AltersRoles = preset is { AltersRoles: true },
+            OperatorWrites = preset?.OperatorWrites ?? OperatorWrites.None,
         };
     }
 
@@ -358,8 +359,7 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
     /// <inheritdoc cref="Incidents.IncidentPolicy.Replacements"/>
     public EquatableArray<Incidents.MemberReplacement> Replacements { get; init; }
 
-    /// <inheritdoc cref="IPreset.AltersRoles"/>
-    public bool AltersRoles { get; init; }
+    public OperatorWrites OperatorWrites { get; init; }
 
     /// <summary>The port of Patroni's REST API; null if it is not available.</summary>
     public int? PatroniPort { get; init; }

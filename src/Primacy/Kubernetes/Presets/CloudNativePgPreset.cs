@@ -1,4 +1,5 @@
 using Primacy.Kubernetes.Api;
+using Primacy.Wal;
 
 namespace Primacy.Kubernetes.Presets;
 
@@ -21,7 +22,7 @@ internal sealed class CloudNativePgPreset(string name, string manager, string pr
 
     public string Manager => manager;
 
-    public bool AltersRoles => true;
+    public OperatorWrites OperatorWrites => OperatorWrites.Roles;
 
     public EquatableArray<ObjectSelector> Selectors { get; } =
     [.. ObjectSelector.WithLabels($"{prefix}/cluster", ObjectKind.Lease), new ObjectSelector(resource, null)];

@@ -1,5 +1,6 @@
 using Primacy.Kubernetes.Api;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Kubernetes.Presets;
 
@@ -29,8 +30,7 @@ internal interface IPreset
     /// <summary>The database that contains repmgr's metadata; null if repmgr is not used.</summary>
     string? RepmgrDatabase => null;
 
-    /// <summary>True if the operator sets the passwords of roles again on every new primary.</summary>
-    bool AltersRoles => false;
+    OperatorWrites OperatorWrites => OperatorWrites.None;
 
     int? GetPgpoolPort(Pod pod) => null;
 

@@ -1,4 +1,5 @@
 using Primacy.Kubernetes.Api;
+using Primacy.Wal;
 
 namespace Primacy.Kubernetes.Presets;
 
@@ -21,7 +22,8 @@ internal sealed class ZalandoPreset : IPatroniPreset
 
     public IReadOnlyList<string> RoleLabels { get; } = ["spilo-role"];
 
-    public bool AltersRoles => true;
+    /// <summary>Spilo runs its script post_init.sh in every database.</summary>
+    public OperatorWrites OperatorWrites => OperatorWrites.Roles | OperatorWrites.Definitions;
 
     public int? PatroniPort => 8008;
 

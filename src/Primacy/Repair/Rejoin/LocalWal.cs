@@ -33,7 +33,7 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
     }
 
     /// <summary>Counts the transactions after a fork; null if a part of that WAL does not exist any more.</summary>
-    public TransactionCounts? Count(Lsn fork, IReadOnlySet<RelationFile>? bookkeeping, CancellationToken cancellation)
+    public TransactionCounts? Count(Lsn fork, Bookkeeping? bookkeeping, CancellationToken cancellation)
     {
         var last = FindLastRecord(cancellation);
         if (last < fork && control.ReplayEnd <= fork)

@@ -101,9 +101,10 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
     )
     {
         var files = await new BookkeepingReader([], time).ReadAsync(server.Settings, server.Settings, cancellation);
-        var own = _wal.Count(fork.At, files, cancellation);
+        var bookkeeping = new Bookkeeping(files, OperatorWrites.None);
+        var own = _wal.Count(fork.At, bookkeeping, cancellation);
         var bytes = own?.Bytes ?? Lsn.Max(control.ReplayEnd, _wal.FindLastRecord(cancellation)).BytesSince(fork.At);
-        var theirs = new BranchCounter(fork.At, info.SegmentBytes, files);
+        var theirs = new BranchCounter(fork.At, info.SegmentBytes, bookkeeping);
         var state = bytes > 0 ? DivergenceState.Diverged : DivergenceState.Overlap;
         return new(Own, server.Instance, fork.At, IsExact: true, bytes, info.FlushedLsn.BytesSince(fork.At), state)
         {
