@@ -39,7 +39,11 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if one of the holders answers, so that its rows can be exported over the network.</summary>
     public bool IsReadable { get; init; }
 
+    /// <summary>The tables with changed rows, for people. It may lack some.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
+
+    /// <summary>The databases in which the counted commits changed something; empty unless all are known.</summary>
+    public EquatableArray<string> Databases { get; init; }
 
     /// <summary>The most complete export; null if none is known.</summary>
     public LossExport? Export { get; init; }
@@ -76,7 +80,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && Merges.All(merge => merge.Held == 0)
         && (
             Merges.Sum(merge => merge.Carried) >= Commits
-            || (Tables.Count > 0 && Export is not { Gaps.Count: > 0 } && Tables.All(IsMergedTable))
+            || (Databases.Count > 0 && Export is not { Gaps.Count: > 0 } && Databases.All(IsMergedDatabase))
         );
 
     /// <summary>Checks whether the rows of a member after a fork belong to this branch.</summary>
@@ -84,8 +88,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         fork == Fork?.ToString()
         && (member == Instance || Holders.Contains(member) || (Split is null && member != Kept));
 
-    bool IsMergedTable(LostTable table) =>
-        Merges.Any(merge => merge.Database == table.Database && merge.Exported >= Commits);
+    bool IsMergedDatabase(string database) =>
+        Merges.Any(merge => merge.Database == database && merge.Exported >= Commits);
 }
 
 /// <summary>The rows that an abandoned branch has changed in a table.</summary>

@@ -63,7 +63,7 @@ internal static class LossDescription
         {
             { Export.Host: not null } => (
                 $"In that directory, rehearse each database's script against {loss.Kept}",
-                "psql -h HOST -U postgres -d DATABASE -v dry_run=1 -f DATABASE/merge.loser.sql"
+                "PGDATABASE=DATABASE psql -h HOST -U postgres -v dry_run=1 -f DATABASE/merge.loser.sql"
             ),
             { Export: not null } or { IsReadable: true } => (
                 "Get the rows back",
@@ -93,5 +93,11 @@ internal static class LossDescription
             yield return gap;
         foreach (var merge in loss.Merges)
             yield return $"The merge in {merge.Database} has carried {merge.Carried} and held back {merge.Held}.";
+        if (
+            loss.Merges.Count > 0
+            && loss.Databases.Except(loss.Merges.Select(one => one.Database)).ToArray() is [_, ..] rest
+        )
+            yield return $"No merge has run in {string.Join(", ", rest.Take(TablesMax))}. "
+                + "A database in which only definitions changed has no script: repeat them, and dismiss the loss.";
     }
 }

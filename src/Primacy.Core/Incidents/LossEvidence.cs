@@ -24,12 +24,21 @@ internal static class LossEvidence
             Outcome = loss.Commits > 0 ? null : other.Outcome,
         };
         if (other.Export is { } export)
-            combined = combined.WithExport(export, other.Tables);
-        return other.Commits is { } commits ? combined.WithCount(commits, other.IsExact, other.Tables) : combined;
+            combined = combined.WithExport(export, other.Tables, other.Databases);
+        return other.Commits is { } commits
+            ? combined.WithCount(commits, other.IsExact, other.Tables, other.Databases)
+            : combined;
     }
 
     /// <param name="isExact">True if the count has reached the end of the branch.</param>
-    public static Loss WithCount(this Loss loss, long commits, bool isExact, EquatableArray<LostTable> tables = default)
+    /// <param name="databases">All databases that these commits have changed; empty if some may be unknown.</param>
+    public static Loss WithCount(
+        this Loss loss,
+        long commits,
+        bool isExact,
+        EquatableArray<LostTable> tables = default,
+        EquatableArray<string> databases = default
+    )
     {
         if (commits < loss.Commits || (commits == 0 && !isExact))
             return loss is { Tables: [], Merges: [] } ? loss with { Tables = tables } : loss;
@@ -41,17 +50,28 @@ internal static class LossEvidence
                 tables.Count > 0 && (commits != loss.Commits || tables.Count > loss.Tables.Count)
                     ? tables
                     : loss.Tables,
+            Databases = commits == loss.Commits && databases.Count == 0 ? loss.Databases : databases,
             Outcome = commits == 0 ? $"Nothing was lost: {loss.Instance} has no commit after the fork." : loss.Outcome,
         };
     }
 
     /// <summary>Keeps the export with the most commits, and of those the one with the fewest gaps.</summary>
-    public static Loss WithExport(this Loss loss, LossExport export, EquatableArray<LostTable> tables)
+    public static Loss WithExport(
+        this Loss loss,
+        LossExport export,
+        EquatableArray<LostTable> tables,
+        EquatableArray<string> databases = default
+    )
     {
         var isBetter = loss.Export is { } known
             ? (export.Commits, known.Gaps.Count).CompareTo((known.Commits, export.Gaps.Count)) > 0
             : export.Commits > 0;
-        return isBetter ? loss.WithCount(export.Commits, isExact: false, tables) with { Export = export } : loss;
+        return isBetter
+            ? loss.WithCount(export.Commits, isExact: false, tables, databases) with
+            {
+                Export = export,
+            }
+            : loss;
     }
 
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)

@@ -38,7 +38,8 @@ internal sealed class RescueReport(CommandCall call)
                 Path: path,
                 Commits: result.Commits,
                 Tables: [.. result.Tables.Take(TablesMax)],
-                Gaps: [.. result.Gaps.Take(GapsMax)]
+                Gaps: [.. result.Gaps.Take(GapsMax)],
+                Databases: result.Databases.Count <= TablesMax ? [.. result.Databases] : null
             )
         );
     }

@@ -94,24 +94,14 @@ internal sealed partial class LossMonitor(
             return loss;
         foreach (var side in report.Sides.Where(one => loss.IsBranchOf(new(one.Instance), one.Fork)))
         {
-            var tables =
-                from table in report.Tables
-                from own in table.Sides
-                where own.Instance == side.Instance && own.Inserted + own.Updated + own.Deleted > 0
-                select new LostTable(
-                    table.Database,
-                    $"{table.Schema}.{table.Table}",
-                    own.Inserted,
-                    own.Updated,
-                    own.Deleted
-                );
+            var own = SavedSide.Of(report, side);
             var isExact =
                 report.Complete
                 && side.Instance == loss.Instance.Name
                 && view[loss.Instance]?.LastKnown is { Role: ServerRole.Standby } former
                 && report.At > former.RoleSince
                 && Lsn.Parse(side.To) >= loss.Reached;
-            loss = loss.WithCount(side.Commits, isExact, [.. tables]);
+            loss = loss.WithCount(side.Commits, isExact, [.. own.Tables], [.. own.Databases ?? []]);
         }
         return loss;
     }
@@ -182,7 +172,8 @@ internal sealed partial class LossMonitor(
         foreach (var side in export.Summary.Sides.Where(one => loss.IsBranchOf(new(one.Instance), one.Fork)))
             loss = loss.WithExport(
                 new(null, export.Directory, side.Commits, [.. export.Summary.Gaps]),
-                [.. side.Tables]
+                [.. side.Tables],
+                [.. side.Databases ?? []]
             );
         return loss;
     }
@@ -196,7 +187,7 @@ internal sealed partial class LossMonitor(
         )
             return;
         // Without an exact count, further databases may have lost rows.
-        string[] databases = loss.IsExact ? [.. loss.Tables.Select(table => table.Database).Distinct()] : [];
+        string[] databases = loss.IsExact ? [.. loss.Databases] : [];
         using var deadline = new Deadline(PauseMax, time, stop);
         var merges = await MergeHistory.ReadAsync(settings, databases, fork, loss.Timeline, deadline.Token);
         if (

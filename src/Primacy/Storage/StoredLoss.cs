@@ -17,7 +17,8 @@ internal sealed record StoredLoss(
     StoredLossExport? Export,
     string? Failure,
     IReadOnlyList<StoredLossMerge> Merges,
-    string? Outcome
+    string? Outcome,
+    IReadOnlyList<string>? Databases = null
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

@@ -250,6 +250,7 @@ public sealed class LossTests
             Commits = commits,
             IsExact = true,
             Tables = [Orders],
+            Databases = [Orders.Database],
         };
         if (AbandonedBranches.OfRescue(rescue, _losses, Poll().View) is { } loss)
             Apply(LossTracker.Add(_losses, "orders", loss, _cluster.Now));

@@ -67,4 +67,30 @@ public sealed class LossEvidenceTests
             loss.WithMerges([shop, shop with { Database = "billing", Carried = 3 }]).Outcome
         );
     }
+
+    [Theory]
+    [InlineData("shop", 7, true)]
+    [InlineData("shop billing", 7, false)]
+    [InlineData("", 7, false)]
+    [InlineData("shop", 9, false)]
+    public void Merge_OfFewerCommitsThanCounted_ClosesALossOnlyIfNoOtherDatabaseCanHaveTheRest(
+        string databases,
+        long laterCount,
+        bool isClosed
+    )
+    {
+        var loss = Unknown
+            .WithCount(7, isExact: false, [Orders], [.. databases.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
+            .WithCount(laterCount, isExact: true);
+
+        var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, laterCount)]);
+
+        Assert.Equal(isClosed, merged.Outcome is not null);
+        Assert.Equal(
+            databases.Contains("billing", StringComparison.Ordinal),
+            LossDescription
+                .VerdictOf(merged)
+                .Evidence.Any(one => one.Text.Contains("billing", StringComparison.Ordinal))
+        );
+    }
 }

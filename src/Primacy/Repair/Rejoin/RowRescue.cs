@@ -29,7 +29,10 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         await CheckStoppedAsync(cancellation);
         var read = await ExportDirectory.WriteAsync(path, files => ExportAsync(primary, fork, files, cancellation));
         var saved = ExportSummary.Of(read).Sides[0];
-        var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps);
+        var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
+        {
+            Databases = [.. saved.Databases ?? []],
+        };
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
         else
@@ -104,6 +107,9 @@ internal sealed record RescueResult(
     EquatableArray<string> Gaps
 )
 {
+    /// <inheritdoc cref="Loss.Databases"/>
+    public EquatableArray<string> Databases { get; init; }
+
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 
     public bool LacksOnlyUnloggedTables =>

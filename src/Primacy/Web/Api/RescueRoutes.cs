@@ -77,6 +77,7 @@ internal sealed class RescueRoutes(LossRegistry losses, SnapshotFeed feed, IRepa
             Commits = body.Commits,
             IsExact = body.Error is null && gaps.Count == 0,
             Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
+            Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
             Export = body.Commits is > 0 and var commits ? new(host, Clean(body.Path), commits, gaps) : null,
             Failure = body.Error is null
                 ? null

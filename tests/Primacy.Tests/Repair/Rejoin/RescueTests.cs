@@ -145,6 +145,28 @@ public sealed class RescueTests
         await failover.AssertMergesAsync("node-1.rescue");
     }
 
+    [Theory]
+    [InlineData("CREATE VIEW late AS SELECT 1", "No merge has run in postgres")]
+    [InlineData("ALTER ROLE primacy VALID UNTIL 'infinity'", "The merge has brought back 3 transactions")]
+    public async Task Merge_OfOneDatabase_ClosesTheLossOnlyIfNoOtherWasChanged(string statement, string result)
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        var lab = failover.Lab;
+        await failover.Server.SqlAsync(1, statement);
+        await lab.StopAsync(1, Cancellation);
+        await using var service = await ConfiguredRepairService.StartAsync(
+            [lab.Instances[1].Port],
+            lab.Password,
+            "mode: observe"
+        );
+        await failover.RewindAsync($"PRIMACY_URL={service.Address} PRIMACY_TOKEN={Hosting.WatchProcess.Token}");
+        await service.NotifiedAsync("node-1.rescue");
+
+        await failover.AssertMergesAsync("node-1.rescue");
+
+        await service.PageShowsAsync("/api/v1/incidents?all=true", result);
+    }
+
     [Fact]
     public async Task StandIn_AsRoot_IsRefused()
     {
