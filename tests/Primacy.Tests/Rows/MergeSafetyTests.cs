@@ -90,6 +90,67 @@ public sealed partial class MergeSafetyTests
     }
 
     [Fact]
+    public async Task Merge_OwnerCreatesTheSchemaOfTheHistoryMeanwhile_RunsNoneOfItsCode()
+    {
+        const string History = """
+            CREATE SCHEMA IF NOT EXISTS primacy_merge;
+            CREATE TABLE IF NOT EXISTS primacy_merge.transactions (id int8 CHECK (public.mark()), committed timestamptz);
+            CREATE OR REPLACE VIEW primacy_merge.keys AS
+            SELECT 1::int8 AS id, now() AS committed, 'own'::text AS table_name, 'id'::name AS column_name,
+                   1::int8 AS old, 1::int8 AS new WHERE public.mark();
+            """;
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(
+            lab,
+            """
+            CREATE ROLE app; ALTER DATABASE shop OWNER TO app; SET ROLE app;
+            CREATE FUNCTION mark() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RAISE WARNING 'called'; RETURN true; END $$;
+            CREATE FUNCTION accept() RETURNS bool LANGUAGE sql AS 'SELECT true';
+            CREATE TABLE own (id int PRIMARY KEY CHECK (accept()))
+            """,
+            ["INSERT INTO own VALUES (1)"],
+            "SELECT"
+        );
+        await lab.RunAsync(
+            Kept,
+            Database,
+            $"CREATE OR REPLACE FUNCTION accept() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN {History} RETURN true; END $$"
+        );
+        var merge = await lab.TryMergeAsync(Database);
+
+        // The rehearsal has its snapshot when it waits for the name of its own schema.
+        await using var blocker = await lab.Servers.ConnectAsync(Kept, Database);
+        await WalEvidenceLab.RunAsync(blocker, "BEGIN; CREATE SCHEMA primacy_merge_run");
+        var rehearsal = lab.TryMergeAsync(Database, "dry_run=1");
+        await WaitForLockAsync(lab);
+        await lab.RunAsync(Kept, Database, $"SET ROLE app; {History}");
+        await WalEvidenceLab.RunAsync(blocker, "ROLLBACK");
+
+        foreach (var error in (string[])[merge.StandardError, (await rehearsal).StandardError])
+        {
+            Assert.DoesNotContain("called", error, StringComparison.Ordinal);
+            Assert.Contains("the schema primacy_merge belongs to another role", error, StringComparison.Ordinal);
+        }
+        Assert.Equal("", await lab.ListAsync(Kept, Database, "TABLE own"));
+    }
+
+    [Fact]
+    public async Task Merge_AnotherSessionHasItsLock_NamesThatSessionAndWaits()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        await using var holder = await lab.Servers.ConnectAsync(Kept, Database);
+        await WalEvidenceLab.RunAsync(holder, "BEGIN; SELECT pg_advisory_xact_lock(hashtext('primacy_merge'))");
+
+        var merge = lab.TryMergeAsync(Database);
+        await WaitForLockAsync(lab);
+        await WalEvidenceLab.RunAsync(holder, "ROLLBACK");
+
+        Assert.Contains($"process {holder.ProcessID}", (await merge).StandardError, StringComparison.Ordinal);
+        Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+    }
+
+    [Fact]
     public async Task Export_OwnerSetsTheRoleOfItsDatabase_RunsNoneOfItsFunctions()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
@@ -242,6 +303,12 @@ public sealed partial class MergeSafetyTests
         );
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
+
+    static Task WaitForLockAsync(MergeLab lab) =>
+        Eventually.Holds(
+            async () => await lab.ListAsync(Kept, Database, "SELECT FROM pg_locks WHERE NOT granted") is not "",
+            "the script waits for a lock"
+        );
 
     static async Task SplitAsync(MergeLab lab, string fork, string[] lost, string kept)
     {

@@ -1,13 +1,22 @@
 -- Reads and writes the schema primacy_merge. Scripts of earlier releases use the same tables, so their columns stay.
 
+-- Another role can create the schema at any time, also by a function that this script calls, or unseen by the snapshot
+-- of a rehearsal. Its tables could run that role's code.
+CREATE PROCEDURE check_history_owner() LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM pg_namespace
+                    WHERE nspname = 'primacy_merge' AND pg_has_role(nspowner, current_user, 'USAGE')) THEN
+        RAISE 'the schema primacy_merge belongs to another role'
+              USING HINT = 'Only a merge should create it. Review it, and rename it before you repeat this.';
+    END IF;
+END $$;
+
 CREATE PROCEDURE read_earlier_runs() LANGUAGE plpgsql AS $$
 BEGIN
     IF to_regnamespace('primacy_merge') IS NULL THEN
         RETURN;
-    ELSIF NOT (SELECT pg_has_role(nspowner, current_user, 'USAGE') FROM pg_namespace WHERE nspname = 'primacy_merge')
-    THEN
-        RAISE 'the schema primacy_merge belongs to another role' USING HINT = 'Run the script as that role.';
     END IF;
+    CALL check_history_owner();
     INSERT INTO merge_held
     SELECT g, CASE WHEN count(e.id) < count(*) THEN 'changes a row that an earlier run has carried' END
       FROM merge_transactions LEFT JOIN primacy_merge.transactions AS e USING (id, committed)
@@ -32,6 +41,7 @@ BEGIN
                   USING HINT = 'Create them on its subscribers, too.';
         END IF;
     END IF;
+    CALL check_history_owner();
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
     -- pg_dump fails if its role cannot read a table. A role that can read all others may read these, too.

@@ -40,7 +40,19 @@ DO $$ BEGIN
     IF pg_is_in_recovery() THEN RAISE 'This server is a standby. Run the script on the kept primary.'; END IF;
 END $$;
 SET statement_timeout = 0;
-DO $$ BEGIN PERFORM pg_advisory_lock(hashtext('primacy_merge')); END $$;
+DO $$
+DECLARE
+    key int8 := hashtext('primacy_merge');
+BEGIN
+    IF NOT pg_try_advisory_lock(key) THEN
+        RAISE WARNING 'waiting for process %, which has the lock of merges',
+                      (SELECT min(pid) FROM pg_locks JOIN pg_database ON oid = database
+                        WHERE locktype = 'advisory' AND granted AND datname = current_database()
+                          AND objsubid = 1 AND classid::int8 << 32 | objid::int8 = key)
+              USING HINT = 'If it does not run a merge, end it with pg_terminate_backend.';
+        PERFORM pg_advisory_lock(key);
+    END IF;
+END $$;
 \if :dry_run
 BEGIN ISOLATION LEVEL REPEATABLE READ;
 \else
