@@ -46,13 +46,13 @@ internal static class DatabaseQueries
 
     /// <summary>
     /// True if no database of an application is open. The current one only counts if it has tables. Fences of earlier
-    /// releases left postgres open for HA managers.
+    /// releases left postgres open for HA managers, but any owner can set their mark.
     /// </summary>
     public const string AreAllClosed = $"""
         NOT EXISTS (SELECT FROM pg_database
                     WHERE NOT {IsTemplate} AND NOT {RefusesClients} AND datconnlimit <> -2
                           AND CASE datname WHEN current_database() THEN EXISTS ({Tables})
-                                           WHEN 'postgres' THEN NOT EXISTS ({FormerlyMarked})
+                                           WHEN 'postgres' THEN NOT EXISTS ({FormerlyMarked}) OR {HasApplication}
                                            ELSE NOT {IsOfRepmgr} END)
         """;
 
@@ -72,6 +72,9 @@ internal static class DatabaseQueries
 
     /// <summary>Marks are settings of the role for repairs, which no ordinary role can add or remove.</summary>
     const string IsOfFencingRole = "setrole <> 0 AND pg_has_role(setrole, 'pg_signal_backend', 'USAGE')";
+
+    const string HasApplication =
+        $"oid IN (SELECT datid FROM pg_stat_activity WHERE {SessionQueries.IsApplication}) IS TRUE";
 
     const string HasPrivilegedOwner = "pg_has_role(datdba, 'pg_read_all_stats', 'USAGE')";
 }

@@ -327,4 +327,21 @@ public sealed class FenceClientTests
         );
         await server.LiftAsync();
     }
+
+    [Fact]
+    public async Task MarkOfAnEarlierRelease_BesideAnApplicationInPostgres_IsNotAFence()
+    {
+        await using var server = await InitializedServer.StartAsync();
+        await server.AdministerAsync("CREATE DATABASE monitor", "CREATE TABLE here (); GRANT ALL ON here TO shop");
+        await using var client = await server.ConnectAsync(database: "postgres");
+        foreach (var name in (string[])["orders", "\"bil ling\"", "later"])
+            await server.AdministerAsync($"ALTER DATABASE {name} ALLOW_CONNECTIONS false");
+        await server.AdministerAsync("ALTER DATABASE later SET application_name = primacy_fence");
+
+        await using var probe = ProbeExtensions.Of(server.Fixture.Settings with { Database = "monitor" });
+        var state = await probe.ObserveStateAsync();
+
+        await WalEvidenceLab.RunAsync(client, "INSERT INTO here DEFAULT VALUES");
+        Assert.Equal((false, false), (state.IsFenced, state.HasMarkedDatabases));
+    }
 }
