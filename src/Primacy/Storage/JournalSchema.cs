@@ -1,4 +1,5 @@
 using Microsoft.Data.Sqlite;
+using Primacy.Files;
 using Primacy.Monitoring;
 
 namespace Primacy.Storage;
@@ -255,6 +256,8 @@ internal static class JournalSchema
         else if (copy is not null && version < FirstReleased + migrations.Length)
         {
             File.Delete(copy);
+            // SQLite would create it with the mode of the umask.
+            PrivateFile.Create(copy).Dispose();
             connection.Execute($"VACUUM INTO {copy}");
         }
         foreach (var migration in migrations[(version - FirstReleased)..])

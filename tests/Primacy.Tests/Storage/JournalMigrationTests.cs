@@ -158,6 +158,8 @@ public sealed class JournalMigrationTests : IDisposable
                 ["DELETE FROM incident"]
             );
         Assert.Empty(Rows(_released, "incident"));
+        if (!OperatingSystem.IsWindows())
+            Assert.Equal(Files.PrivateFile.Mode, File.GetUnixFileMode(_released["primacy.db.before-upgrade"]));
 
         File.Copy(_released["primacy.db.before-upgrade"], _current["primacy.db"]);
         Assert.Equal(before, Rows(_current, "incident"));
