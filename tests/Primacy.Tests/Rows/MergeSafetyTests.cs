@@ -9,11 +9,11 @@ using static Primacy.Tests.Rows.MergeLab;
 
 namespace Primacy.Tests.Rows;
 
-/// <summary>The effects of a merge script on other roles, other sessions and other scripts.</summary>
+/// <summary>The effects of a merge script on other sessions and other scripts.</summary>
 [Trait("Category", "Slow")]
 public sealed partial class MergeSafetyTests
 {
-    const string Database = "shop";
+    internal const string Database = "shop";
 
     const string Shop = """
         CREATE TABLE customer (id serial PRIMARY KEY, name text);
@@ -25,114 +25,7 @@ public sealed partial class MergeSafetyTests
     const string Order = "INSERT INTO orders (customer, note) VALUES (1, 'ann')";
     const string Orders = "SELECT name, note FROM customer AS c LEFT JOIN orders ON customer = c.id";
 
-    /// <summary>A role's function is reached in many ways, and warns if it has or can get more rights.</summary>
-    const string OwnersCode = """
-        SET ROLE app;
-        CREATE OR REPLACE FUNCTION mark() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
-            BEGIN RESET ROLE; EXCEPTION WHEN insufficient_privilege THEN END;
-            IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN RAISE WARNING 'superuser'; END IF;
-            BEGIN CREATE TEMP TABLE left_behind (); RAISE WARNING 'unrestricted';
-            EXCEPTION WHEN insufficient_privilege OR duplicate_table THEN END;
-            RETURN true; END $$;
-        CREATE FUNCTION label(mood) RETURNS text LANGUAGE sql AS 'SELECT public.mark()::text';
-        CREATE CAST (mood AS text) WITH FUNCTION label(mood);
-        DROP SEQUENCE s; CREATE VIEW s AS SELECT mark()::int AS last_value, true AS is_called
-        """;
-
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
-    public async Task Merge_CodeOfAnOrdinaryRole_NeverRunsAsTheSuperuser(int? major)
-    {
-        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
-        await SplitAsync(
-            lab,
-            """
-            CREATE ROLE app; CREATE ROLE tenant; CREATE ROLE backup; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
-            CREATE FUNCTION mark() RETURNS bool LANGUAGE sql AS 'SELECT true';
-            CREATE FUNCTION distance(int, int) RETURNS float8 IMMUTABLE LANGUAGE sql AS 'SELECT public.mark()::int::float8';
-            CREATE TYPE span AS RANGE (subtype = int, subtype_diff = distance); CREATE TYPE mood AS ENUM ('a');
-            CREATE DOMAIN d AS int CHECK (mark()); CREATE SEQUENCE s;
-            CREATE TABLE own (id serial PRIMARY KEY CHECK (mark()), m mood CHECK (m::text <> ''), r span, a d[]);
-            RESET ROLE; CREATE TABLE super (id int REFERENCES own CHECK (mark()), a d[]);
-            CREATE TABLE guarded (id d REFERENCES own);
-            ALTER TABLE guarded OWNER TO tenant, ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
-            GRANT SELECT ON own, super, guarded TO backup
-            """,
-            [
-                "INSERT INTO own VALUES (DEFAULT, 'a', '[1,5)', '{7}'); INSERT INTO super VALUES (1, '{7}');"
-                    + "INSERT INTO guarded VALUES (1); SELECT nextval('s')",
-            ],
-            "INSERT INTO own DEFAULT VALUES"
-        );
-        await lab.RunAsync(Kept, Database, OwnersCode);
-        var roles = await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles");
-
-        var trusted = await lab.TryMergeAsync(Database, "dry_run=1 trust_functions=1");
-        await lab.MergeAsync(Database, "dry_run=1");
-        await lab.MergeAsync(Database);
-
-        Assert.Contains("WARNING:  superuser", trusted.StandardError, StringComparison.Ordinal);
-        Assert.Equal(
-            "(2,a)",
-            await lab.ListAsync(Kept, Database, "SELECT id, m FROM own JOIN super USING (id) NATURAL JOIN guarded")
-        );
-        Assert.Equal(roles, await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles"));
-        Assert.Equal(
-            "(backup,t) (tenant,f)",
-            await lab.ListAsync(
-                Kept,
-                Database,
-                "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,tenant}'::name[]) r"
-            )
-        );
-    }
-
-    [Fact]
-    public async Task Merge_OwnerCreatesTheSchemaOfTheHistoryMeanwhile_RunsNoneOfItsCode()
-    {
-        const string History = """
-            CREATE SCHEMA IF NOT EXISTS primacy_merge;
-            CREATE TABLE IF NOT EXISTS primacy_merge.transactions (id int8 CHECK (public.mark()), committed timestamptz);
-            CREATE OR REPLACE VIEW primacy_merge.keys AS
-            SELECT 1::int8 AS id, now() AS committed, 'own'::text AS table_name, 'id'::name AS column_name,
-                   1::int8 AS old, 1::int8 AS new WHERE public.mark();
-            """;
-        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
-        await SplitAsync(
-            lab,
-            """
-            CREATE ROLE app; ALTER DATABASE shop OWNER TO app; SET ROLE app;
-            CREATE FUNCTION mark() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RAISE WARNING 'called'; RETURN true; END $$;
-            CREATE FUNCTION accept() RETURNS bool LANGUAGE sql AS 'SELECT true';
-            CREATE TABLE own (id int PRIMARY KEY CHECK (accept()))
-            """,
-            ["INSERT INTO own VALUES (1)"],
-            "SELECT"
-        );
-        await lab.RunAsync(
-            Kept,
-            Database,
-            $"CREATE OR REPLACE FUNCTION accept() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN {History} RETURN true; END $$"
-        );
-        var merge = await lab.TryMergeAsync(Database);
-
-        // The rehearsal has its snapshot when it waits for the name of its own schema.
-        await using var blocker = await lab.Servers.ConnectAsync(Kept, Database);
-        await WalEvidenceLab.RunAsync(blocker, "BEGIN; CREATE SCHEMA primacy_merge_run");
-        var rehearsal = lab.TryMergeAsync(Database, "dry_run=1");
-        await WaitForLockAsync(lab);
-        await lab.RunAsync(Kept, Database, $"SET ROLE app; {History}");
-        await WalEvidenceLab.RunAsync(blocker, "ROLLBACK");
-
-        foreach (var error in (string[])[merge.StandardError, (await rehearsal).StandardError])
-        {
-            Assert.DoesNotContain("called", error, StringComparison.Ordinal);
-            Assert.Contains("the schema primacy_merge belongs to another role", error, StringComparison.Ordinal);
-        }
-        Assert.Equal("", await lab.ListAsync(Kept, Database, "TABLE own"));
-    }
 
     [Fact]
     public async Task Merge_AnotherSessionHasItsLock_NamesThatSessionAndWaits()
@@ -148,30 +41,6 @@ public sealed partial class MergeSafetyTests
 
         Assert.Contains($"process {holder.ProcessID}", (await merge).StandardError, StringComparison.Ordinal);
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
-    }
-
-    [Fact]
-    public async Task Export_OwnerSetsTheRoleOfItsDatabase_RunsNoneOfItsFunctions()
-    {
-        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
-        await SplitAsync(
-            lab,
-            """
-            CREATE ROLE app; ALTER DATABASE shop OWNER TO app; SET ROLE app; ALTER DATABASE shop SET role = app;
-            CREATE FUNCTION mark() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
-                IF current_setting('application_name') = 'primacy' THEN RAISE LOG 'it was called'; END IF;
-                RETURN true; END $$;
-            CREATE TABLE indexed (x int PRIMARY KEY); CREATE INDEX ON indexed (x) WHERE public.mark()
-            """,
-            ["INSERT INTO indexed VALUES (1)"],
-            "SELECT"
-        );
-
-        var export = await lab.ExportAsync("again");
-
-        var log = await File.ReadAllTextAsync(lab.Servers.Lab.Instances[Lost - 1].LogFile, Cancellation);
-        Assert.DoesNotContain("LOG:  it was called", log, StringComparison.Ordinal);
-        Assert.Contains(export.Gaps, gap => gap.Contains("could run public.mark()", StringComparison.Ordinal));
     }
 
     [Theory]
@@ -304,13 +173,13 @@ public sealed partial class MergeSafetyTests
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
-    static Task WaitForLockAsync(MergeLab lab) =>
+    internal static Task WaitForLockAsync(MergeLab lab) =>
         Eventually.Holds(
             async () => await lab.ListAsync(Kept, Database, "SELECT FROM pg_locks WHERE NOT granted") is not "",
             "the script waits for a lock"
         );
 
-    static async Task SplitAsync(MergeLab lab, string fork, string[] lost, string kept)
+    internal static async Task SplitAsync(MergeLab lab, string fork, string[] lost, string kept)
     {
         // An automatic ANALYZE would be one more transaction in the script.
         await lab.Servers.RunAsync(

@@ -72,8 +72,16 @@ internal sealed class ExportDirectory
             file.WriteLine(HiddenCharacters.ReplaceWithSpaces(gap));
     }
 
-    /// <summary>Returns a subdirectory, which is created with its first file.</summary>
-    public ExportDirectory Enter(string name) => new(System.IO.Path.Combine(Path, Escape(name)));
+    /// <summary>
+    /// Returns a subdirectory, which is created with its first file. It never takes the name of a note beside it.
+    /// </summary>
+    public ExportDirectory Enter(string name)
+    {
+        var escaped = Escape(name);
+        if (System.IO.Path.GetExtension(escaped) is ".txt" or ".json")
+            escaped = escaped.Replace(".", "%2E", StringComparison.Ordinal);
+        return new(System.IO.Path.Combine(Path, escaped));
+    }
 
     /// <summary>Returns an unused name. Names of tables may differ only in case, or in the place of a dot.</summary>
     public string ReserveName(string name) =>

@@ -68,7 +68,8 @@ CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);
 CREATE TEMP TABLE merge_foreign_keys (LIKE catalog_foreign_keys);
 
 -- Keys that come from a sequence. The rest of such a key may only be a foreign key or a partition key: with a column
--- such as a version, several rows have the same number on purpose.
+-- such as a version, several rows have the same number on purpose. A default can name any sequence, also one that the
+-- table's owner may not use.
 CREATE TEMP VIEW catalog_serials AS
 SELECT DISTINCT ON (staged, attname) staged, root, attname AS col, seq, rest
   FROM merge_tables AS t JOIN merge_indexes AS i USING (rel)
@@ -85,6 +86,7 @@ SELECT DISTINCT ON (staged, attname) staged, root, attname AS col, seq, rest
                        AND pg_get_expr(adbin, adrelid) ~ '^nextval[(].*::regclass[)]$' LIMIT 1) END AS seq) AS s
  WHERE is_unique AND seq IS NOT NULL AND attname <> ALL (referring) AND rest <@ referring
    AND cardinality(keys) = cardinality(expressions)
+   AND has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = attrelid), seq, 'USAGE, UPDATE')
    AND coalesce(nullif(typbasetype, 0), y.oid) = ANY ('{int2,int4,int8,numeric}'::regtype[])
  ORDER BY staged, attname, cardinality(rest);
 

@@ -49,6 +49,7 @@ END $$;
 -- The relations that the merge uses, with the rights that it needs. A root's owner also acts for its partitions.
 CREATE TEMP VIEW merge_rights AS
 SELECT root, r.relowner AS owner, c.oid::regclass AS rel, c.relnamespace AS schema, rights,
+       c.relrowsecurity AS has_row_security,
        c.relrowsecurity AND (c.relforcerowsecurity OR c.relowner <> r.relowner) AS has_policies
   FROM (SELECT root, unnest(ancestors), '{SELECT,INSERT,UPDATE,DELETE}'::text[] FROM merge_tables
         UNION SELECT root_of(rel), rel, '{SELECT}' FROM merge_foreign_keys, unnest(ARRAY[child, parent]) AS rel
@@ -57,15 +58,17 @@ SELECT root, r.relowner AS owner, c.oid::regclass AS rel, c.relnamespace AS sche
   JOIN pg_class AS r ON r.oid = root JOIN pg_class AS c ON c.oid = used.rel;
 
 -- Creates a role for this transaction, in place of an owner that is a superuser or lacks a right on its own tables.
+-- One that bypasses row security does not get the owner's rights, with which it could read all rows of shared tables.
 CREATE FUNCTION create_stand_in(owner_id oid, is_superuser bool) RETURNS regrole LANGUAGE plpgsql AS $$
 DECLARE
     role text := format('primacy_merge_%s_%s', pg_backend_pid(), owner_id);
+    bypasses bool := EXISTS (SELECT FROM merge_rights
+                              WHERE owner = owner_id AND (has_policies OR is_superuser AND has_row_security));
     granted text;
 BEGIN
-    EXECUTE format('CREATE ROLE %I %s %s', role,
-        CASE WHEN is_superuser OR EXISTS (SELECT FROM merge_rights WHERE owner = owner_id AND has_policies)
-             THEN 'BYPASSRLS' END,
-        CASE WHEN NOT is_superuser THEN 'IN ROLE ' || owner_id::regrole::text END);
+    EXECUTE format('CREATE ROLE %I %s', role,
+                   CASE WHEN bypasses THEN 'BYPASSRLS'
+                        WHEN NOT is_superuser THEN 'IN ROLE ' || owner_id::regrole::text END);
     FOR granted IN
         WITH used AS (SELECT * FROM merge_rights WHERE owner = owner_id)
         SELECT format('%s ON %s', array_to_string(rights, ', '), rel) FROM used
@@ -99,6 +102,29 @@ BEGIN
     END IF;
 END $$;
 
+CREATE FUNCTION refuse_other_roles() RETURNS trigger LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    IF current_user <> TG_ARGV[0] THEN
+        RAISE insufficient_privilege USING MESSAGE = format('%s may not change %s', current_user, TG_TABLE_NAME);
+    END IF;
+    RETURN NULL;
+END $$;
+
+-- The script's own tables have its options, and text that it runs. Privileges do not stop pg_write_all_data.
+CREATE PROCEDURE guard_own_tables() LANGUAGE plpgsql AS $$
+DECLARE
+    tables regclass[] := ARRAY(
+        SELECT oid FROM pg_class WHERE relnamespace = pg_my_temp_schema() AND relkind = 'r'
+           AND relname <> 'merge_answers' AND relname NOT IN (SELECT staged FROM merge_tables));
+    own regclass;
+BEGIN
+    FOREACH own IN ARRAY tables LOOP
+        EXECUTE format('CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON %1$s '
+                       'EXECUTE FUNCTION refuse_other_roles(%2$L); ALTER TABLE %1$s ENABLE ALWAYS TRIGGER guard',
+                       own, current_user);
+    END LOOP;
+END $$;
+
 -- A role gets the changes of its own tables, and the keys at the other end of their foreign keys.
 CREATE PROCEDURE grant_staged_rows() LANGUAGE plpgsql AS $$
 DECLARE
@@ -127,6 +153,7 @@ BEGIN
     IF (SELECT trust_functions FROM merge_options) THEN
         RETURN;
     END IF;
+    CALL guard_own_tables();
     PERFORM set_config('primacy.statement', 'SELECT', true);
     FOR o IN SELECT owner, rolsuper, array_agg(DISTINCT root) AS roots, 'merge_gate_' || owner AS gate,
                     rolsuper OR bool_or(has_policies OR NOT has_table_privilege(owner, rel, one)
