@@ -157,7 +157,7 @@ internal static class FilePermissions
             _ => exception.Message,
         };
 
-    /// <summary>Warns if every local user can read the password of a database.</summary>
+    /// <summary>Warns if every local user can read the password of a database or a manager.</summary>
     public static void WarnAboutPasswordFiles(
         IReadOnlyList<ClusterOptions> clusters,
         DiscoveredClusterDefaults? discovered,
@@ -170,6 +170,7 @@ internal static class FilePermissions
             .Select(connection => connection.PasswordFile ?? connection.PassFile)
             .Concat(clusters.Select(cluster => cluster.RepairLogin?.PasswordFile))
             .Concat(clusters.Select(cluster => cluster.Managers.Pcp?.PasswordFile))
+            .Concat(clusters.Select(cluster => cluster.Managers.Patroni?.PasswordFile))
             .Append(discovered?.Template.RepairLogin?.PasswordFile)
             .OfType<string>();
         foreach (var file in files.Distinct())
