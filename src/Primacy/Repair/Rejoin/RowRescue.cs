@@ -14,6 +14,7 @@ namespace Primacy.Repair.Rejoin;
 internal sealed class RowRescue(LocalServer local, Action<string> report, TimeProvider time)
 {
     static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
+    static readonly TimeSpan FlushTimeout = TimeSpan.FromSeconds(5);
     static readonly InstanceId Loser = new("loser");
 
     /// <summary>Writes the export. It leaves no directory if there is nothing to rescue.</summary>
@@ -44,7 +45,23 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         );
         foreach (var gap in result.Gaps)
             report($"Not covered: {gap}");
+        await RequestFlushAsync(primary, cancellation);
         return result;
+    }
+
+    /// <summary>
+    /// Reading the primary's rows writes WAL for hint bits. A rewound server needs that WAL to become consistent, and
+    /// an idle primary would send it up to 15 s later. A rollback has it flushed, and waits for no standby.
+    /// </summary>
+    static async Task RequestFlushAsync(ConnectionSettings primary, CancellationToken cancellation)
+    {
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(primary, FlushTimeout, cancellation);
+            await connection.QueryAsync("BEGIN; SELECT txid_current(); ROLLBACK");
+        }
+        // The export is complete, and the rewind only takes longer.
+        catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
     }
 
     /// <summary>After the rewind, the export is the only copy, and has to survive a power cut.</summary>

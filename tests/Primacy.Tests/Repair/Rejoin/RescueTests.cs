@@ -168,6 +168,37 @@ public sealed class RescueTests
     }
 
     [Fact]
+    public async Task Rescue_PrimaryIsIdle_LeavesNoWalThatTheRewoundServerWouldWaitFor()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        var lab = failover.Lab;
+        await lab.StopAsync(1, Cancellation);
+        // These two processes would cause a flush, within 15 s and a minute.
+        await failover.Server.SqlAsync(2, "ALTER SYSTEM SET autovacuum = off", "SELECT pg_reload_conf()");
+        const string Writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'";
+        var writer = await lab.QueryScalarAsync<int>(2, Writer, Cancellation);
+        await failover.Server.ShellAsync($"kill -STOP {writer}");
+        try
+        {
+            const string End = "SELECT pg_current_wal_insert_lsn()";
+            await failover.ShopAsync(2, End, "SELECT pg_logical_emit_message(false, 'test', 'not flushed')");
+
+            await failover.RescueAsync(1, 0, "rows");
+
+            // This is the position that pg_rewind requires. It can be just past the header of a new page.
+            var end = (await failover.ShopAsync(2, $"{End} - 24")).Trim();
+            await Eventually.Holds(
+                () => lab.QueryScalarAsync<bool>(2, $"SELECT pg_current_wal_flush_lsn() >= '{end}'", Cancellation),
+                "the WAL is flushed"
+            );
+        }
+        finally
+        {
+            await failover.Server.ShellAsync($"kill -CONT {writer}");
+        }
+    }
+
+    [Fact]
     public async Task StandIn_AsRoot_IsRefused()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
