@@ -104,8 +104,11 @@ internal static class LossEvidence
 
     /// <summary>Follows the members that have the branch.</summary>
     /// <param name="primary">The undisputed primary; null if none is known.</param>
-    public static Loss WithView(this Loss loss, ClusterView view, InstanceId? primary)
+    /// <param name="since">The start of its incident. An older view may show the former primary in service.</param>
+    public static Loss WithView(this Loss loss, ClusterView view, InstanceId? primary, DateTimeOffset since)
     {
+        if (view.At < since)
+            return loss;
         if (view.Primaries is [var only] && only.Id == primary && only.Id == loss.Instance && IsOnBranch(loss, only))
             return loss with { Outcome = $"{loss.Instance} is the primary again, and has its commits." };
         var diverged = view

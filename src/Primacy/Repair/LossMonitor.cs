@@ -56,14 +56,14 @@ internal sealed partial class LossMonitor(
         // After a restart, the delay may be over before any evidence was read.
         var hasRead = _readers.TryGetValue(incident.Key, out var reader) && reader.IsCompleted;
         var report = divergences.GetLatest(snapshot);
+        var (view, primary, since) = (snapshot.View, snapshot.Succession.Primary?.Instance, incident.Since);
         incident = losses.Update(
             incident,
-            loss =>
-                WithReport(loss.WithView(snapshot.View, snapshot.Succession.Primary?.Instance), report, snapshot.View),
+            loss => WithReport(loss.WithView(view, primary, since), report, view),
             mayFire: hasRead || incident.Loss is { IsCertain: true }
         );
         if (reader is null || hasRead)
-            StartReader(incident, () => ReadEvidenceAsync(incident, snapshot.View, stop), stop);
+            StartReader(incident, () => ReadEvidenceAsync(incident, view, stop), stop);
     }
 
     void FollowClosed(Incident closed, CancellationToken stop)

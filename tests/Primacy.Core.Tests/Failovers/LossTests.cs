@@ -231,6 +231,19 @@ public sealed class LossTests
         Assert.Equal(isNotified ? ["Fired: At least 7 transactions of b are missing on a."] : [], _notified);
     }
 
+    /// <summary>A loss is stored before the poll that has found it is published.</summary>
+    [Theory]
+    [InlineData(Old)]
+    [InlineData(Ahead)]
+    public void View_FromBeforeTheFailover_NeitherClosesTheLossNorForgetsItsCopy(string earlier)
+    {
+        var before = Poll(earlier).View;
+        _cluster.Now += TimeSpan.FromMilliseconds(200);
+        FailOver(Ahead);
+
+        Assert.Equal(Newest, Newest.WithView(before, new("a"), _losses[0].Since));
+    }
+
     void FailOver(string last, string other = "c standby of=b")
     {
         Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");
@@ -267,7 +280,9 @@ public sealed class LossTests
             Apply(LossTracker.Add(_losses, "orders", loss, step.View.At));
         foreach (var incident in step.State.Incidents.Any(one => one.IsFiringSplit) ? [] : _losses)
         {
-            var loss = Assert.IsType<Loss>(incident.Loss).WithView(step.View, _succession.Primary?.Instance);
+            var loss = Assert
+                .IsType<Loss>(incident.Loss)
+                .WithView(step.View, _succession.Primary?.Instance, incident.Since);
             Apply(LossTracker.Update(incident, loss, step.View.At, mayFire: true));
         }
         return step;
