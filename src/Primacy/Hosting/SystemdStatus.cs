@@ -21,6 +21,11 @@ internal sealed partial class SystemdStatus(
     /// <summary>Without a watchdog, only the readiness is reported.</summary>
     static readonly ServiceState Alive = new("WATCHDOG=1");
 
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The time after which it is ready even if some members have not been probed.</summary>
+    public TimeSpan StartTimeMax { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>The interval of the watchdog; null if the unit has none.</summary>
     public TimeSpan? WatchdogInterval { get; init; } =
         long.TryParse(
@@ -45,6 +50,7 @@ internal sealed partial class SystemdStatus(
     {
         if (!systemd.IsEnabled)
             return;
+        await WaitForFirstProbesAsync(stoppingToken);
         Notify(ServiceState.Ready);
         if (WatchdogInterval is not { } interval)
             return;
@@ -58,6 +64,14 @@ internal sealed partial class SystemdStatus(
             else
                 Notify(Alive);
         } while (await timer.WaitForNextTickAsync(stoppingToken));
+    }
+
+    /// <summary>A command right after the start would otherwise show all members as unreachable.</summary>
+    async Task WaitForFirstProbesAsync(CancellationToken stoppingToken)
+    {
+        var started = time.GetTimestamp();
+        while (time.GetElapsedTime(started) < StartTimeMax && liveness.PendingClusters().Count > 0)
+            await Task.Delay(PollInterval, time, stoppingToken);
     }
 
     /// <summary>Monitoring must not depend on systemd.</summary>

@@ -57,6 +57,7 @@ public sealed class SystemdStatusTests
         )
         {
             WatchdogInterval = TimeSpan.FromSeconds(30),
+            StartTimeMax = TimeSpan.Zero,
         };
         await status.StartAsync(TestContext.Current.CancellationToken);
         lifetime.NotifyStarted();
@@ -69,6 +70,29 @@ public sealed class SystemdStatusTests
             "the log contains the cluster"
         );
         Assert.Equal(["READY=1", "WATCHDOG=1"], systemd.States);
+        await status.StopAsync(TestContext.Current.CancellationToken);
+    }
+
+    [Fact]
+    public async Task Service_MembersAreNotProbedYet_IsReadyOnlyAfterTheTimeForThat()
+    {
+        var (time, systemd) = (new FakeTimeProvider(), new RecordingNotifier());
+        var lifetime = new ApplicationLifetime(NullLogger<ApplicationLifetime>.Instance);
+        var liveness = new WatcherLiveness(new SnapshotFeed(), () => [new() { Name = "orders", Instances = [] }], time);
+        using var status = new SystemdStatus(systemd, liveness, lifetime, time, NullLogger<SystemdStatus>.Instance);
+        await status.StartAsync(TestContext.Current.CancellationToken);
+        lifetime.NotifyStarted();
+
+        await Eventually.Holds(
+            () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(1));
+                return systemd.States is ["READY=1"];
+            },
+            "the service is ready"
+        );
+
+        Assert.True(time.GetUtcNow() - time.Start >= status.StartTimeMax, "it has waited for the probes");
         await status.StopAsync(TestContext.Current.CancellationToken);
     }
 
