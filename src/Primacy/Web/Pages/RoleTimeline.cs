@@ -199,6 +199,12 @@ internal sealed class TimeScale(DateTimeOffset from, DateTimeOffset to)
 {
     const int TicksMax = 7;
 
+    /// <summary>Labels with seconds are wider, and have to fit on a phone.</summary>
+    const int TicksWithSecondsMax = 4;
+
+    /// <summary>The per cent at each end in which a label would be cut off.</summary>
+    const int Margin = 8;
+
     static readonly int[] s_tickSeconds = [5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400];
 
     /// <summary>
@@ -257,14 +263,17 @@ internal sealed class TimeScale(DateTimeOffset from, DateTimeOffset to)
     public IReadOnlyList<TimeTick> Ticks()
     {
         var step = TimeSpan.FromSeconds(
-            s_tickSeconds.FirstOrDefault(seconds => (to - from).TotalSeconds / seconds <= TicksMax, s_tickSeconds[^1])
+            s_tickSeconds.FirstOrDefault(
+                seconds => (to - from).TotalSeconds / seconds <= (seconds < 60 ? TicksWithSecondsMax : TicksMax),
+                s_tickSeconds[^1]
+            )
         );
         var form = step < TimeSpan.FromMinutes(1) ? "HH:mm:ss" : "HH:mm";
         var first = new DateTimeOffset((from.UtcTicks / step.Ticks + 1) * step.Ticks, TimeSpan.Zero);
         var ticks = new List<TimeTick>();
         for (var at = first; at <= to; at += step)
             ticks.Add(new TimeTick(At(at), at.ToString(form, CultureInfo.InvariantCulture)));
-        return ticks;
+        return ticks.FindAll(tick => tick.At is > Margin and < 100 - Margin);
     }
 
     double At(DateTimeOffset time) => Math.Clamp(100 * ((time - from) / (to - from)), 0, 100);
@@ -286,13 +295,4 @@ internal sealed class TimeScale(DateTimeOffset from, DateTimeOffset to)
 internal sealed record TimeTick(double At, string Text)
 {
     public string X => RoleBar.Percent(At);
-
-    /// <summary>The SVG text-anchor that keeps the label inside the diagram.</summary>
-    public string Anchor =>
-        At switch
-        {
-            < 4 => "start",
-            > 96 => "end",
-            _ => "middle",
-        };
 }
