@@ -69,8 +69,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
     public string Branch => $"{Instance}/{Timeline}";
 
-    /// <summary>The facts whose change is notified. Growing numbers are not among them.</summary>
-    public (bool IsCertain, bool IsSaved, bool HasFailed) News => (IsCertain, Export is not null, Failure is not null);
+    /// <summary>The facts whose change is notified, such as the host of the export. Growing numbers are not.</summary>
+    public (bool IsCertain, bool IsSaved, string? Host, bool HasFailed) News =>
+        (IsCertain, Export is not null, Export?.Host, Failure is not null);
 
     /// <summary>
     /// True if the merges have carried all that is known. A transaction whose changes cancel out is in no script.

@@ -10,7 +10,7 @@ internal static class LossDescription
     public static IncidentStatus StatusOf(string cluster, Loss loss)
     {
         if (loss.Outcome is { } outcome)
-            return new(outcome, NextAction.None);
+            return new(outcome, NextAction.None, loss is { IsMerged: true, IsExact: false } ? RestOf(loss) : null);
         var (next, command) = NextOf(cluster, loss);
         return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = CopyOf(loss) };
     }
@@ -50,6 +50,18 @@ internal static class LossDescription
         return loss.Failure is { } failure && loss.Export?.Host is null ? $"{copy} {failure}" : copy;
     }
 
+    /// <summary>The merge of a lower bound closes a loss, although the server may have acknowledged more.</summary>
+    static string RestOf(Loss loss) =>
+        loss.Holders is [var holder, ..]
+            ? $"Run 'primacy rescue' on the host of {holder}, unless the stand-in for pg_rewind is installed there"
+            : $"Look for DIR.rescue on {loss.Instance}, and compare with the records of the application";
+
+    /// <summary>Returns the only changed database if its name needs no quotes, and otherwise a placeholder.</summary>
+    static string DatabaseOf(Loss loss) =>
+        loss.Databases is [{ Length: > 0 } only] && only.All(one => char.IsAsciiLetterOrDigit(one) || one is '_')
+            ? only
+            : "DATABASE";
+
     static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
 
     static (string Next, string Command) NextOf(string cluster, Loss loss)
@@ -63,7 +75,8 @@ internal static class LossDescription
         {
             { Export.Host: not null } => (
                 $"In that directory, rehearse each database's script against {loss.Kept}",
-                "PGDATABASE=DATABASE psql -h HOST -U postgres -v dry_run=1 -f DATABASE/merge.loser.sql"
+                $"PGDATABASE={DatabaseOf(loss)} psql -h HOST -U postgres -v dry_run=1 "
+                    + $"-f {DatabaseOf(loss)}/merge.loser.sql"
             ),
             { Export: not null } or { IsReadable: true } => (
                 "Get the rows back",

@@ -10,6 +10,9 @@ namespace Primacy.Cli;
 /// <param name="Kept">The member whose branch was kept, which may be a standby by now; null if it is not known.</param>
 internal sealed record MergeHint((string Host, int Port)? Primary = null, string? Kept = null)
 {
+    /// <summary>The open losses whose most complete export is not on the service's host.</summary>
+    IReadOnlyList<LossReport> Rescued { get; init; } = [];
+
     /// <summary>Asks a service. Errors only make the commands less specific.</summary>
     public static async Task<MergeHint> RequestAsync(ServiceClient service, string name)
     {
@@ -21,7 +24,10 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             ? (only, losses?.FirstOrDefault(loss => loss.Cluster == name)?.To)
             : (cluster.Keep, cluster.Keep);
         var primary = cluster.Instances.FirstOrDefault(one => one.Name == target);
-        return new(primary is null ? null : (primary.Host, primary.Port), kept);
+        return new(primary is null ? null : (primary.Host, primary.Port), kept)
+        {
+            Rescued = [.. losses?.Where(loss => loss.Cluster == name && loss.ExportHost is not null) ?? []],
+        };
 
         static ServiceRequest Get(string path) => ServiceRequest.Get(path) with { Errors = TextWriter.Null };
     }
@@ -29,6 +35,10 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
     /// <summary>Prints the commands for the newest scripts below a directory, unless all are stale.</summary>
     public void Print(TextWriter error, string directory)
     {
+        foreach (var loss in Rescued)
+            error.WriteLine(
+                ConsoleOutput.Sanitize($"The most complete export is on {loss.ExportHost}, in {loss.ExportPath}.")
+            );
         if (FindScripts(new DirectoryInfo(directory)) is not [_, ..] scripts)
             return;
         var (psql, title) = Primary is var (host, port)

@@ -93,4 +93,33 @@ public sealed class LossEvidenceTests
                 .Evidence.Any(one => one.Text.Contains("billing", StringComparison.Ordinal))
         );
     }
+
+    [Theory]
+    [InlineData(true, false, "")]
+    [InlineData(false, true, "Run 'primacy rescue' on the host of a")]
+    [InlineData(false, false, "Look for DIR.rescue on a")]
+    public void Merge_OfALowerBound_StillHasANextStep(bool isExact, bool hasCopy, string next)
+    {
+        var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
+
+        var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 7, Held: 0, Exported: 7)]);
+
+        Assert.Equal(next, (LossDescription.StatusOf("orders", merged).Next ?? "").Split(',')[0]);
+    }
+
+    [Theory]
+    [InlineData("shop", "shop")]
+    [InlineData("$(shop)", "DATABASE")]
+    public void Rescue_AfterARecording_IsNews_AndItsCommandHasOnlyAPlainName(string database, string shown)
+    {
+        var recorded = Unknown.WithExport(new(null, "splits", 6, []), [Orders]);
+
+        var rescued = recorded.WithExport(new("host", "rescue", 7, []), [Orders], [database]);
+
+        Assert.NotEqual(recorded.News, rescued.News);
+        Assert.Equal(
+            $"PGDATABASE={shown} psql -h HOST -U postgres -v dry_run=1 -f {shown}/merge.loser.sql",
+            LossDescription.StatusOf("orders", rescued).Command
+        );
+    }
 }

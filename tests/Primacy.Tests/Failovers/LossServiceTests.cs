@@ -47,6 +47,7 @@ public sealed class LossServiceTests
         var script = export.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
         await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         await service.NotifiedAsync("The merge has brought back");
+        await service.NotifiedAsync("unless the stand-in for pg_rewind is installed there");
         Assert.Equal(expected, await servers.QueryAsync(2, "SELECT sum(x)::text FROM t"));
     }
 

@@ -58,6 +58,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
 
     public async ValueTask DisposeAsync()
     {
+        TestContext.Current.TestOutputHelper?.WriteLine(_service.Errors);
         _service.Dispose();
         await _servers.DisposeAsync();
         _files.Dispose();
@@ -84,7 +85,9 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await Expect(page.Locator(".loss.critical .merges td")).ToHaveTextAsync(["2", "1"]);
         await CheckLayoutAsync(page, "held");
         await MergeAsync(script, "--set=add=stock.amount");
-        await Expect(page.Locator(".loss.none .merges td")).ToHaveTextAsync(["3", "0"]);
+        // The crash has cut off the recording, so the server may have acknowledged more.
+        await Expect(page.Locator(".loss.info .merges td")).ToHaveTextAsync(["3", "0"]);
+        await Expect(page.Locator(".loss.info .next")).ToContainTextAsync("on the host of node-1");
         await CheckLayoutAsync(page, "merged");
         await ClickAsync(page, "Timeline");
         await Expect(page.Locator("#story-page .merges td")).ToHaveTextAsync(["3", "0"]);

@@ -266,8 +266,8 @@ internal static class Headline
         {
             ({ Cluster: TestIncident.Cluster }, _) => "No action is needed, this is a test.",
             ({ Repair: { } repair, ResolvedAt: null }, _) => repair.Next,
-            ({ ResolvedAt: not null, Code: not VerdictCode.MultiplePrimaries }, _) or (_, { Next: null }) =>
-                "No action is needed.",
+            ({ ResolvedAt: not null, Code: not (VerdictCode.MultiplePrimaries or VerdictCode.LostCommits) }, _)
+            or (_, { Next: null }) => "No action is needed.",
             (_, var status) => status.Command is null ? status.Next! : $"{status.Next}: {status.Command}",
         };
 }

@@ -12,7 +12,7 @@ namespace Primacy.Web.Api;
 /// <param name="Tables">The changed rows by table.</param>
 /// <param name="Gaps">The parts that the export lacks, one sentence each.</param>
 /// <param name="Error">The reason of a failure.</param>
-/// <param name="Databases">All databases in which rows or definitions were changed; null if some may be missing.</param>
+/// <param name="Databases">All databases with changed rows or definitions; null if some may be missing.</param>
 internal sealed record RescueRequest(
     string? System = null,
     long? Timeline = null,

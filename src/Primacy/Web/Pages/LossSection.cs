@@ -21,10 +21,10 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     public bool IsOpen => Incident.Phase is not IncidentPhase.Resolved;
 
-    /// <summary>A dismissed loss is not shown as a success.</summary>
+    /// <summary>A loss that was dismissed, or may be larger than its merge, is not shown as a success.</summary>
     public Severity Severity =>
         IsOpen ? Incident.Code.Severity
-        : Loss.IsMerged ? Severity.None
+        : Loss is { IsMerged: true, IsExact: true } ? Severity.None
         : Severity.Info;
 
     public string Label =>
