@@ -228,7 +228,7 @@ public sealed class MergeRightsTests
         Assert.Contains("cache", ExportDirectory.FindGap(lab.FindFile("", "")), StringComparison.Ordinal);
     }
 
-    static Task RunInCheckAsync(MergeLab lab, string statements) =>
+    static Task<string> RunInCheckAsync(MergeLab lab, string statements) =>
         lab.RunAsync(
             Kept,
             Database,
