@@ -73,8 +73,11 @@ internal static class DatabaseQueries
     /// <summary>Marks are settings of the role for repairs, which no ordinary role can add or remove.</summary>
     const string IsOfFencingRole = "setrole <> 0 AND pg_has_role(setrole, 'pg_signal_backend', 'USAGE')";
 
-    const string HasApplication =
-        $"oid IN (SELECT datid FROM pg_stat_activity WHERE {SessionQueries.IsApplication}) IS TRUE";
+    /// <summary>Administrators and exporters stay in postgres during a fence.</summary>
+    const string HasApplication = $"""
+        oid IN (SELECT datid FROM pg_stat_activity
+                WHERE {SessionQueries.IsApplication} AND NOT {SessionQueries.IsPrivileged}) IS TRUE
+        """;
 
     const string HasPrivilegedOwner = "pg_has_role(datdba, 'pg_read_all_stats', 'USAGE')";
 }

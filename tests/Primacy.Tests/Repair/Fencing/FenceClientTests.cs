@@ -329,7 +329,7 @@ public sealed class FenceClientTests
     }
 
     [Fact]
-    public async Task MarkOfAnEarlierRelease_BesideAnApplicationInPostgres_IsNotAFence()
+    public async Task MarkOfAnEarlierRelease_IsAFenceOnlyWithoutAnApplicationInPostgres()
     {
         await using var server = await InitializedServer.StartAsync();
         await server.AdministerAsync("CREATE DATABASE monitor", "CREATE TABLE here (); GRANT ALL ON here TO shop");
@@ -343,5 +343,16 @@ public sealed class FenceClientTests
 
         await WalEvidenceLab.RunAsync(client, "INSERT INTO here DEFAULT VALUES");
         Assert.Equal((false, false), (state.IsFenced, state.HasMarkedDatabases));
+
+        await client.CloseAsync();
+        await using var administrator = await server.Fixture.ConnectAsync("postgres");
+        await Eventually.Holds(
+            async () =>
+            {
+                await using var again = ProbeExtensions.Of(server.Fixture.Settings with { Database = "monitor" });
+                return await again.ObserveStateAsync() is { IsFenced: true, HasMarkedDatabases: true };
+            },
+            "the fence is recognised"
+        );
     }
 }
