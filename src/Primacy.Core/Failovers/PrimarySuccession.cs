@@ -32,8 +32,11 @@ internal sealed record PrimarySuccession
     /// <summary>The synchronous commits of <see cref="Primary"/>; null if they are not known to be.</summary>
     public SynchronousCommits? Synchronous { get; private init; }
 
-    /// <summary>The branch that a failover in the last step has left behind; null after any other step.</summary>
-    public Loss? Abandoned { get; private init; }
+    /// <summary>The branches that the last step has left behind without a split.</summary>
+    public EquatableArray<Loss> Abandoned { get; private init; }
+
+    /// <summary>A former primary that served again while <see cref="Primary"/> was away; null if none did.</summary>
+    LastKnownState? Outdated { get; init; }
 
     /// <summary>The latest failover, whose cause may still be reported.</summary>
     FailoverAttribution? Latest { get; init; }
@@ -44,7 +47,15 @@ internal sealed record PrimarySuccession
         var primaries = state.LastKnown.Instances.Where(one =>
             one is { Role: ServerRole.Primary, SameServerAs: null } && one.System == state.LastKnown.System
         );
-        return IsSplit(state) ? None : new() { Primary = primaries.MaxBy(one => one.SeenAt) };
+        if (IsSplit(state))
+            return None;
+        if (state.Incidents.FirstOrDefault(one => one.Code is VerdictCode.OutdatedPrimary) is not { } outdated)
+            return new() { Primary = primaries.MaxBy(one => one.SeenAt) };
+        return new()
+        {
+            Primary = primaries.MaxBy(one => (one.Timeline?.Value, one.SeenAt)),
+            Outdated = primaries.FirstOrDefault(one => outdated.Verdict.Subjects.Contains(one.Instance)),
+        };
     }
 
     /// <summary>
@@ -56,6 +67,7 @@ internal sealed record PrimarySuccession
         if (IsDeleted(step.State))
             return None.After(step);
         var former = Primary is null ? null : view[Primary.Instance];
+        var isOutdated = step.Assessment.Of(VerdictCode.OutdatedPrimary) is Detection.Present;
         var current = this with
         {
             Primary = former?.LastKnown switch
@@ -64,12 +76,12 @@ internal sealed record PrimarySuccession
                 { Role: ServerRole.Standby, OtherRoleSeenAt: { } seen } => Primary! with { SeenAt = seen },
                 _ => Primary,
             },
-            Abandoned = null,
+            Abandoned = [],
+            Outdated = isOutdated && view.Primaries is [var serving] ? serving.LastKnown : Outdated,
             WasSplit = WasSplit || IsSplit(step.State),
             FirstFailure = FirstFailure ?? (former?.Newest?.Failure is null ? null : former.NoAnswerReason),
         };
-        var isDisputed = IsSplit(step.State) || step.Assessment.Of(VerdictCode.OutdatedPrimary) is Detection.Present;
-        if (isDisputed || view.Primaries is not [var only] || !current.IsSuccessor(view, only))
+        if (IsSplit(step.State) || isOutdated || view.Primaries is not [var only] || !current.IsSuccessor(view, only))
             return current.WithCause(view);
         var next = new PrimarySuccession
         {
@@ -78,6 +90,7 @@ internal sealed record PrimarySuccession
             Latest = Latest,
             History = view.HistoryOf(only),
             Synchronous = SynchronousCommits.After(IsOtherServer(only) ? null : Synchronous, only.State),
+            Abandoned = current.AbandonOutdated(view, only),
         };
         if (!IsOtherServer(only) || current.Primary is not { } last)
             return next.WithCause(view);
@@ -85,8 +98,15 @@ internal sealed record PrimarySuccession
         var observed = FailoverRecord.Of(current, view, only, loss);
         var latest = new FailoverAttribution(observed, last, only.LastKnown!).After(view);
         var failover = new IncidentEvent(IncidentEventKind.Resolved, view.At, latest.Record);
-        return (next with { Failovers = Failovers + 1, Latest = latest, Abandoned = loss }, failover);
+        var abandoned = loss is null ? next.Abandoned : [.. next.Abandoned, loss];
+        return (next with { Failovers = Failovers + 1, Latest = latest, Abandoned = abandoned }, failover);
     }
+
+    /// <summary>If the outdated primary has met its successor, the end of that split decides instead.</summary>
+    EquatableArray<Loss> AbandonOutdated(ClusterView view, Member only) =>
+        !WasSplit && Outdated is { } stopped && stopped.Instance != only.Id
+            ? [AbandonedBranches.OfFailover(None, stopped, view, only)]
+            : [];
 
     (PrimarySuccession Next, IncidentEvent? Change) WithCause(ClusterView view) =>
         Latest?.After(view) is { } latest && latest.Cause != Latest.Cause

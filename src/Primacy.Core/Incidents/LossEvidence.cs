@@ -18,7 +18,7 @@ internal static class LossEvidence
             Reached = reached,
             Split = other.Split ?? loss.Split,
             // A server that has returned as a primary may have written more since it was counted.
-            IsExact = loss.IsExact && other.Split is null,
+            IsExact = loss.IsExact && other.Split is null && !(other.Reached > loss.Reached),
             Holders = [.. loss.Holders.Union(other.Holders)],
             Failure = other.Failure ?? loss.Failure,
             Outcome = loss.Commits > 0 ? null : other.Outcome,

@@ -54,10 +54,11 @@ internal static class LossTracker
             var isQuiet = incident.Phase is IncidentPhase.Pending ? loss.IsQuiet : open.IsQuiet;
             return Update(incident, open.With(loss) with { IsQuiet = isQuiet }, now, mayFire: isQuiet);
         }
-        // A closed loss returns only with more commits than were merged or accepted, or with another split.
+        // A closed loss returns only with more commits or WAL than were merged or accepted, or with another split.
         if (
             incident?.Loss is { } closed
             && !(loss.Commits > (closed.Commits ?? 0))
+            && !(loss.Reached > closed.Reached)
             && (loss.Split ?? closed.Split) == closed.Split
         )
             return null;

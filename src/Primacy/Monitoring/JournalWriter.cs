@@ -121,10 +121,9 @@ internal sealed partial class JournalWriter(
             LogFailover(cluster, failover.Incident.Verdict.Summary);
         }
         // Before the state: after a crash in between, the same branch is found again.
-        foreach (var loss in events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident)))
+        var ofSplits = events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident));
+        foreach (var loss in ofSplits.Concat(Succession.Abandoned))
             Losses?.Add(cluster, loss);
-        if (Succession.Abandoned is { } abandoned)
-            Losses?.Add(cluster, abandoned);
         try
         {
             journal.Append(cluster, state.LastKnown, state.Incidents, [.. _waiting, .. events], step.View);

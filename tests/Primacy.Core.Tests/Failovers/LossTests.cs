@@ -122,7 +122,7 @@ public sealed class LossTests
     {
         FailOver(Ahead);
         Rescue(7);
-        Apply(LossTracker.Update(_losses[0], Newest with { Outcome = "Dismissed." }, _cluster.Now, mayFire: false));
+        Dismiss();
 
         Rescue(7);
         Assert.Single(_losses);
@@ -168,16 +168,52 @@ public sealed class LossTests
         Assert.Empty(_notified);
     }
 
-    [Fact]
-    public void OutdatedPrimary_SuccessorIsClonedFromIt_SuccessorsBranchIsTheLoss()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void OutdatedPrimary_SuccessorIsClonedFromIt_SuccessorsBranchIsTheLoss(bool isRestarted)
     {
         FailOver(Ahead, "c refused");
         Assert.Equal(VerdictCode.OutdatedPrimary, Poll($"{Ahead} started=1s", "b refused").Assessment.Headline.Code);
+        if (isRestarted)
+            Restart();
         Assert.Null(Newest.Outcome);
 
         Poll("b standby of=a started=2s");
 
         Assert.Equal("b", Assert.Single(_losses, one => one.ResolvedAt is null).Loss?.Instance.Name);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void OutdatedPrimary_IsStoppedForItsSuccessor_ItsNewCommitsAreALoss(bool isRestarted)
+    {
+        FailOver(Old, "c refused");
+        Dismiss();
+        Assert.Equal(VerdictCode.OutdatedPrimary, Poll($"{Ahead} started=1s", "b refused").Assessment.Headline.Code);
+        if (isRestarted)
+            Restart();
+
+        Poll("a refused");
+        Poll($"{Promoted} started=2s");
+        Wait(30);
+
+        Assert.StartsWith("Fired: ", Assert.Single(_notified), StringComparison.Ordinal);
+        Assert.Equal(("a", "b", new Lsn(0x5200)), (Newest.Instance.Name, Newest.Kept.Name, Newest.Reached));
+    }
+
+    [Theory]
+    [InlineData(0x5200, false)]
+    [InlineData(0x5300, true)]
+    public void Branch_IsAbandonedAgain_IsANewLossOnlyIfItHasGrown(ulong reached, bool hasGrown)
+    {
+        FailOver(Ahead);
+        var (first, again) = (Newest.WithCount(7, isExact: true), Newest with { Reached = new(reached) });
+        Dismiss();
+
+        Assert.Equal(hasGrown, LossTracker.Add(_losses, "orders", again, _cluster.Now) is not null);
+        Assert.Equal(hasGrown, !first.With(again).IsExact);
     }
 
     [Theory]
@@ -250,6 +286,15 @@ public sealed class LossTests
         Poll("a refused", Promoted, other);
     }
 
+    void Dismiss() =>
+        Apply(LossTracker.Update(_losses[^1], Newest with { Outcome = "Dismissed." }, _cluster.Now, mayFire: false));
+
+    void Restart()
+    {
+        _succession = PrimarySuccession.From(_cluster.State);
+        Poll();
+    }
+
     void Wait(int seconds)
     {
         _cluster.Now += TimeSpan.FromSeconds(seconds);
@@ -275,8 +320,8 @@ public sealed class LossTests
         _succession = _succession.After(step).Next;
         var found = step
             .Events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident))
-            .Append(_succession.Abandoned);
-        foreach (var loss in found.OfType<Loss>())
+            .Concat(_succession.Abandoned);
+        foreach (var loss in found)
             Apply(LossTracker.Add(_losses, "orders", loss, step.View.At));
         foreach (var incident in step.State.Incidents.Any(one => one.IsFiringSplit) ? [] : _losses)
         {
