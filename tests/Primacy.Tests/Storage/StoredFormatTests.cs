@@ -45,6 +45,17 @@ public sealed class StoredFormatTests
         Assert.Equal(pattern.Replace(json, ""), StoredIncident.Write(read));
     }
 
+    [Fact]
+    public void Loss_StoredWithoutItsDatabases_IsReadWithNoneKnown()
+    {
+        var json = StoredIncident.Write(new Samples(1.0).Of<Incident>());
+        var start = json.LastIndexOf(",\"databases\":[", StringComparison.Ordinal);
+
+        var read = StoredIncident.Read(json[..start] + json[(json.IndexOf(']', start) + 1)..]);
+
+        Assert.Empty(Assert.IsType<Loss>(read.Loss).Databases);
+    }
+
     /// <summary>Creates objects whose values depend only on the path of their property.</summary>
     /// <param name="share">The share of values that are neither null, empty nor zero.</param>
     internal sealed class Samples(double share)
