@@ -130,7 +130,8 @@ internal sealed class InitCommand(CommandCall call)
     async Task<string> ChooseSequencesAsync(string mode)
     {
         const string Question =
-            "Skip numbers of sequences, so that keys do not clash: in a repair (default), or also at each promotion?";
+            "Skip numbers of sequences, so that keys do not clash: "
+            + "in a repair (default), or also at each promotion (gap)?";
         if (mode is "observe" && call.GetValue(Sequences) is "gap")
             throw new SetupException("--sequences gap requires --repair propose or protect");
         return call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
