@@ -66,12 +66,9 @@ internal static class LossEvidence
         var isBetter = loss.Export is { } known
             ? (export.Commits, known.Gaps.Count).CompareTo((known.Commits, export.Gaps.Count)) > 0
             : export.Commits > 0;
-        return isBetter
-            ? loss.WithCount(export.Commits, isExact: false, tables, databases) with
-            {
-                Export = export,
-            }
-            : loss;
+        if (!isBetter)
+            return loss;
+        return loss.WithCount(export.Commits, isExact: false, tables, databases) with { Export = export };
     }
 
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)
