@@ -1,0 +1,24 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Web.Pages;
+using Xunit;
+
+namespace Primacy.Tests.Web;
+
+public sealed class LossSectionTests
+{
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void MergedLoss_IsShownAsASuccess_OnlyIfItsCountWasExact(bool isExact)
+    {
+        var now = DateTimeOffset.UnixEpoch;
+        var merged = new Loss(new("a"), new("b"), new(3), null)
+            .WithCount(7, isExact)
+            .WithMerges([new("shop", now, Carried: 7, Held: 0, Exported: 7)]);
+
+        var section = LossSection.Of(LossTracker.Add([], "orders", merged, now)?.Incident);
+
+        Assert.Equal(isExact ? Severity.None : Severity.Info, section?.Severity);
+    }
+}
