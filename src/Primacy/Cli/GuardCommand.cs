@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Primacy.Configuration;
+using Primacy.DataDirectory;
 using Primacy.Monitoring;
-using Primacy.Repair.Rejoin;
 
 namespace Primacy.Cli;
 

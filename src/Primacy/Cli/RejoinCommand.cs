@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using Primacy.DataDirectory;
 using Primacy.Postgres;
-using Primacy.Repair.Rejoin;
 
 namespace Primacy.Cli;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Primacy.DataDirectory;
 using Primacy.Postgres;
-using Primacy.Repair.Rejoin;
 
 namespace Primacy.Cli;
 

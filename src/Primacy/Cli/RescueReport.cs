@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Primacy.DataDirectory;
 using Primacy.Notifications.Http;
-using Primacy.Repair.Rejoin;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

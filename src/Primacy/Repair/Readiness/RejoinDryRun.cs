@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Primacy.Repair.Rejoin;
+using Primacy.DataDirectory;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;

@@ -1,0 +1,93 @@
+using Primacy.Evidence;
+using Primacy.Files;
+using Primacy.Repair.Branches;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.DataDirectory;
+
+/// <summary>Reads the WAL files of the server on this host, without starting or changing it.</summary>
+internal sealed class LocalWal(LocalServer local, ControlData control)
+{
+    static readonly Lsn NoEnd = new(ulong.MaxValue);
+
+    readonly EquatableArray<TimelineSwitch> _switches = local.ReadSwitches(control.Timeline);
+
+    /// <summary>Returns where its history and another one part; null if they are equal.</summary>
+    public HistoryFork? FindFork(TimelineId timeline, EquatableArray<TimelineSwitch> switches) =>
+        TimelineHistories.FindFork(HistoryOf(control.Timeline, _switches), HistoryOf(timeline, switches));
+
+    /// <summary>Returns the start of the last record, which may be far past what the control data shows.</summary>
+    public Lsn FindLastRecord(CancellationToken cancellation)
+    {
+        var (reader, last) = (new WalReader(SegmentOf(control.Checkpoint)), control.Checkpoint);
+        var files = ListFrom(reader.Start);
+        // As for the server, the first invalid record is the end.
+        while (reader.Error is null && files.TryReadInto(reader, NoEnd))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            while (reader.Read() is WalReadResult.Record)
+                last = Lsn.Max(last, reader.Current.Lsn);
+        }
+        return last;
+    }
+
+    /// <summary>Counts the transactions after a fork; null if a part of that WAL does not exist any more.</summary>
+    public TransactionCounts? Count(Lsn fork, Bookkeeping? bookkeeping, CancellationToken cancellation)
+    {
+        var last = FindLastRecord(cancellation);
+        if (last < fork && control.ReplayEnd <= fork)
+            return new(fork, fork, 0, 0, null, null);
+        var counter = new BranchCounter(fork, control.SegmentBytes, bookkeeping);
+        var files = ListFrom(counter.Reader.Start);
+        while (files.TryReadInto(counter.Reader, NoEnd) && counter.Advance())
+            cancellation.ThrowIfCancellationRequested();
+        return counter.Counts is { } counts && counts.To > last && counts.To >= control.ReplayEnd ? counts : null;
+    }
+
+    /// <summary>Fetches the segments from a fork on that the server has removed, if its archive has them.</summary>
+    public async Task<RecordedWal> RestoreAsync(HistoryFork? fork, string directory, CancellationToken cancellation)
+    {
+        var (size, segments) = (control.SegmentBytes, new Dictionary<Lsn, string>());
+        PrivateDirectory.Create(directory);
+        // Otherwise the archive may have the primary's WAL under the same names.
+        if (fork is not { IsNested: true, At: var start })
+            return new(segments, size);
+        for (var at = SegmentOf(start); at < control.Checkpoint && !File.Exists(PathOf(at)); at = new(at.Value + size))
+        {
+            var name = Path.GetFileName(PathOf(at));
+            if (await local.ReadArchiveAsync(name, 0, (int)size, cancellation) is not { } content)
+                break;
+            segments[at] = Path.Combine(directory, name);
+            await File.WriteAllBytesAsync(segments[at], content, cancellation);
+        }
+        return new(segments, size);
+    }
+
+    RecordedWal ListFrom(Lsn start)
+    {
+        var segments = new Dictionary<Lsn, string>();
+        for (var at = start; File.Exists(PathOf(at)); at = new(at.Value + control.SegmentBytes))
+            segments[at] = PathOf(at);
+        return new(segments, control.SegmentBytes);
+    }
+
+    Lsn SegmentOf(Lsn position) => new(position.Value - position.Value % control.SegmentBytes);
+
+    /// <summary>Returns the file of the segment that contains a position.</summary>
+    string PathOf(Lsn position)
+    {
+        var timeline = WalRange.First(control.Timeline, _switches, control.SegmentBytes, position, position).Timeline;
+        return Path.Combine(local.WalDirectory, WalSegmentWriter.GetFileName(timeline, position, control.SegmentBytes));
+    }
+
+    static TimelineHistory HistoryOf(TimelineId timeline, EquatableArray<TimelineSwitch> switches) =>
+        new()
+        {
+            Instance = default,
+            At = default,
+            StartedAt = default,
+            Timeline = timeline,
+            Switches = switches,
+        };
+}

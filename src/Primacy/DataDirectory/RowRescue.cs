@@ -1,0 +1,134 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Postgres;
+using Primacy.Repair.Branches;
+using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
+using Primacy.Topology;
+
+namespace Primacy.DataDirectory;
+
+/// <summary>Exports the rows that a stopped server has and the primary lacks.</summary>
+internal sealed class RowRescue(LocalServer local, Action<string> report, TimeProvider time)
+{
+    static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
+    static readonly TimeSpan FlushTimeout = TimeSpan.FromSeconds(5);
+    static readonly InstanceId Loser = new("loser");
+
+    /// <summary>Writes the export. It leaves no directory if there is nothing to rescue.</summary>
+    /// <param name="fork">The fork of their histories; null if only their WAL can show it.</param>
+    /// <exception cref="RejoinException">Nothing was exported, and the server may have rows of its own.</exception>
+    public async Task<RescueResult> RunAsync(
+        ConnectionSettings primary,
+        HistoryFork? fork,
+        string path,
+        CancellationToken cancellation
+    )
+    {
+        await CheckStoppedAsync(cancellation);
+        var read = await ExportDirectory.WriteAsync(path, files => ExportAsync(primary, fork, files, cancellation));
+        var saved = ExportSummary.Of(read).Sides[0];
+        var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
+        {
+            Databases = [.. saved.Databases ?? []],
+        };
+        if (result.IsEmpty)
+            Directory.Delete(path, recursive: true);
+        else
+            Sync(path);
+        report(
+            result.IsEmpty
+                ? "The server has no transactions that the primary lacks."
+                : $"Rescued {HumanReadable.Count(result.Commits, "transaction")}. The rows are in {path}."
+        );
+        foreach (var gap in result.Gaps)
+            report($"Not covered: {gap}");
+        await RequestFlushAsync(primary, cancellation);
+        return result;
+    }
+
+    /// <summary>
+    /// Reading the primary's rows writes WAL for hint bits. A rewound server needs that WAL to become consistent, and
+    /// an idle primary would send it up to 15 s later. A rollback has it flushed, and waits for no standby.
+    /// </summary>
+    static async Task RequestFlushAsync(ConnectionSettings primary, CancellationToken cancellation)
+    {
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(primary, FlushTimeout, cancellation);
+            await connection.QueryAsync("BEGIN; SELECT txid_current(); ROLLBACK");
+        }
+        // The export is complete, and the rewind only takes longer.
+        catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
+    }
+
+    /// <summary>After the rewind, the export is the only copy, and has to survive a power cut.</summary>
+    static void Sync(string path)
+    {
+        DurableFile.SyncTree(path);
+        DurableFile.SyncDirectory(path);
+        DurableFile.SyncDirectory($"{path}/..");
+    }
+
+    async Task CheckStoppedAsync(CancellationToken cancellation)
+    {
+        if (local.IsRunning)
+            throw new RejoinException("the server runs: stop it, or use 'primacy divergence --export'");
+        await local.RemoveStaleLockAsync(time, cancellation);
+        if (local.IsNewCopy)
+            throw new RejoinException("the data directory is a backup or was rewound, and has not been started since");
+    }
+
+    async Task<DataDivergence> ExportAsync(
+        ConnectionSettings primary,
+        HistoryFork? fork,
+        ExportDirectory files,
+        CancellationToken cancellation
+    )
+    {
+        var control = await local.ReadControlDataAsync(cancellation);
+        if (control.IsCrashedPrimary)
+        {
+            report("The server has crashed. Replaying its WAL in single-user mode.");
+            var directory = Directory.CreateTempSubdirectory("primacy-").FullName;
+            (await LinkedProcess.RecoverAsync(local, directory, cancellation)).Check();
+            control = await local.ReadControlDataAsync(cancellation);
+        }
+        report("Exporting the rows that only this server has.");
+        await using var server = new PrivateServer(local, control, time);
+        var own = await server.StartAsync(primary, cancellation);
+        // The directory of a database never begins with a dot.
+        var restored = Path.Combine(files.Path, ".wal");
+        var archived = await new LocalWal(local, control).RestoreAsync(fork, restored, cancellation);
+        var reader = new DivergenceReader(time, QueryTimeout)
+        {
+            FindRecording = (instance, info) => instance == Loser ? archived : new([], info.SegmentBytes),
+        };
+        var read = await reader.ExportAsync((Loser, own), (new InstanceId("primary"), primary), files, cancellation);
+        // The user may not be allowed to read the primary's WAL.
+        if (read.Sides.Count == 0 && fork is { At: var at })
+            read = await reader.ExportAsync((Loser, own), at, files, cancellation);
+        Directory.Delete(restored, recursive: true);
+        return read.Sides.Count > 0 ? read : throw new RejoinException(string.Join(' ', read.Gaps).TrimEnd('.'));
+    }
+}
+
+/// <param name="Commits">The number of transactions that only the stopped server has.</param>
+/// <param name="Gaps">Everything that the export lacks, one sentence each.</param>
+internal sealed record RescueResult(
+    Lsn Fork,
+    long Commits,
+    EquatableArray<LostTable> Tables,
+    EquatableArray<string> Gaps
+)
+{
+    /// <inheritdoc cref="Loss.Databases"/>
+    public EquatableArray<string> Databases { get; init; }
+
+    public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
+
+    public bool LacksOnlyUnloggedTables =>
+        Gaps.All(gap => gap.EndsWith(DatabaseReader.UnloggedGap, StringComparison.Ordinal));
+}

@@ -1,0 +1,177 @@
+using System.Globalization;
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Net.Sockets;
+using Primacy.Evidence;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.DataDirectory;
+
+/// <summary>Asks the other members of a cluster whether a stopped primary has been replaced.</summary>
+/// <param name="control">The control data of the stopped server.</param>
+/// <param name="port">The port of the stopped server, by which it is recognised among the members.</param>
+internal sealed class SuccessorSearch(ControlData control, string port, ClusterOptions cluster, TimeProvider time)
+{
+    /// <summary>
+    /// Needs no privileges. The control data of a server that was just promoted still has its old timeline.
+    /// </summary>
+    const string Sql = """
+        WITH recovery AS MATERIALIZED (SELECT pg_is_in_recovery() AS standby)
+        SELECT system_identifier::text, standby::text,
+               CASE WHEN standby THEN greatest(timeline_id, min_recovery_end_timeline,
+                                               (SELECT received_tli FROM pg_stat_wal_receiver))
+                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text
+          FROM recovery, pg_control_system(), pg_control_checkpoint(), pg_control_recovery()
+        """;
+
+    /// <summary>Returns the answers of all members but the stopped server.</summary>
+    public async Task<MemberAnswer[]> AskAsync(CancellationToken cancellation)
+    {
+        var all = await Task.WhenAll(
+            cluster.Instances.Select(one => AskAsync(one.Instance.Id, one.Connection, cancellation))
+        );
+        var answers = all.OfType<MemberAnswer>().ToArray();
+        // The standby of a primary that has lost shows no successor.
+        var lost = answers.Where(one => one.Role is MemberRole.Fenced).Select(one => one.Timeline).ToArray();
+        // A single member that was initialized again must not keep the rest of the cluster from starting.
+        var foreign = answers.Count(one => one.Role is MemberRole.Foreign);
+        var isOutvoted = foreign <= answers.Count(one => one.Role is not (MemberRole.Foreign or MemberRole.Unknown));
+        return Array.ConvertAll(answers, one => one with { Role = RoleOf(one) });
+
+        MemberRole RoleOf(MemberAnswer one) =>
+            one.Role switch
+            {
+                MemberRole.FollowsSuccessor when lost.Contains(one.Timeline) => MemberRole.Standby,
+                MemberRole.Foreign when isOutvoted => MemberRole.Outvoted,
+                var role => role,
+            };
+    }
+
+    /// <summary>
+    /// Returns the successor if the standbys agree. One that none of them follows may have been promoted by mistake.
+    /// </summary>
+    public static MemberAnswer? FindUndisputed(MemberAnswer[] answers)
+    {
+        var primaries = Array.FindAll(answers, one => one.Role is MemberRole.Successor or MemberRole.OtherPrimary);
+        if (primaries is not [{ Role: MemberRole.Successor } successor])
+            return null;
+        var standbys = Array.FindAll(answers, one => one.Role is MemberRole.Standby or MemberRole.FollowsSuccessor);
+        var isFollowed = standbys is [] || standbys.Any(one => one.Timeline == successor.Timeline);
+        return isFollowed && standbys.All(one => one.Timeline <= successor.Timeline) ? successor : null;
+    }
+
+    async Task<MemberAnswer?> AskAsync(InstanceId name, ConnectionSettings member, CancellationToken cancellation)
+    {
+        using var deadline = new Deadline(cluster.Timeout, time, cancellation);
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(member, cluster.Timeout, deadline.Token);
+            var row = await connection.QueryRowAsync(Sql);
+            var timeline = uint.Parse(row[2] ?? "", CultureInfo.InvariantCulture);
+            var isStandby = row[1] is "true";
+            if (isStandby)
+                timeline = Math.Max(timeline, await ReadReplayedTimelineAsync(name, member, cancellation));
+            var state = isStandby ? null : await ProbeAsync(name, cancellation);
+            var isLater = timeline > control.Timeline.Value;
+            var (role, text) = (row[0] == control.System, isStandby) switch
+            {
+                (false, _) => (MemberRole.Foreign, "belongs to another cluster"),
+                (_, true) when isLater => (MemberRole.FollowsSuccessor, $"follows a primary on timeline {timeline}"),
+                (_, true) => (MemberRole.Standby, "is a standby"),
+                _ when state is { IsFenced: true } => (MemberRole.Fenced, "is a fenced primary"),
+                _ => (isLater ? MemberRole.Successor : MemberRole.OtherPrimary, $"is a primary on timeline {timeline}"),
+            };
+            return Answer(role, text) with { Timeline = timeline, State = state };
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return $"{member.Port}" == port && await IsThisHostAsync(member, deadline.Token)
+                ? null
+                : Answer(MemberRole.Unknown, $"does not answer: {ConnectionErrors.Describe(fault)}");
+        }
+
+        MemberAnswer Answer(MemberRole role, string text) => new(name, member, role, $"{name} {text}");
+    }
+
+    /// <summary>The control data of a standby shows a new timeline late. Returns 0 without REPLICATION.</summary>
+    async Task<uint> ReadReplayedTimelineAsync(
+        InstanceId name,
+        ConnectionSettings member,
+        CancellationToken cancellation
+    )
+    {
+        await using var server = new ComparedServer(name, member, cluster.Timeout, time);
+        await server.IdentifyAsync(cancellation);
+        return server.Info?.Timeline?.Value ?? 0;
+    }
+
+    /// <summary>Probes a member as the service does, so that both agree on whether it is fenced.</summary>
+    async Task<ServerState?> ProbeAsync(InstanceId name, CancellationToken cancellation)
+    {
+        var alone = cluster with { Instances = [.. cluster.Instances.Where(one => one.Instance.Id == name)] };
+        await using var probes = new ClusterProbes(alone, new AdmissionControl(time), time);
+        await probes.ProbeAllAsync(Timeout.InfiniteTimeSpan, cancellation);
+        return probes.Newest.FirstOrDefault()?.State;
+    }
+
+    static async Task<bool> IsThisHostAsync(ConnectionSettings member, CancellationToken cancellation)
+    {
+        try
+        {
+            if (member.IsSocket || await HostAddresses.ResolveAsync(member.Host, cancellation) is not [var address, ..])
+                return member.IsSocket;
+            return IPAddress.IsLoopback(address)
+                || NetworkInterface
+                    .GetAllNetworkInterfaces()
+                    .SelectMany(one => one.GetIPProperties().UnicastAddresses)
+                    .Any(own => own.Address.Equals(address));
+        }
+        catch (Exception fault)
+            when (fault is SocketException or NetworkInformationException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+}
+
+/// <summary>The role of a member, as it concerns a primary that is about to start.</summary>
+internal enum MemberRole
+{
+    /// <summary>It does not answer, and may have any role.</summary>
+    Unknown,
+    Standby,
+
+    /// <summary>A primary that has lost a split, and accepts no writes.</summary>
+    Fenced,
+
+    /// <summary>A standby on a later timeline.</summary>
+    FollowsSuccessor,
+
+    /// <summary>A primary on a later timeline.</summary>
+    Successor,
+
+    /// <summary>A primary on the same or an earlier timeline.</summary>
+    OtherPrimary,
+
+    /// <summary>It has another system identifier, so that one of the servers was initialized again.</summary>
+    Foreign,
+
+    /// <summary>It has another system identifier, and more members have that of the stopped server.</summary>
+    Outvoted,
+}
+
+/// <param name="Text">The member's name and role, as a sentence without a full stop.</param>
+internal sealed record MemberAnswer(InstanceId Id, ConnectionSettings Connection, MemberRole Role, string Text)
+{
+    public uint Timeline { get; init; }
+
+    /// <summary>The state of a primary; null for other members, or if the probe has failed.</summary>
+    public ServerState? State { get; init; }
+
+    /// <summary>Whether it shows that the stopped server would be a second primary.</summary>
+    public bool IsRival =>
+        Role is MemberRole.FollowsSuccessor or MemberRole.Successor or MemberRole.OtherPrimary or MemberRole.Foreign;
+}
