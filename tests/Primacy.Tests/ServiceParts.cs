@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Primacy.Hosting;
 using Primacy.Incidents;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Storage;

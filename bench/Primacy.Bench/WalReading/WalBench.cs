@@ -3,9 +3,9 @@ using CliWrap;
 using Npgsql;
 using Primacy.Bench.Repairs;
 using Primacy.Lab;
+using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 using Primacy.Rows;
 using Primacy.Topology;
 

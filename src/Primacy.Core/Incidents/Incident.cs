@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Losses;
 using Primacy.Topology;
 
 namespace Primacy.Incidents;

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Losses;
 
 namespace Primacy.Incidents;
 

@@ -1,5 +1,7 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 
 namespace Primacy.Cli;

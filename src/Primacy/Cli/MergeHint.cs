@@ -1,4 +1,5 @@
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Web.Api;

@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using Primacy.Analysis;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Web.Api;

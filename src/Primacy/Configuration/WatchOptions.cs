@@ -1,13 +1,13 @@
 using System.Net;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
+using Primacy.Losses.Copies;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 using Primacy.Web.Access;
 using Primacy.Web.Security;
 

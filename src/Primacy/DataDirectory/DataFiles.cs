@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Primacy.Files;
-using Primacy.Repair.Branches;
 
 namespace Primacy.DataDirectory;
 

@@ -1,6 +1,6 @@
 using Primacy.Evidence;
 using Primacy.Files;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Analysis;
-using Primacy.Repair.Branches;
+using Primacy.Files;
 
 namespace Primacy.DataDirectory;
 

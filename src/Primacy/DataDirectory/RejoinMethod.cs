@@ -1,5 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -4,7 +4,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Primacy.Files;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 
 namespace Primacy.DataDirectory;
 

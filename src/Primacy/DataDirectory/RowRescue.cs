@@ -1,7 +1,9 @@
 using Primacy.Analysis;
+using Primacy.Files;
 using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;

@@ -1,6 +1,6 @@
 using System.Text;
+using Primacy.Files;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

@@ -1,4 +1,4 @@
-using Primacy.Repair.Branches;
+using Primacy.Files;
 
 namespace Primacy.DataDirectory;
 

@@ -1,11 +1,13 @@
 using Primacy.Configuration;
 using Primacy.Incidents;
 using Primacy.Kubernetes.Events;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
-using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;

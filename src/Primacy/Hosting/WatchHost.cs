@@ -9,6 +9,8 @@ using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Kubernetes.Events;
+using Primacy.Losses;
+using Primacy.Losses.Exporting;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;

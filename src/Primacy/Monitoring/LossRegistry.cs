@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Incidents;
+using Primacy.Losses;
 
 namespace Primacy.Monitoring;
 

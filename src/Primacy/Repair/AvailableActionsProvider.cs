@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Recording;
 using Primacy.Repair.Routers;
 using Primacy.Repair.Sequences;
 using Primacy.Topology;

@@ -1,5 +1,6 @@
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
-using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Topology;

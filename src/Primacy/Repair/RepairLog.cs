@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Primacy.Incidents;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
-using Primacy.Repair.Branches;
 using Primacy.Topology;
 
 namespace Primacy.Repair;

@@ -1,4 +1,6 @@
 using System.Text.Json;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 
 namespace Primacy.Storage;

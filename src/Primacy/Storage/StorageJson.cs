@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Primacy.Losses.Copies;
 using Primacy.Repair;
 
 namespace Primacy.Storage;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Muting;
 using Primacy.Topology;
 using Riok.Mapperly.Abstractions;

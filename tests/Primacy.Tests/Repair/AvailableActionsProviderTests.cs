@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Tests.Storage;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Tests.Cli;

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Tests.Storage;

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Primacy.Incidents;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;

@@ -4,6 +4,7 @@ using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Lab;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;

@@ -2,7 +2,7 @@ using CliWrap.Buffered;
 using Npgsql;
 using Primacy.Evidence;
 using Primacy.Lab;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Decoding;

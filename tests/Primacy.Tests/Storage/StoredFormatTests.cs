@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Muting;
 using Primacy.Storage;
 using Primacy.Topology;

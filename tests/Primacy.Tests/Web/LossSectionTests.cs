@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Web.Pages;
 using Xunit;
 

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Hosting;
 using Primacy.Incidents;
+using Primacy.Losses.Exporting;
 using Primacy.Metrics;
 using Primacy.Monitoring;
 using Primacy.Notifications;

@@ -1,7 +1,7 @@
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
-using Primacy.Repair.Branches;
 
 namespace Primacy.Configuration.Yaml;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using Primacy.Losses.Exporting;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Topology;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Postgres;
 using Primacy.Topology;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using Primacy.Losses.Copies;
 using Primacy.Repair;
 
 namespace Primacy.Web.Api;

@@ -1,3 +1,5 @@
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Web.Access;
 

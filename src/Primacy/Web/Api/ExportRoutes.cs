@@ -1,7 +1,8 @@
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
-using Primacy.Repair.Branches;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

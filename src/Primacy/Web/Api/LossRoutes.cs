@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Messages;

@@ -1,3 +1,4 @@
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Web.Access;

@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Losses;
 
 namespace Primacy.Web.Api;
 

@@ -1,5 +1,6 @@
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Automation;

@@ -1,3 +1,4 @@
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;

@@ -1,3 +1,4 @@
+using Primacy.Losses.Copies;
 using Primacy.Repair;
 
 namespace Primacy.Web.Pages;

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Simulation.Model;
 using static Primacy.Simulation.Checks.Invariant;

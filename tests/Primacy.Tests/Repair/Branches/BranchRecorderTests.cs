@@ -1,9 +1,10 @@
 using System.Text.Json;
 using Primacy.Lab;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Repair;
-using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

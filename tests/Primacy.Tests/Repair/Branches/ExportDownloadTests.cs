@@ -1,7 +1,8 @@
 using Microsoft.Data.Sqlite;
 using Primacy.Configuration;
 using Primacy.Hosting;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Xunit;

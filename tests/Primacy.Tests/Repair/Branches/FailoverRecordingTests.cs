@@ -1,8 +1,9 @@
 using System.Globalization;
 using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Repair;
-using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

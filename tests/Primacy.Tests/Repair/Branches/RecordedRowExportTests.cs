@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Npgsql;
 using Primacy.Lab;
-using Primacy.Repair.Branches;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Xunit;

@@ -4,7 +4,7 @@ using CliWrap.Buffered;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
-using Primacy.Repair.Branches;
+using Primacy.Losses.Copies;
 using Primacy.Tests.Lab;
 using Xunit;
 

@@ -1,7 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Repair;
-using Primacy.Repair.Branches;
 using Primacy.RowComparison;
 using Primacy.Topology;
 using Xunit;

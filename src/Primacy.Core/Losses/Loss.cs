@@ -1,6 +1,6 @@
 using Primacy.Topology;
 
-namespace Primacy.Incidents;
+namespace Primacy.Losses;
 
 /// <summary>
 /// The commits of a branch that a failover or a split has abandoned. Their amount is a number, a lower bound or

@@ -1,7 +1,9 @@
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>
 /// Copies the WAL of one primary: first what may be lost, and then, backwards, the earlier WAL that decoding needs. No

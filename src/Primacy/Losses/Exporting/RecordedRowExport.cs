@@ -1,7 +1,10 @@
 using System.Collections.Concurrent;
 using Primacy.Evidence;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
@@ -9,7 +12,7 @@ using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>
 /// Decodes the recording of a primary that another one has replaced. Its HA manager may have rewound it without a

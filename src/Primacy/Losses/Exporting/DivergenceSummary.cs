@@ -1,6 +1,7 @@
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>Describes in a few sentences which rows each side of a split has changed, for a plan and a page.</summary>
 internal static class DivergenceSummary

@@ -1,8 +1,10 @@
 using System.Text.Json;
+using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.RowComparison;
+using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Copies;
 
 /// <summary>Describes a saved export in a file next to its rows. Exports of earlier releases have none.</summary>
 /// <param name="At">The time up to which it has the commits.</param>

@@ -1,9 +1,12 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>
 /// Records the WAL of every primary of a split, and of a primary whose WAL reaches no standby. Servers remove their WAL

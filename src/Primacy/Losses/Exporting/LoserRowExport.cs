@@ -1,8 +1,10 @@
 using System.Globalization;
 using Primacy.Incidents;
+using Primacy.Losses.Copies;
+using Primacy.Repair;
 using Primacy.Rows;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>
 /// Exports the rows of a fenced primary, when nothing changes there any more. Like a kept branch, and unlike what is

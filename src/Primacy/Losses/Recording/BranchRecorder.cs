@@ -1,9 +1,11 @@
 using Primacy.Evidence;
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 using Primacy.Wal;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>
 /// Records the WAL of a primary that is going to be fenced, from the segment that contains the fork until the server

@@ -3,7 +3,7 @@ using Primacy.Monitoring;
 using Primacy.Topology;
 using Primacy.Wal;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>Keeps the <see cref="UnreplicatedWal"/> of the primaries whose rows may be exported.</summary>
 internal sealed class UnreplicatedWalTracker

@@ -1,13 +1,15 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
-using Primacy.Repair.Branches;
+using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>
 /// Determines what each side has written as soon as servers diverge, and again while that lasts, since servers remove

@@ -1,6 +1,7 @@
+using Primacy.Repair;
 using Primacy.Topology;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses.Recording;
 
 /// <summary>Records what a primary has written since the fork, so that fencing it loses nothing.</summary>
 internal interface IBranchRecorder

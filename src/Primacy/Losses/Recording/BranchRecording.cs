@@ -1,8 +1,9 @@
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Primacy.Wal;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>
 /// Records one branch in the background until the server ends its stream, recording fails, or it is disposed of.

@@ -1,13 +1,16 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Files;
 using Primacy.Incidents;
+using Primacy.Losses.Copies;
+using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>
 /// Saves the changed rows while servers are diverged, since they cannot be read any more after a rewind.

@@ -3,7 +3,7 @@ using System.IO.Enumeration;
 using Primacy.Evidence;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Copies;
 
 /// <summary>Settings for the data that is saved during a split.</summary>
 internal sealed record SplitOptions

@@ -1,12 +1,14 @@
 using Primacy.Evidence;
 using Primacy.Incidents;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.Repair.Branches;
+using Primacy.Repair;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses;
 
 /// <summary>Collects the evidence about each open loss until it is closed. Without one, it asks no server.</summary>
 internal sealed partial class LossMonitor(

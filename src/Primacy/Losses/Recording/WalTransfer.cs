@@ -1,9 +1,10 @@
 using System.Globalization;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 using Primacy.Wal;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>One stream of WAL from a primary, which delays its shutdown by at most two seconds.</summary>
 /// <param name="isShuttingDown">Checks whether the server has ended the session of its probe for a shutdown.</param>

@@ -1,7 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Topology;
 
-namespace Primacy.Incidents;
+namespace Primacy.Losses;
 
 /// <summary>Adds evidence to a loss. Its amount never shrinks, and closing it needs a proof or a merge.</summary>
 internal static class LossEvidence

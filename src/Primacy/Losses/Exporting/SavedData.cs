@@ -2,13 +2,15 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>The rows and WAL in the state directory, as users fetch them.</summary>
 internal sealed class SavedData(

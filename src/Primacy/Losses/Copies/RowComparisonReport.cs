@@ -1,8 +1,9 @@
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
+using Primacy.Topology;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses.Copies;
 
 /// <summary>
 /// The rows that each side of a split has changed, as the API returns it, <c>divergence --output json</c> prints it and

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
+using Primacy.Incidents;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 
-namespace Primacy.Repair;
+namespace Primacy.Losses.Exporting;
 
 /// <summary>
 /// Keeps the divergence reports of incidents. What a server wrote cannot be counted again after it has failed or was

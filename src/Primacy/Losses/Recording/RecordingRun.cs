@@ -1,8 +1,10 @@
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 
-namespace Primacy.Repair.Branches;
+namespace Primacy.Losses.Recording;
 
 /// <summary>Runs a recording in the background, and connects again as long as its server may return.</summary>
 internal sealed partial class RecordingRun(

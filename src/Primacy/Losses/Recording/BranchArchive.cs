@@ -1,0 +1,134 @@
+using System.Text;
+using Primacy.Files;
+using Primacy.Losses.Copies;
+using Primacy.Repair;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses.Recording;
+
+/// <summary>Writes the files of a recorded branch: WAL segments, the history file and the manifest.</summary>
+internal sealed class BranchArchive : IDisposable
+{
+    readonly WalSegmentWriter _files;
+    readonly TimeProvider _time;
+    readonly Lock _gate = new();
+    BranchManifest _manifest;
+    bool _hasEnded;
+
+    /// <param name="root">The directory in which that of the branch is created.</param>
+    /// <exception cref="BranchStorageException">The files cannot be written.</exception>
+    public BranchArchive(string root, BranchSource source, Lsn fork, Lsn from, TimeProvider time)
+    {
+        var loser = source.Target;
+        Directory = BranchStorageException.Wrap(root, () => BranchDirectory.Create(root, loser, fork));
+        _files = new WalSegmentWriter(Directory, source.Server.SegmentBytes, from);
+        _time = time;
+        _manifest = new BranchManifest
+        {
+            Cluster = loser.Cluster,
+            Instance = loser.Instance.Name,
+            SystemIdentifier = loser.System.ToString(),
+            ServerStartedAt = loser.StartedAt,
+            Timeline = loser.Timeline.Value,
+            Fork = fork.ToString(),
+            From = from.ToString(),
+            HeldUpTo = from.ToString(),
+            SegmentBytes = source.Server.SegmentBytes,
+            BeganAt = time.GetUtcNow(),
+            WrittenAt = time.GetUtcNow(),
+            State = BranchManifest.Recording,
+            Why = BranchManifest.RecordingReason,
+        };
+        var historyFile = Path.Combine(Directory, HistoryFile.NameOf(loser.Timeline));
+        if (source.History is { } history)
+            Run(() => DurableFile.Write(historyFile, Encoding.UTF8.GetBytes(history)));
+        Run(() => BranchDirectory.WriteManifest(Directory, _manifest));
+    }
+
+    public string Directory { get; }
+
+    /// <summary>The position up to which WAL is durable.</summary>
+    public Lsn FlushedLsn => _files.FlushedLsn;
+
+    public void Append(TimelineId timeline, Lsn at, ReadOnlyMemory<byte> data) =>
+        Run(() => _files.Append(timeline, at, data.Span));
+
+    public void Sync() => Run(_files.Sync);
+
+    /// <summary>Writes the start of the recording and its purpose to the manifest, if they have changed.</summary>
+    public void Describe(Lsn from, RecordingNeed need)
+    {
+        lock (_gate)
+        {
+            var manifest = _manifest with
+            {
+                From = from.ToString(),
+                Fork = need.IsSplit ? need.From.ToString() : _manifest.Fork,
+                ForkUnknown = !need.IsFork,
+                Precaution = !need.IsSplit,
+            };
+            if (manifest != _manifest)
+                Run(() => BranchDirectory.WriteManifest(Directory, manifest));
+            _manifest = manifest;
+        }
+    }
+
+    /// <summary>Deletes a segment if it is here, and returns the size that it had.</summary>
+    public long DeleteSegment(TimelineId timeline, Lsn start)
+    {
+        var path = Path.Combine(Directory, WalSegmentWriter.GetFileName(timeline, start, _manifest.SegmentBytes));
+        if (Array.Find([path, path + WalSegmentWriter.PartialSuffix], File.Exists) is not { } file)
+            return 0;
+        Run(() => File.Delete(file));
+        return (long)_manifest.SegmentBytes;
+    }
+
+    /// <summary>Writes the final state to the manifest.</summary>
+    public void End(string state, string why)
+    {
+        Sync();
+        lock (_gate)
+        {
+            SetState(state, why, FlushedLsn);
+            _hasEnded = true;
+        }
+    }
+
+    /// <summary>
+    /// Writes the state to the manifest while WAL is still appended on another thread: after a crash, the manifest is
+    /// all that is known about the recording.
+    /// </summary>
+    /// <param name="why">The reason, as a sentence.</param>
+    /// <param name="flushed">A position up to which WAL is durable.</param>
+    public void SetState(string state, string why, Lsn flushed)
+    {
+        lock (_gate)
+        {
+            if (_hasEnded)
+                return;
+            var (heldUpTo, now) = (flushed.ToString(), _time.GetUtcNow());
+            _manifest = _manifest with { HeldUpTo = heldUpTo, WrittenAt = now, State = state, Why = why };
+            Run(() => BranchDirectory.WriteManifest(Directory, _manifest));
+        }
+    }
+
+    /// <summary>Deletes the directory of a recording that failed before any WAL was durable.</summary>
+    public void Delete()
+    {
+        Dispose();
+        Run(() => System.IO.Directory.Delete(Directory, recursive: true));
+    }
+
+    public void Dispose() => _files.Dispose();
+
+    void Run(Action act) =>
+        BranchStorageException.Wrap(
+            Directory,
+            () =>
+            {
+                act();
+                return true;
+            }
+        );
+}
