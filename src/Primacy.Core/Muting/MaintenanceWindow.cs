@@ -5,8 +5,8 @@ using Primacy.Incidents;
 namespace Primacy.Muting;
 
 /// <summary>
-/// A time window of planned maintenance. It mutes the expected incidents of a cluster. Multiple primaries are never
-/// expected and are notified anyway; use a silence to test them.
+/// A time window of planned maintenance. It mutes the expected incidents of a cluster. Multiple primaries and commits
+/// that are known to be missing are never expected, and are notified anyway; use a silence to test them.
 /// </summary>
 internal sealed record MaintenanceWindow
 {
@@ -25,7 +25,9 @@ internal sealed record MaintenanceWindow
     public MutePhase PhaseAt(DateTimeOffset now) => MutePhases.At(now, From, Until);
 
     public bool Covers(Incident incident) =>
-        incident.Cluster == Cluster && incident.Code is not VerdictCode.MultiplePrimaries;
+        incident.Cluster == Cluster
+        && incident.Code is not VerdictCode.MultiplePrimaries
+        && incident.Loss is not { IsCertain: true };
 
     /// <summary>Returns the window ended now, or never started if it has not begun.</summary>
     public MaintenanceWindow Ended(DateTimeOffset now) =>
