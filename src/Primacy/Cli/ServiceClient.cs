@@ -7,8 +7,10 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Notifications.Http;
+using Primacy.Web.Access;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -55,7 +57,7 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
         var (error, cancellation) = (request.Errors ?? call.Error, call.Cancellation);
         var service = url ?? call.GetRequiredValue(SharedOptions.Url);
         using var client = ServiceConnection.Connect(call.Arguments, service, request.Timeout);
-        client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(call.Arguments);
+        client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(call.Arguments, service);
         try
         {
             using var message = request.ToMessage(service);
@@ -265,11 +267,18 @@ internal static class ServiceToken
 
     /// <summary>Returns the Authorization header; null without a token.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static AuthenticationHeaderValue? GetAuthorization(ParseResult arguments)
+    public static AuthenticationHeaderValue? GetAuthorization(ParseResult arguments, Uri service)
     {
         var token = arguments.GetValue(FileOption) is { } file ? Read(file) : FromEnvironment();
+        // The plugin sends its requests to a pod, whatever the URL is.
+        if (token is null && !KubectlPlugin.Handles(arguments))
+            token = FindLocal(service);
         return token is { Length: > 0 } ? new AuthenticationHeaderValue("Bearer", token) : null;
     }
+
+    static string? FindLocal(Uri service) =>
+        LocalToken.Find(DefaultStateDirectory.Of(ProcessEnvironment.Current), service)
+        ?? LocalToken.Find(DefaultStateDirectory.OfSystem, service);
 
     static string? FromEnvironment()
     {

@@ -96,6 +96,9 @@ internal static partial class OpenSsl
 /// <summary>The default directory of the journal.</summary>
 internal static class DefaultStateDirectory
 {
+    /// <summary>The directory of the packaged service.</summary>
+    public const string OfSystem = "/var/lib/primacy";
+
     /// <summary>
     /// Returns systemd's directory if it is set, the system's directory for root, and the user's own otherwise. See
     /// https://specifications.freedesktop.org/basedir-spec/latest/.
@@ -105,7 +108,7 @@ internal static class DefaultStateDirectory
         {
             // systemd separates several directories by colons; the first is the service's own.
             _ when environment.GetVariable("STATE_DIRECTORY") is { } directories => directories.Split(':')[0],
-            { IsRoot: true } => "/var/lib/primacy",
+            { IsRoot: true } => OfSystem,
             _ when environment.GetVariable("XDG_STATE_HOME") is { } home && Path.IsPathRooted(home) => Path.Combine(
                 home,
                 "primacy"

@@ -78,6 +78,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             host.Restore(app.Services.GetRequiredService<RepairCoordinator>().CloseInterruptedRuns);
             await host.ListenAsync(options.Listen, cancellation);
             host.Address = options.Listen is null ? null : host.GetUrl();
+            host.CreateLocalToken(options);
             lock (host._lock)
                 host.ApplyReceivers(host.WithDiscovered());
             return host;
@@ -189,6 +190,28 @@ internal sealed partial class WatchHost : IAsyncDisposable
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Fault}")]
     static partial void LogJournalFault(ILogger logger, string fault);
+
+    void CreateLocalToken(WatchOptions options)
+    {
+        // A disk that hangs must not hold up the start.
+        if (options.Listen is not { } listen || _journal.File.HasHung)
+            return;
+        try
+        {
+            var listener = new IPEndPoint(listen.Address, Address!.Port);
+            Services.GetRequiredService<LocalToken>().Create(options.StateDirectory, listener);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            LogNoLocalToken(Logger<WatchHost>(), fault.Message);
+        }
+    }
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "Writing the local token failed, so commands on this host need a configured one: {Fault}"
+    )]
+    static partial void LogNoLocalToken(ILogger logger, string fault);
 
     static ScrapeTarget[] Targets(IReadOnlyList<ClusterOptions> clusters) =>
         [

@@ -32,9 +32,11 @@ internal static class WebServices
         // own, but the user is the person that it names.
         services.AddSingleton<IAuthenticationMethod, ProxyAuthentication>();
         services.AddSingleton<IAuthenticationMethod, ListenerAuthentication>();
+        services.AddSingleton<IAuthenticationMethod>(provider => provider.GetRequiredService<LocalToken>());
         services.AddSingleton<IAuthenticationMethod, BearerTokenAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BasicTokenAuthentication>();
         services.AddSingleton<IAuthenticationMethod, SessionAuthentication>();
+        services.AddSingleton<LocalToken>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<Authorization>();
         services.AddSingleton<DeniedRequestLog>();

@@ -39,10 +39,14 @@ internal static class WebReader
             var may = reader.TakeChoice(
                 "may",
                 ("read", Permission.Read),
+                ("report", Permission.Report),
                 ("mute", Permission.Mute),
                 ("approve", Permission.Approve),
                 ("act", Permission.Approve)
             );
+            var cluster = reader.TakeText("cluster");
+            if (cluster is not null && may is not Permission.Report)
+                web.Problems.Add(cluster.At, "'cluster' limits only reports, and requires 'may: report'");
             if (name is null)
                 web.Problems.Add(reader.At, "'name' is required: the owner of the token, for the audit log");
             else if (tokens.Exists(one => one.Name == name.Value))
@@ -53,7 +57,9 @@ internal static class WebReader
                     $"the token of '{name.Value}' requires either 'file' or 'variable' (an environment variable)"
                 );
             else
-                tokens.Add(new(name.Value, file, variable?.Value, may ?? Permission.Approve, reader.At));
+                tokens.Add(
+                    new(name.Value, file, variable?.Value, may ?? Permission.Approve, cluster?.Value, reader.At)
+                );
         }
         return tokens;
     }
@@ -101,7 +107,12 @@ internal static class AccessTokenReader
             else if (tokens.Find(one => one.Matches(AccessToken.DigestOf(text))) is { } other)
                 problems.Add(source.At, $"'{source.Name}' and '{other.Name}' have the same token: create one for each");
             else
-                tokens.Add(new AccessToken(source.Name, AccessToken.DigestOf(text), source.Permission));
+                tokens.Add(
+                    new AccessToken(source.Name, AccessToken.DigestOf(text), source.Permission)
+                    {
+                        Cluster = source.Cluster,
+                    }
+                );
         }
         return web.Options with { Tokens = [.. tokens] };
     }
@@ -141,6 +152,7 @@ internal sealed record AccessTokenSource(
     string? File,
     string? Variable,
     Permission Permission,
+    string? Cluster,
     SourceLocation At
 );
 

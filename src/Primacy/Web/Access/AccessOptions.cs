@@ -53,6 +53,9 @@ internal enum Permission
     /// <summary>Read everything, also the audit log.</summary>
     Read,
 
+    /// <summary>Report the result of a rescue.</summary>
+    Report,
+
     /// <summary>Silence, acknowledge and schedule maintenance.</summary>
     Mute,
 
@@ -68,6 +71,11 @@ internal enum Permission
 internal sealed record AccessToken(string Name, string Digest, Permission Permission)
 {
     public const int LengthMin = 20;
+
+    /// <summary>The only cluster for which reports are accepted; null for all.</summary>
+    public string? Cluster { get; init; }
+
+    public AuthenticatedUser ToUser(string method) => new(Name, method, Permission) { Cluster = Cluster };
 
     public static string DigestOf(string token) => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
 

@@ -51,4 +51,8 @@ internal abstract record AuthenticationResult
 /// <summary>An authenticated user.</summary>
 /// <param name="Name">The name, as in the audit log.</param>
 /// <param name="Method">The authentication method: "token", "basic", "certificate" or "proxy".</param>
-internal sealed record AuthenticatedUser(string Name, string Method, Permission Permission);
+internal sealed record AuthenticatedUser(string Name, string Method, Permission Permission)
+{
+    /// <inheritdoc cref="AccessToken.Cluster"/>
+    public string? Cluster { get; init; }
+}

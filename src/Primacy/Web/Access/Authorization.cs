@@ -5,7 +5,12 @@ using Primacy.Notifications.Muting;
 namespace Primacy.Web.Access;
 
 /// <summary>Checks the permission of a request's user, and explains what is missing.</summary>
-internal sealed class Authorization(Authenticator authenticator, DeniedRequestLog denied, LeadershipState leadership)
+internal sealed class Authorization(
+    Authenticator authenticator,
+    LocalToken local,
+    DeniedRequestLog denied,
+    LeadershipState leadership
+)
 {
     /// <summary>A path of this service; commands print it with the service's address.</summary>
     const string HowTo = "See /docs/access.";
@@ -45,13 +50,7 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
             throw new RequestException(403, foreign);
         var user = RequireUser(context, rule.Needed);
         if (user.Permission < rule.Needed)
-            throw new RequestException(
-                403,
-                rule.Needed is Permission.Approve
-                    ? $"{user.Name} may not approve repairs or reload the configuration. Add 'may: approve' to the token "
-                        + $"or the name to 'approvers'. {HowTo}"
-                    : $"{user.Name} may read but not act. Add 'may: mute' to the token or the name to 'actors'. {HowTo}"
-            );
+            throw new RequestException(403, $"{user.Name} {DescribeMissing(rule.Needed)} {HowTo}");
         if (rule.IsLeaderOnly && leadership() is { Role: "following" } following)
             throw new RequestException(
                 409,
@@ -59,6 +58,16 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
                     + $"send the request to {following.Leader ?? "the next leader"}."
             );
         return ActorOf(context, user);
+    }
+
+    /// <summary>Ends the request if its token is limited to another cluster.</summary>
+    public void RequireCluster(HttpContext context, string cluster)
+    {
+        if (FindUser(context) is { Cluster: { } allowed } user && allowed != cluster)
+            throw new RequestException(
+                403,
+                $"{user.Name} may report for the cluster '{allowed}' only, not for '{cluster}'. {HowTo}"
+            );
     }
 
     /// <summary>Returns the user of the request if they may mute; else null.</summary>
@@ -76,6 +85,18 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
     public AuthenticatedUser? FindUser(HttpContext context) =>
         (authenticator.Authenticate(context) as AuthenticationResult.Succeeded)?.User;
 
+    static string DescribeMissing(Permission needed) =>
+        needed switch
+        {
+            Permission.Approve => "may not approve repairs or reload the configuration. Add 'may: approve' to the "
+                + "token or the name to 'approvers'.",
+            Permission.Report => "may read but not report. Add 'may: report' to the token.",
+            _ => "may read but not act. Add 'may: mute' to the token or the name to 'actors'.",
+        };
+
+    string LocalHint =>
+        local.FilePath is { } path ? $"On the service's host, commands work with --token-file {path}. " : "";
+
     AuthenticatedUser RequireUser(HttpContext context, Permission needed) =>
         authenticator.Authenticate(context) switch
         {
@@ -85,7 +106,7 @@ internal sealed class Authorization(Authenticator authenticator, DeniedRequestLo
                 403,
                 (needed is Permission.Read ? "The audit log is only for users, and" : "Changes are disabled, because")
                     + " the configuration defines no users: add 'tokens' to 'web', or the 'proxy' that authenticates "
-                    + $"them. {HowTo}"
+                    + $"them. {LocalHint}{HowTo}"
             ),
             _ => throw Challenge(context, "This action requires a login: send a token."),
         };

@@ -26,7 +26,7 @@ internal sealed class BasicTokenAuthentication : IAuthenticationMethod
             return AuthenticationResult.None;
         var (name, password) = Credentials(header) ?? ("", "");
         return options.FindToken(password) is { } found && found.Name == name
-            ? new AuthenticationResult.Succeeded(new AuthenticatedUser(found.Name, "basic", found.Permission))
+            ? new AuthenticationResult.Succeeded(found.ToUser("basic"))
             : new AuthenticationResult.Failed("Unknown name or wrong token.");
     }
 
@@ -55,15 +55,24 @@ internal sealed class BearerTokenAuthentication : IAuthenticationMethod
     /// <summary>Returns whether a valid token admits the request where the listener requires a password.</summary>
     public static bool IsAuthenticated(HttpContext context) =>
         context.RequestServices.GetService<Authenticator>() is { } rules
-        && new BearerTokenAuthentication().Authenticate(context, rules.Options) is AuthenticationResult.Succeeded;
+        && context
+            .RequestServices.GetServices<IAuthenticationMethod>()
+            .Where(method => method is BearerTokenAuthentication or LocalToken)
+            .Any(method => method.Authenticate(context, rules.Options) is AuthenticationResult.Succeeded);
+
+    /// <summary>Returns the bearer token of a request; null if it has none.</summary>
+    public static string? TokenOf(HttpContext context)
+    {
+        var header = context.Request.Headers.Authorization.ToString();
+        return header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? header[Scheme.Length..].Trim() : null;
+    }
 
     public AuthenticationResult Authenticate(HttpContext context, AccessOptions options)
     {
-        var header = context.Request.Headers.Authorization.ToString();
-        if (options.Tokens.Count == 0 || !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
+        if (options.Tokens.Count == 0 || TokenOf(context) is not { } secret)
             return AuthenticationResult.None;
-        return options.FindToken(header[Scheme.Length..].Trim()) is { } found
-            ? new AuthenticationResult.Succeeded(new AuthenticatedUser(found.Name, "token", found.Permission))
+        return options.FindToken(secret) is { } found
+            ? new AuthenticationResult.Succeeded(found.ToUser("token"))
             : new AuthenticationResult.Failed("Unknown token.");
     }
 }
@@ -90,7 +99,7 @@ internal sealed class SessionAuthentication(TimeProvider time) : IAuthentication
                 CryptographicOperations.FixedTimeEquals(Bytes(Signed(one, end)), Bytes(cookie))
             )
                 is { } token
-            ? new AuthenticationResult.Succeeded(new AuthenticatedUser(token.Name, "token", token.Permission))
+            ? new AuthenticationResult.Succeeded(token.ToUser("token"))
             : AuthenticationResult.None;
     }
 

@@ -11,7 +11,13 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Receives the results of rescues, before, after or without a failover that the service has seen.</summary>
-internal sealed class RescueRoutes(LossRegistry losses, SnapshotFeed feed, IRepairStore audit, TimeProvider time)
+internal sealed class RescueRoutes(
+    LossRegistry losses,
+    SnapshotFeed feed,
+    IRepairStore audit,
+    Authorization authorization,
+    TimeProvider time
+)
 {
     const int TablesMax = 100;
     const int GapsMax = 20;
@@ -25,19 +31,20 @@ internal sealed class RescueRoutes(LossRegistry losses, SnapshotFeed feed, IRepa
             "reportRescue",
             "Report a rescue, and get the open losses of its cluster."
         )
-            .Requires(Permission.Mute)
+            .Requires(Permission.Report)
             .Fails(404, 409)
-            .Returns((RescueRoutes routes, ApiRequest request, RescueRequest body) => routes.Add(body, request.Actor)),
+            .Returns((RescueRoutes routes, ApiRequest request, RescueRequest body) => routes.Add(body, request)),
     ];
 
-    IReadOnlyList<LossReport> Add(RescueRequest body, Actor actor)
+    IReadOnlyList<LossReport> Add(RescueRequest body, ApiRequest request)
     {
         var rescue = Read(body);
         var view = FindCluster(body.System, rescue);
+        authorization.RequireCluster(request.Context, view.Cluster);
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
         var result = rescue.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Commits}.";
-        audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.rescue", view.Cluster, result), null);
+        audit.Save(new AuditEntry(time.GetUtcNow(), request.Actor, "loss.rescue", view.Cluster, result), null);
         if (AbandonedBranches.OfRescue(rescue, losses.Of(view.Cluster), view) is { } loss)
             losses.Add(view.Cluster, loss);
         return LossReport.Of(losses.Of(view.Cluster).Where(one => one.ResolvedAt is null));
