@@ -23,31 +23,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>The first words of the scripts of all releases.</summary>
     const string Title = "Carries the transactions of ";
 
-    /// <summary>The files before the rows. Each may use the tables and views of those before it.</summary>
-    static readonly string[] Parts =
-    [
-        "Start",
-        "Input",
-        "Catalog",
-        "Queries",
-        "Owners",
-        "Decisions",
-        "Target",
-        "Locks",
-        "History",
-        "Holds",
-        "Definitions",
-        "Rows",
-        "Conflicts",
-        "Keys",
-        "References",
-        "Mentions",
-        "Guesses",
-        "Draft",
-        "Constraints",
-        "Writes",
-    ];
-
     readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
 
     /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
@@ -138,8 +113,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 .Where(sequence => sequence.IsReadable)
                 .Select(sequence => Line(SqlText.QuoteName(sequence.Schema, sequence.Name), sequence.Value))
         );
-        WriteLine(Read("Run"));
-        WriteLine(Read("Report"));
+        WriteLine(MergeSql.Read("Run"));
+        WriteLine(MergeSql.Read("Report"));
+        WriteLine($"\\if :dry_run\nROLLBACK;\n\\else\n{MergeSql.Read("Commit")}\\endif");
+        WriteLine(MergeSql.Read("End"));
         _isFinished = true;
     }
 
@@ -155,8 +132,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         _isStarted = true;
         var (database, server) = (from.Session.Name, from.Wal.Server);
         WriteLine(SqlText.Comment($"{Title}{from.Name} in the database {database} to the kept primary."));
-        foreach (var part in Parts)
-            WriteLine(Read(part));
+        WriteLine(MergeSql.Read("Start"));
+        foreach (var part in MergeSql.Begin(":isolation"))
+            WriteLine(part);
+        WriteLine(MergeSql.Read("Options"));
         WriteLine($"\\set files {ExportDirectory.Escape($"merge.{database}.{from.Name}")}");
         string?[] source =
         [
@@ -189,12 +168,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 SqlText.CopyValue(one is null ? null : Convert.ToString(one, CultureInfo.InvariantCulture))
             )
         );
-
-    static string Read(string name)
-    {
-        using var reader = new StreamReader(typeof(MergeScript).Assembly.GetManifestResourceStream($"sql/{name}.sql")!);
-        return reader.ReadToEnd();
-    }
 }
 
 /// <summary>The number of a changed row in its script, its group, and the ID of its last transaction.</summary>

@@ -8,6 +8,9 @@ namespace Primacy.Rows.Merging;
 /// <summary>Writes the changes of one side to a table into its merge script, in the format of Input.sql.</summary>
 internal sealed class MergeTable : IDisposable
 {
+    /// <summary>Unchanged values up to this length are exported, to show what the other side has changed.</summary>
+    const int ComparedLengthMax = 200;
+
     readonly MergeScript _script;
     readonly ExportedTable _from;
     readonly string _name;
@@ -53,7 +56,8 @@ internal sealed class MergeTable : IDisposable
         if (Require(history) is not { } known || !IsIdentified(known, old) || changed.Length == 0)
             return;
         var (start, numbers) = (_script.NumberRow(known), List(changed));
-        Write(start, $"o\t{numbers}\t{ListUnknown(old)}", old.Values, [.. _matched, .. changed]);
+        var compared = _columns.Where(i => old.Values[i]?.Length <= ComparedLengthMax);
+        Write(start, $"o\t{numbers}\t{ListUnknown(old)}", old.Values, [.. _matched, .. changed, .. compared]);
         Write(start, $"u\t{numbers}\t\\N", row, changed);
     }
 

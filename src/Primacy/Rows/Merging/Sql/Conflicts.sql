@@ -64,6 +64,7 @@ DECLARE
     decided text := rule_of(c);
     change record;
 BEGIN
+    PERFORM set_current_table(c.root);
     UPDATE merge_conflicts AS x SET rule = CASE
                WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
                WHEN decided = 'add' AND num_nulls(fork, loser, kept) > 0 OR decided = 'loser' AND NOT is_known THEN NULL
@@ -85,6 +86,7 @@ BEGIN
                        'AND b."#change" = ''u'' AND (' || change.column3 || ')',
                        c.name, c.staged_type, c.number, c.staged) USING change.column1;
     END LOOP;
+    PERFORM set_current_table(NULL);
 END $$;
 
 CREATE PROCEDURE compare_rows() LANGUAGE plpgsql AS $$

@@ -75,11 +75,11 @@ DECLARE
     held int8;
 BEGIN
     CALL spread_holds();
-    PERFORM check_rows(t) FROM merge_tables AS t WHERE rel IS NOT NULL;
+    PERFORM check_rows(t) FROM merge_writable;
     LOOP
         CALL spread_holds();
         held := count(*) FROM merge_held;
-        PERFORM check_index(t, i) FROM merge_tables AS t JOIN merge_indexes AS i USING (rel);
+        PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
         PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
     END LOOP;

@@ -124,12 +124,6 @@ CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
 DECLARE
     options merge_options := (SELECT o FROM merge_options AS o);
 BEGIN
-    IF NOT options.is_file_read THEN
-        RAISE 'decisions: the file % cannot be read', options.file;
-    END IF;
-    IF getdatabaseencoding() = 'UTF8' THEN
-        options.decided := ltrim(options.decided, convert_from('\xefbbbf', 'UTF8'));
-    END IF;
     INSERT INTO merge_lines
     SELECT l.* FROM unnest(string_to_array(options.decided, E'\n')) WITH ORDINALITY AS n (line, i),
                     parse_line(format('%s, line %s', options.file, i), line) AS l;

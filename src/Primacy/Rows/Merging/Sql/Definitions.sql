@@ -40,7 +40,7 @@ DECLARE
     condition text := format('%s AND %I::text = ANY (%L)', rows, c.name, rejected);
 BEGIN
     IF rejected <> '{}' THEN
-        PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s', c.staged, condition),
+        PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s AND %s', c.staged, condition, needs(c)),
                      format('a value of %s.%I is not valid for the type %s', c.root, c.name, type));
         EXECUTE format('UPDATE %I AS b SET %I = NULL WHERE %s', c.staged, c.name, condition);
     END IF;

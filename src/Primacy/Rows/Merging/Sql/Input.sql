@@ -47,10 +47,10 @@ CREATE FUNCTION describe_columns(t merge_tables) RETURNS SETOF merge_columns LAN
 $$;
 
 -- Creates the table for the changes of a table, which is found by its OID at the fork, or else by its name. It has
--- the columns of both sides, and:
+-- the columns of both sides, as text until Values.sql converts them, and:
 --   #change   i inserted, d deleted, m moved to another partition; u and o are the new values of an update and those
 --             at the fork; k is this server's version of a row that the loser has updated or removed
---   #columns  the numbers of the columns that an update changes; the export has no other values but the matched ones
+--   #columns  the numbers of the columns that an update changes; of the others, o has the matched and short values
 --   #unknown  the numbers of the columns whose value at the fork is unknown
 --   #place    the position of this server's version
 CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
@@ -67,6 +67,6 @@ BEGIN
     INSERT INTO merge_columns SELECT * FROM describe_columns(t);
     EXECUTE format('CREATE TEMP TABLE %I ("#row" int, "#group" int, "#transaction" int8, "#change" "char", '
                    '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid %s)', staged,
-                   (SELECT string_agg(format(', %I %s', coalesce(c.name, l), coalesce(staged_type, 'text')), '')
+                   (SELECT string_agg(format(', %I text', coalesce(c.name, l)), '')
                       FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
 END $$;

@@ -21,20 +21,31 @@ BEGIN
     RETURN run_statement();
 END $$;
 
-CREATE FUNCTION run_as_owner(rel regclass, statement text) RETURNS void STRICT LANGUAGE plpgsql AS $$
+CREATE PROCEDURE pass_gate(rel regclass, statement text) LANGUAGE plpgsql AS $$
 DECLARE
     receipt uuid := gen_random_uuid();
 BEGIN
-    IF (SELECT trust_functions FROM merge_options) THEN
-        EXECUTE statement;
-        RETURN;
-    END IF;
     PERFORM set_config('primacy.statement',
                        format('%s; INSERT INTO pg_temp.merge_answers VALUES (%L)', statement, receipt), true);
     EXECUTE 'ANALYZE ' || (SELECT gate::text FROM merge_runners WHERE root = root_of(rel));
     IF (SELECT count(*) FROM merge_answers WHERE call = receipt) <> 1 THEN
         RAISE 'a statement for % did not run exactly once', rel;
     END IF;
+END $$;
+
+-- Does nothing for an unreadable table: Troubles.sql has held back what depends on it.
+CREATE FUNCTION run_as_owner(rel regclass, statement text) RETURNS void STRICT LANGUAGE plpgsql AS $$
+BEGIN
+    IF root_of(rel) IN (SELECT root FROM merge_unreadable) THEN
+        RETURN;
+    END IF;
+    PERFORM set_current_table(rel);
+    IF (SELECT trust_functions FROM merge_options) THEN
+        EXECUTE statement;
+    ELSE
+        CALL pass_gate(rel, statement);
+    END IF;
+    PERFORM set_current_table(NULL);
 END $$;
 
 -- Returns the only column of a query, as text.

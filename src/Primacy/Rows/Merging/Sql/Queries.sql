@@ -68,6 +68,12 @@ CREATE FUNCTION sets(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT format('(b."#change" = ''i'' OR b."#change" = ''u'' AND %s = ANY (b."#columns"))', coalesce(c.number, 0))
 $$;
 
+-- Returns a condition for the staged rows (as "b") that cannot be carried without their value of a column.
+CREATE FUNCTION needs(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN c.name = ANY (matched) THEN 'true' ELSE touches(t, ARRAY[c.name]) END
+      FROM merge_tables AS t WHERE staged = c.staged
+$$;
+
 CREATE FUNCTION has_rows(query text) RETURNS bool LANGUAGE plpgsql AS $$
 DECLARE
     result bool;
@@ -75,3 +81,11 @@ BEGIN
     EXECUTE format('SELECT EXISTS (%s)', query) INTO result;
     RETURN result;
 END $$;
+
+-- Returns an expression that shows values of a staged row on one line, as in: id=7, name=Ann. The condition selects
+-- the columns, and is formatted with the name and the number of each.
+CREATE FUNCTION describe_row(alias text, columns name[], condition text = 'true') RETURNS text LANGUAGE sql AS $$
+    SELECT format($text$regexp_replace(array_to_string(ARRAY[%s]::text[], ', '), '[[:cntrl:]]', ' ', 'g')$text$,
+                  list('CASE WHEN ' || condition || ' THEN quote_ident(%1$L) || ''='' || '
+                       || 'coalesce(left(' || alias || '.%1$I::text, 60), ''NULL'') END', columns))
+$$;

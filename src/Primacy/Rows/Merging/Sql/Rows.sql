@@ -1,5 +1,9 @@
 -- Finds this server's version of each row that the loser has updated or removed.
 
+-- The tables that have such rows.
+CREATE TEMP VIEW merge_modified AS
+SELECT t FROM merge_writable WHERE has_rows(format('SELECT FROM %I WHERE "#change" <> ''i''', (t).staged));
+
 -- Returns the index that identifies a row on both sides, if there is one.
 CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE sql AS $$
     SELECT * FROM merge_indexes
@@ -15,11 +19,11 @@ DECLARE
     olds text := typed(t, '{o,d,m}') || ' AS o';
 BEGIN
     IF key.rel IS NOT NULL THEN
-        RETURN format('(SELECT ctid AS "#place", *, %1$s FROM ONLY %2$s) AS a JOIN (SELECT *, %1$s FROM %3$s) AS b '
-                      'ON %4$s', list('%I AS "#%s"', key.keys), t.rel, olds, matches(key.operators, key.collations));
+        RETURN format('(SELECT ctid, xmin, *, %1$s FROM ONLY %2$s) AS a JOIN (SELECT *, %1$s FROM %3$s) AS b ON %4$s',
+                      list('%I AS "#%s"', key.keys), t.rel, olds, matches(key.operators, key.collations));
     END IF;
     -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one.
-    RETURN format('(SELECT ctid AS "#place", *, %1$s AS "#text", row_number() OVER (PARTITION BY %1$s) AS "#n" '
+    RETURN format('(SELECT ctid, xmin, *, %1$s AS "#text", row_number() OVER (PARTITION BY %1$s) AS "#n" '
                   'FROM ONLY %2$s WHERE %1$s IN (SELECT %1$s FROM %3$s)) AS a JOIN (SELECT *, %1$s AS "#text", '
                   'row_number() OVER (PARTITION BY %1$s ORDER BY "#group" IN (SELECT g FROM merge_held)) AS "#n" '
                   'FROM %3$s) AS b USING ("#text", "#n")',
@@ -28,7 +32,7 @@ BEGIN
 END $$;
 
 -- A row that both sides have deleted is not a conflict, unless this side may only have changed or moved it.
-CREATE PROCEDURE hold_missing_rows(t merge_tables) LANGUAGE plpgsql AS $$
+CREATE FUNCTION hold_missing_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     keys name[] := (identity_of(t)).keys;
     lasting name[] := ARRAY(SELECT unnest(keys) EXCEPT SELECT unnest(partition_keys(t.ancestors)));
@@ -55,9 +59,6 @@ DECLARE
     canonical text;
     completed text;
 BEGIN
-    IF NOT has_rows(format('SELECT FROM %I WHERE "#change" <> ''i''', t.staged)) THEN
-        RETURN;
-    END IF;
     SELECT string_agg(format(', %I', name), ''), string_agg(', ' || untyped(c, format('a.%I', name)), ''),
            string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
            string_agg(format('%1$I = CASE WHEN %2$s THEN b.%1$I ELSE k.%1$I END', name, sets(c)), ', ')
@@ -65,8 +66,8 @@ BEGIN
     -- Values from the WAL may be written differently than the type writes them.
     PERFORM run_as_owner(t.rel, format('UPDATE %I SET ', t.staged) || canonical || ' WHERE "#change" <> ''i''');
     PERFORM run_as_owner(t.rel, format(
-        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place" %s) '
-        'SELECT b."#row", b."#group", ''k'', b."#columns", a."#place" %s FROM %s',
+        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place", "#transaction" %s) '
+        'SELECT b."#row", b."#group", ''k'', b."#columns", a.ctid, a.xmin::text::int8 %s FROM %s',
         t.staged, names, versions, pair_rows(t)));
     EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
                    t.staged) USING t.rel::oid;
@@ -75,5 +76,11 @@ BEGIN
         EXECUTE format('UPDATE %1$I AS b SET %2$s FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = ''k'' '
                        'AND b."#change" = ''u''', t.staged, completed);
     END IF;
-    CALL hold_missing_rows(t);
+END $$;
+
+CREATE PROCEDURE locate_rows() LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM locate(t) FROM merge_modified;
+    CREATE INDEX ON merge_places (place);
+    ANALYZE merge_places, merge_held;
 END $$;

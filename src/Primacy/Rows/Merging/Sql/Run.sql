@@ -1,25 +1,23 @@
--- The steps of a merge. A rehearsal leaves out the locks and the writes.
-DO $$
+-- The steps of a merge. A dry run leaves out the locks and the writes.
+CREATE PROCEDURE merge_steps() LANGUAGE plpgsql AS $$
 DECLARE
     is_real bool := (SELECT NOT dry_run FROM merge_options);
 BEGIN
-    EXECUTE concat('ANALYZE merge_transactions', (SELECT string_agg(format(', %I', staged), '') FROM merge_tables));
     CALL read_decisions();
-    CALL read_catalog();
+    CALL read_available_catalog();
     CALL check_sums();
     CALL select_sequences();
     CALL open_gates();
-    CALL read_earlier_runs();
     CALL hold_transactions();
     CALL hold_definitions();
+    CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
     IF is_real THEN
         CALL lock_all();
     END IF;
 
-    PERFORM locate(t) FROM merge_tables AS t WHERE rel IS NOT NULL;
-    CREATE INDEX ON merge_places (place);
-    ANALYZE merge_places, merge_held;
+    CALL locate_rows();
+    PERFORM hold_missing_rows(t), find_overlaps(t) FROM merge_modified;
     CALL check_branch();
     CALL compare_rows();
 
@@ -46,7 +44,8 @@ BEGIN
         CALL drop_stand_ins();
         CALL record_run();
     END IF;
-EXCEPTION WHEN insufficient_privilege THEN
-    RAISE '%', SQLERRM USING HINT = 'Functions of constraints and indexes run with limited rights. '
-                                    'Review them, and repeat with -v trust_functions=1.';
 END $$;
+
+CALL read_earlier_runs();
+CALL convert_all_values();
+CALL run_steps('merge_steps');

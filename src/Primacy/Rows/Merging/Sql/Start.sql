@@ -8,9 +8,11 @@
 --   -v definitions_applied=1  carry transactions that changed definitions, after you have repeated those changes
 --   -v trust_functions=1      run the functions of constraints and indexes with your rights, not the table owner's
 --   -v other_branch=1         run although this server seems to have the transactions already
+--   -v other_cluster=1        run on another cluster, such as one that was restored from a dump or upgraded
 --
 -- Transactions that changed the same row form a group, which is carried or held back as a whole. The schema
--- primacy_merge records what was carried, so that neither this script nor a later export carries it again.
+-- primacy_merge records what was carried, so that neither this script nor a later export carries it again, and so
+-- that "primacy recover --undo" can take it back.
 \set ON_ERROR_STOP on
 \set QUIET on
 \set SHOW_CONTEXT never
@@ -26,62 +28,16 @@
 \if :{?definitions_applied} \else \set definitions_applied 0 \endif
 \if :{?trust_functions} \else \set trust_functions 0 \endif
 \if :{?other_branch} \else \set other_branch 0 \endif
--- The last character shows whether the file was read.
+\if :{?other_cluster} \else \set other_cluster 0 \endif
+\if :dry_run \set isolation 'REPEATABLE READ' \else \set isolation 'READ COMMITTED' \endif
+-- The file is read as hexadecimal digits, whatever its encoding. The last character shows whether that worked.
 \if :{?decisions}
-\set decided `cat -- :'decisions' && echo + || echo -`
+\set decided `od -An -v -tx1 -- :'decisions' && echo + || echo -`
 \set decisions_file :decisions
 \else
 \set decided +
 \set decisions_file ''
 \endif
-DISCARD TEMP;
-SET search_path = pg_catalog, pg_temp;
-DO $$ BEGIN
-    IF pg_is_in_recovery() THEN RAISE 'This server is a standby. Run the script on the kept primary.'; END IF;
-END $$;
-SET statement_timeout = 0;
-DO $$
-DECLARE
-    key int8 := hashtext('primacy_merge');
-BEGIN
-    IF NOT pg_try_advisory_lock(key) THEN
-        RAISE WARNING 'waiting for process %, which has the lock of merges',
-                      (SELECT min(pid) FROM pg_locks JOIN pg_database ON oid = database
-                        WHERE locktype = 'advisory' AND granted AND datname = current_database()
-                          AND objsubid = 1 AND classid::int8 << 32 | objid::int8 = key)
-              USING HINT = 'If it does not run a merge, end it with pg_terminate_backend.';
-        PERFORM pg_advisory_lock(key);
-    END IF;
-END $$;
-\if :dry_run
-BEGIN ISOLATION LEVEL REPEATABLE READ;
-\else
-BEGIN ISOLATION LEVEL READ COMMITTED;
-\endif
--- The rows already have the effects of triggers, rules and cascades. Foreign keys are checked by the script.
-SET LOCAL session_replication_role = replica;
-SET LOCAL standard_conforming_strings = on;
-SET LOCAL datestyle = 'ISO, YMD';
-SET LOCAL intervalstyle = 'postgres';
-SET LOCAL timezone = 'UTC';
-SET LOCAL bytea_output = hex;
-SET LOCAL extra_float_digits = 1;
-SET LOCAL xmloption = content;
-SET LOCAL array_nulls = on;
-SET LOCAL row_security = off;
-SET LOCAL client_min_messages = warning;
-SET LOCAL default_statistics_target = 10;
-SET LOCAL work_mem = '64MB';
-SET LOCAL jit = off;
-SET LOCAL check_function_bodies = off;
--- The script's functions, until the commit. In pg_temp, the code of any role could overload them.
-CREATE SCHEMA primacy_merge_run;
-SET LOCAL search_path = primacy_merge_run, pg_temp;
-
-CREATE TEMP TABLE merge_options AS
-SELECT :'dry_run'::bool AS dry_run, :'definitions_applied'::bool AS definitions_applied,
-       :'trust_functions'::bool AS trust_functions, :'other_branch'::bool AS other_branch,
-       string_to_array(:'skip', ',')::int8[] AS skipped, :'decisions_file'::text AS file,
-       replace(left(:'decided', -1), E'\r', '') AS decided, right(:'decided', 1) = '+' AS is_file_read,
-       jsonb_build_object('add', :'add', 'greatest', :'greatest', 'kept', :'kept', 'loser', :'loser',
-                          'plain', :'plain', 'omit', :'omit') AS decisions;
+-- A script cannot list the variables of psql, so their names are taken from its command line.
+\set pattern ' (-[1AabEenqtWwXx]*v ?|--(set|variable)[ =])[A-Za-z0-9_-]+=?'
+\set given `{ tr '\0' ' ' </proc/$PPID/cmdline || ps -ww -o args= -p $PPID; } 2>/dev/null | grep -aoE :'pattern'`

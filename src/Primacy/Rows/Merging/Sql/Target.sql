@@ -1,4 +1,4 @@
--- Checks that the script runs in the right database, and not on the loser's branch.
+-- Checks that the script runs in the right cluster and database, and not on the loser's branch.
 
 CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE sql AS $$
     SELECT system = (pg_control_system()).system_identifier::text FROM merge_source
@@ -16,8 +16,14 @@ DECLARE
 BEGIN
     IF current_database() <> source.database THEN
         RAISE 'this script is for the database %, not for %', source.database, current_database();
+    ELSIF NOT is_same_system() AND NOT (SELECT other_cluster FROM merge_options) THEN
+        RAISE 'this server belongs to another cluster than %: its system identifier is %, not %',
+              source.side, (pg_control_system()).system_identifier, source.system
+              USING HINT = 'Check the host and port. If the cluster was restored from a dump or upgraded, '
+                           'repeat with -v other_cluster=1.';
     ELSIF pg_postmaster_start_time() = source.started THEN
-        RAISE 'this server is on the branch of %, which already has these transactions', source.side;
+        RAISE 'this server is on the branch of %, which already has these transactions', source.side
+              USING ERRCODE = 'duplicate_object';
     END IF;
 END $$;
 
@@ -43,8 +49,9 @@ BEGIN
         RETURN;
     END IF;
     IF (SELECT 2 * sum(present) > sum(written)
-          FROM (SELECT t FROM merge_tables AS t WHERE rel IS NOT NULL OFFSET 0) AS m, count_present(t)) THEN
+          FROM (SELECT t FROM merge_writable OFFSET 0) AS m, count_present(t)) THEN
         RAISE 'this server is on the branch of %, which already has these transactions', (SELECT side FROM merge_source)
-              USING HINT = 'If both sides wrote the same rows on equal timelines, repeat with -v other_branch=1.';
+              USING ERRCODE = 'duplicate_object',
+                    HINT = 'If both sides wrote the same rows on equal timelines, repeat with -v other_branch=1.';
     END IF;
 END $$;

@@ -7,7 +7,7 @@ SELECT format('ALTER TABLE ONLY %s DISABLE %s %I', rel::regclass, kind, name) AS
               CASE state WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, kind, name) AS enable
   FROM (SELECT tgrelid, 'TRIGGER', tgname, tgenabled FROM pg_trigger UNION ALL
         SELECT ev_class, 'RULE', rulename, ev_enabled FROM pg_rewrite) AS t (rel, kind, name, state)
- WHERE state IN ('A', 'R') AND coalesce(pg_partition_root(rel), rel) IN (SELECT root FROM merge_tables);
+ WHERE state IN ('A', 'R') AND coalesce(pg_partition_root(rel), rel) IN (SELECT (t).root FROM merge_writable);
 
 -- Returns a condition for the updates (as "b") that are a delete and an insert, so that rows can exchange their keys.
 CREATE FUNCTION is_replaced(t merge_tables) RETURNS text LANGUAGE sql AS $$
@@ -58,7 +58,7 @@ DECLARE
     triggers merge_triggers[] := ARRAY(SELECT one FROM merge_triggers AS one);
     statement text;
 BEGIN
-    PERFORM setval(seq, after::int8) FROM merge_counters WHERE after <> before;
+    PERFORM setval(seq, after::int8) FROM merge_counters JOIN merge_writable_sequences USING (seq) WHERE after <> before;
     FOR statement IN SELECT disable FROM unnest(triggers) LOOP
         EXECUTE statement;
     END LOOP;

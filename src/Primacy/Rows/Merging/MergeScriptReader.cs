@@ -1,0 +1,108 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace Primacy.Rows.Merging;
+
+/// <summary>Reads the statements that load the export from a merge script, without the fixed SQL around them.</summary>
+internal static partial class MergeScriptReader
+{
+    const string Source = "INSERT INTO merge_source VALUES (";
+
+    /// <summary>Release 0.2 called procedures in pg_temp. OldScripts.sql has their replacements.</summary>
+    const string OldCall = "CALL pg_temp.";
+
+    public static IEnumerable<MergeStatement> Read(string path)
+    {
+        using var reader = new StreamReader(path);
+        var first = ReadSource(reader, path);
+        var isOld = first.StartsWith(OldCall, StringComparison.Ordinal);
+        if (isOld)
+            yield return new(MergeSql.Read("OldScripts"));
+        // In all releases, the export has no comment, and the SQL after it begins with one.
+        for (var sql = first; !IsComment(sql); sql = Complete(ReadLine(reader, path), reader, path))
+        {
+            var isCopy = sql.StartsWith("COPY ", StringComparison.Ordinal);
+            yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
+        }
+        if (isOld)
+            yield return new("CALL convert_old_rows()");
+    }
+
+    public static string ReadDatabase(string path)
+    {
+        using var reader = new StreamReader(path);
+        return Literal()
+            .Match(ReadSource(reader, path))
+            .Groups[1]
+            .Value.Replace("''", "'", StringComparison.Ordinal)
+            .Replace(@"\\", @"\", StringComparison.Ordinal);
+    }
+
+    static bool IsComment(string line) => line.StartsWith("--", StringComparison.Ordinal);
+
+    static string Upgrade(string sql)
+    {
+        if (sql.StartsWith(OldCall, StringComparison.Ordinal))
+            return $"CALL old_{sql[OldCall.Length..]}";
+        return sql switch
+        {
+            "COPY merge_transactions FROM STDIN;" =>
+                "COPY merge_transactions (g, id, committed, changes_definitions) FROM STDIN;",
+            "COPY merge_incomplete FROM STDIN;" => "COPY merge_incomplete (name) FROM STDIN;",
+            _ => sql,
+        };
+    }
+
+    /// <summary>Returns the first statement of the export, which names its database and server.</summary>
+    static string ReadSource(StreamReader reader, string path)
+    {
+        while (true)
+        {
+            var line = ReadLine(reader, path);
+            if (line.StartsWith(Source, StringComparison.Ordinal) || line.StartsWith(OldCall, StringComparison.Ordinal))
+                return Complete(line, reader, path);
+        }
+    }
+
+    /// <summary>Adds further lines to a statement while a quoted name or literal is open.</summary>
+    static string Complete(string sql, StreamReader reader, string path)
+    {
+        while (!IsComment(sql) && EndsInQuotes(sql))
+            sql += $"\n{ReadLine(reader, path)}";
+        return sql;
+    }
+
+    static bool EndsInQuotes(string sql)
+    {
+        char? open = null;
+        foreach (var character in sql)
+        {
+            if (character == open)
+                open = null;
+            else if (character is '\'' or '"')
+                open ??= character;
+        }
+        return open is not null;
+    }
+
+    static IEnumerable<string> ReadData(StreamReader reader, string path)
+    {
+        for (var line = reader.ReadLine(); line != MergeScript.EndOfData; line = reader.ReadLine())
+            yield return line ?? throw Incomplete(path);
+    }
+
+    /// <summary>Reads up to a line feed. A carriage return can be part of a name.</summary>
+    static string ReadLine(StreamReader reader, string path)
+    {
+        var line = new StringBuilder();
+        for (var character = reader.Read(); character != '\n'; character = reader.Read())
+            line.Append(character < 0 ? throw Incomplete(path) : (char)character);
+        return line.ToString();
+    }
+
+    static InvalidDataException Incomplete(string path) =>
+        new($"{path} is cut off, or is not a merge script. Copy or export it again.");
+
+    [GeneratedRegex("'((?:[^']|'')*)'")]
+    private static partial Regex Literal();
+}

@@ -1,0 +1,44 @@
+namespace Primacy.Rows.Merging;
+
+/// <summary>The fixed SQL that scripts and <see cref="MergeStatements"/> share. docs/design/merge.md maps it.</summary>
+internal static class MergeSql
+{
+    /// <summary>The files before the rows. Each may use the tables and views of those before it.</summary>
+    static readonly string[] Parts =
+    [
+        "Settings",
+        "Input",
+        "Catalog",
+        "Queries",
+        "Troubles",
+        "Owners",
+        "Decisions",
+        "Target",
+        "Locks",
+        "History",
+        "Holds",
+        "Values",
+        "Definitions",
+        "Rows",
+        "Conflicts",
+        "Keys",
+        "References",
+        "Mentions",
+        "Guesses",
+        "Draft",
+        "Constraints",
+        "Writes",
+        "Overlaps",
+        "Results",
+    ];
+
+    /// <summary>Returns the SQL that begins the transaction, and creates the merge's tables and functions.</summary>
+    public static IEnumerable<string> Begin(string isolation) =>
+        [Read("Wait"), $"BEGIN ISOLATION LEVEL {isolation};", .. Parts.Select(Read)];
+
+    public static string Read(string name)
+    {
+        using var reader = new StreamReader(typeof(MergeSql).Assembly.GetManifestResourceStream($"sql/{name}.sql")!);
+        return reader.ReadToEnd();
+    }
+}

@@ -1,0 +1,91 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Unicode;
+using Primacy.Postgres;
+
+namespace Primacy.Rows.Merging;
+
+/// <summary>
+/// The statements of a merge or an undo, for a client other than psql. They leave their transaction open: the client
+/// reads the views of Results.sql, and then sends <see cref="End"/>.
+/// </summary>
+internal static class MergeStatements
+{
+    /// <summary>Returns fork, timeline and time (in seconds since 1970) of the merge that an undo takes back.</summary>
+    public const string LastMerge = """
+        SELECT field[1], field[2], field[3]
+          FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = relnamespace,
+               pg_catalog.regexp_match(pg_catalog.obj_description(c.oid, 'pg_class'),
+                                       'fork=([^ ]*) timeline=([^ ]*) time=([0-9]+)') AS field
+         WHERE nspname = 'primacy_merge' AND relkind = 'm' AND field IS NOT NULL
+           AND pg_catalog.pg_has_role(nspowner, 'USAGE')
+         ORDER BY relname DESC LIMIT 1
+        """;
+
+    /// <summary>Returns the rows of a script of any release, within the SQL of this release.</summary>
+    /// <exception cref="InvalidDataException">The file is not a complete script.</exception>
+    public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
+        Begin(options).Concat(MergeScriptReader.Read(scriptPath)).Append(new(MergeSql.Read("Run")));
+
+    /// <summary>Takes back the last merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
+    public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
+        Begin(options).Append(new(MergeSql.Read("Undo")));
+
+    public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
+
+    /// <exception cref="InvalidDataException">The file is not a script.</exception>
+    public static string DatabaseOf(string scriptPath) => MergeScriptReader.ReadDatabase(scriptPath);
+
+    /// <exception cref="InvalidDataException">The content is not UTF-8.</exception>
+    public static string DecodeDecisions(byte[] content)
+    {
+        var isUtf16 = content.Contains((byte)0);
+        if (!isUtf16 && Utf8.IsValid(content))
+            return Encoding.UTF8.GetString(content).TrimStart('\uFEFF').ReplaceLineEndings("\n");
+        var encoding = isUtf16 ? "the encoding UTF-16" : "another encoding than UTF-8, such as Windows-1252";
+        throw new InvalidDataException($"The file of decisions has {encoding}. Save it as UTF-8.");
+    }
+
+    static IEnumerable<MergeStatement> Begin(MergeOptions options)
+    {
+        foreach (var sql in MergeSql.Begin(options.IsDryRun ? "REPEATABLE READ" : "READ COMMITTED"))
+            yield return new(sql);
+        var skipped = options.Skipped.Select(id => id.ToString(CultureInfo.InvariantCulture));
+        yield return new(
+            $"""
+            INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
+                                       skipped, file, decided)
+            VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
+                    {options.IsOtherBranch}, {options.IsOtherCluster}, {SqlText.ArrayOf(skipped, "int8")},
+                    {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))})
+            """
+        );
+    }
+}
+
+/// <summary>A simple query, which may consist of several statements.</summary>
+/// <param name="Data">The lines for a COPY FROM STDIN. They can be read once, before the next statement.</param>
+internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = null);
+
+/// <summary>The options that a script takes as variables of psql (Start.sql).</summary>
+internal sealed record MergeOptions
+{
+    public bool IsDryRun { get; init; }
+
+    public bool AreDefinitionsApplied { get; init; }
+
+    public bool TrustsFunctions { get; init; }
+
+    public bool IsOtherBranch { get; init; }
+
+    public bool IsOtherCluster { get; init; }
+
+    /// <summary>The content of a file of decisions. An undo uses those of its merge instead.</summary>
+    public string Decisions { get; init; } = "";
+
+    /// <summary>The name of that file in error messages.</summary>
+    public string DecisionsName { get; init; } = "decisions";
+
+    /// <summary>The IDs of transactions to hold back.</summary>
+    public IReadOnlyList<long> Skipped { get; init; } = [];
+}

@@ -1,0 +1,3 @@
+DROP SCHEMA primacy_merge_run CASCADE;
+DISCARD TEMP;
+COMMIT;

@@ -1,0 +1,24 @@
+-- Lists the rows that both sides have changed. Changes of different columns merge, but can still contradict each
+-- other: one side marks a contact as deleted, and the other edits it.
+
+CREATE TEMP TABLE merge_overlaps (staged text, g int, key text, loser text, kept text);
+
+CREATE FUNCTION find_overlaps(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    -- An export has null in place of a long value that an update has left alone. Then the age of the row decides.
+    is_changed_here CONSTANT text := 'o.%1$I::text IS DISTINCT FROM k.%1$I::text AND %1$L <> ALL ($3) '
+        'AND (o.%1$I IS NOT NULL OR %2$s = ANY (o."#columns") OR age(k."#transaction"::text::xid) <= age($2))';
+BEGIN
+    EXECUTE format($query$
+        INSERT INTO merge_overlaps
+        SELECT $1, o."#group", %2$s, CASE o."#change" WHEN 'd' THEN 'deleted' WHEN 'm' THEN 'moved' ELSE %3$s END,
+               CASE WHEN k."#row" IS NULL THEN 'deleted, or its key has changed' ELSE %4$s END
+          FROM %1$I AS o LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
+          LEFT JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = 'u'
+         WHERE o."#change" IN ('o', 'd', 'm') AND (k."#row" IS NULL %5$s)
+           AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = o."#group" AND h.reason IS NULL)
+        $query$, t.staged, describe_row('o', t.matched), describe_row('b', t.columns, '%2$s = ANY (b."#columns")'),
+        describe_row('k', t.columns, is_changed_here), list('OR ' || is_changed_here, t.columns, ' '))
+      USING t.staged, (SELECT first_transaction FROM merge_source),
+            ARRAY(SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t) WHERE NOT is_generated);
+END $$;

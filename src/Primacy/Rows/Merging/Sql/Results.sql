@@ -1,0 +1,49 @@
+-- The results of a merge or an undo. Report.sql and "primacy recover" read them before the transaction ends.
+
+CREATE TEMP VIEW merge_summary AS
+SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(reason) AS held, count(h.g) - count(reason) AS earlier,
+       min(committed) AS first_commit, max(committed) AS last_commit,
+       (SELECT string_agg(name, ', ') FROM merge_incomplete WHERE why = 'is omitted') AS omitted,
+       (SELECT fork FROM merge_branch), (SELECT timeline FROM merge_source)
+  FROM merge_transactions LEFT JOIN merge_held AS h USING (g);
+
+CREATE TEMP VIEW merge_table_report AS
+SELECT name AS table, inserted, updated, deleted, renumbered, merged FROM merge_tables
+ WHERE inserted + updated + deleted > 0;
+
+CREATE TEMP VIEW merge_held_report AS
+SELECT id AS transaction, committed, regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') AS reason
+  FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NOT NULL;
+
+-- Quoted names cannot be formulas of a spreadsheet.
+CREATE TEMP VIEW merge_key_report AS
+SELECT root::text AS table, quote_ident(col) AS column, old, new FROM merge_keys AS k
+ WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g);
+
+CREATE TEMP VIEW merge_rule_report AS
+SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(*) AS rows
+  FROM merge_conflicts AS x JOIN merge_tables USING (staged)
+ WHERE rule <> 'equal' AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g) GROUP BY 1, 2;
+
+CREATE TEMP VIEW merge_overlap_report AS
+SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged' ELSE 'held back' END AS result
+  FROM merge_overlaps JOIN merge_tables USING (staged) LEFT JOIN merge_held AS h USING (g);
+
+-- Returns the first changes of each table with the values that they write, except those of earlier runs.
+CREATE FUNCTION show_rows(limit_per_table int)
+RETURNS TABLE ("table" text, change text, is_held bool, "values" text) LANGUAGE plpgsql AS $$
+DECLARE
+    t merge_tables;
+BEGIN
+    FOR t IN SELECT * FROM merge_tables ORDER BY name LOOP
+        RETURN QUERY EXECUTE format($query$
+            SELECT $1, CASE "#change" WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, "#is_held", %s
+              FROM %I AS b
+             WHERE "#change" IN ('i', 'u', 'd', 'm')
+               AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.reason IS NULL)
+             ORDER BY "#row" LIMIT $2
+            $query$,
+            describe_row('b', t.columns, 'b."#change" <> ''u'' OR %2$s = ANY (b."#columns") OR %1$L = ANY ($3)'),
+            t.staged) USING t.name, limit_per_table, t.matched;
+    END LOOP;
+END $$;

@@ -1,0 +1,30 @@
+-- Prepares the transaction. Nothing may outlast it: behind a pooler, the next client gets the same session.
+SET LOCAL search_path = pg_catalog, pg_temp;
+SET LOCAL statement_timeout = 0;
+SET LOCAL idle_in_transaction_session_timeout = '10min';
+DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('primacy_merge')); END $$;
+DISCARD TEMP;
+-- The rows already have the effects of triggers, rules and cascades. Foreign keys are checked by the script.
+SET LOCAL session_replication_role = replica;
+SET LOCAL standard_conforming_strings = on;
+SET LOCAL datestyle = 'ISO, YMD';
+SET LOCAL intervalstyle = 'postgres';
+SET LOCAL timezone = 'UTC';
+SET LOCAL bytea_output = hex;
+SET LOCAL extra_float_digits = 1;
+SET LOCAL xmloption = content;
+SET LOCAL array_nulls = on;
+SET LOCAL row_security = off;
+SET LOCAL client_min_messages = warning;
+SET LOCAL default_statistics_target = 10;
+SET LOCAL work_mem = '64MB';
+SET LOCAL jit = off;
+SET LOCAL check_function_bodies = off;
+-- The script's functions, until the commit. In pg_temp, the code of any role could overload them.
+CREATE SCHEMA primacy_merge_run;
+SET LOCAL search_path = primacy_merge_run, pg_temp;
+
+-- One row. "decided" is the text of the file of decisions, and "decisions" has those of other options, by their verb.
+CREATE TEMP TABLE merge_options (
+    dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
+    skipped int8[], file text, decided text, decisions jsonb);
