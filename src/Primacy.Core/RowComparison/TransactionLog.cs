@@ -5,20 +5,25 @@ namespace Primacy.RowComparison;
 
 /// <summary>
 /// The committed transactions of a branch, and the rows that each has changed. Only the last value of a row can be
-/// read, so transactions that changed the same row form a group, which cannot be taken apart.
+/// read, so transactions that changed the same row form a group.
 /// </summary>
 /// <param name="countMax">The number of transactions that may be kept in memory.</param>
 internal sealed class TransactionLog(int countMax)
 {
-    readonly List<CommittedTransaction> _transactions = [];
+    /// <summary>Limits the memory of <see cref="FileHistory.Replaced"/>.</summary>
+    const int ReplacedVersionsMax = 200_000;
 
-    /// <summary>For each transaction, an earlier one of its group, or itself.</summary>
-    readonly List<int> _earlier = [];
+    readonly List<CommittedTransaction> _transactions = [];
+    readonly DisjointSets _groups = new();
+
+    /// <summary>The groups without the ties that <see cref="FileHistory.Replaced"/> lists.</summary>
+    readonly DisjointSets _subgroups = new();
     readonly Dictionary<RelationFile, FileHistory> _files = [];
     readonly HashSet<Lsn> _moves = [];
 
     /// <summary>A bit for each committed ID, in words of 64 consecutive IDs.</summary>
     readonly Dictionary<uint, ulong> _ids = [];
+    int _replacedVersions;
 
     /// <summary>The transactions in the order of their commits. Their index is their number.</summary>
     public IReadOnlyList<CommittedTransaction> Transactions => _transactions;
@@ -57,7 +62,8 @@ internal sealed class TransactionLog(int countMax)
         _transactions.Add(
             new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld, hasUnknownStart)
         );
-        _earlier.Add(number);
+        _groups.Add();
+        _subgroups.Add();
         foreach (ref readonly var change in transaction.Rows)
         {
             if (!_files.TryGetValue(change.File.Id, out var file))
@@ -71,11 +77,37 @@ internal sealed class TransactionLog(int countMax)
     }
 
     /// <summary>Returns the number of the first transaction of a transaction's group.</summary>
-    public int FindGroup(int number)
+    public int FindGroup(int number) => _groups.Find(number);
+
+    /// <summary>Returns the groups that the transactions would form if some rows of the fork did not count.</summary>
+    public DisjointSets GroupWithout(IReadOnlySet<(RelationFile File, RowPosition Origin)> rows)
     {
-        while (_earlier[number] != number)
-            number = _earlier[number] = _earlier[_earlier[number]];
-        return number;
+        var groups = _subgroups.Copy();
+        var ties =
+            from file in _files
+            from row in file.Value.Replaced
+            where !rows.Contains((file.Key, row.Key))
+            from version in row.Value
+            select version;
+        foreach (var version in ties)
+            groups.Join(version.Writer, version.Successor);
+        return groups;
+    }
+
+    void Join(FileHistory file, RowHistory former, RowPosition at, int number)
+    {
+        if (former.Transaction == number)
+            return;
+        _groups.Join(former.Transaction, number);
+        if (former.Origin == default || _replacedVersions == ReplacedVersionsMax)
+        {
+            _subgroups.Join(former.Transaction, number);
+            return;
+        }
+        _replacedVersions++;
+        if (!file.Replaced.TryGetValue(former.Origin, out var versions))
+            file.Replaced[former.Origin] = versions = [];
+        versions.Add(new(former.Transaction, number, at, former.Last));
     }
 
     void Add(FileHistory file, in RowChange change, int number)
@@ -83,8 +115,7 @@ internal sealed class TransactionLog(int countMax)
         var row = new RowHistory(number, change.From, change.RecordEnd, change.RecordEnd, IsMoved: false);
         if (change.From != default && file.Remove(change.From) is { } former)
         {
-            var (one, other) = (FindGroup(former.Transaction), FindGroup(number));
-            _earlier[Math.Max(one, other)] = Math.Min(one, other);
+            Join(file, former, change.From, number);
             row = row with { Origin = former.Origin, First = former.First };
         }
         if (change.To != default)
@@ -120,6 +151,10 @@ internal readonly record struct CommittedTransaction(
 /// <param name="IsMoved">True if it was deleted because it belongs to another partition now.</param>
 internal readonly record struct RowHistory(int Transaction, RowPosition Origin, Lsn First, Lsn Last, bool IsMoved);
 
+/// <summary>A version of a row that one transaction has written, and another one has replaced or deleted.</summary>
+/// <param name="Written">The end of the record that wrote it.</param>
+internal readonly record struct ReplacedVersion(int Writer, int Successor, RowPosition At, Lsn Written);
+
 /// <summary>The changed rows of a file, and the transactions that changed them.</summary>
 internal sealed class FileHistory
 {
@@ -132,6 +167,9 @@ internal sealed class FileHistory
 
     /// <summary>The deleted rows of the fork, by their position there.</summary>
     public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];
+
+    /// <summary>The intermediate versions of rows of the fork, oldest first, by their position there.</summary>
+    public Dictionary<RowPosition, List<ReplacedVersion>> Replaced { get; } = [];
 
     public IEnumerable<KeyValuePair<RowPosition, RowHistory>> Present => _present;
 

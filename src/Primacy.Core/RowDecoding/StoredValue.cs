@@ -8,6 +8,8 @@ namespace Primacy.RowDecoding;
 /// <param name="Alignment">They start at multiples of this number of bytes.</param>
 internal sealed record StoredType(string Output, int Length, int Alignment)
 {
+    public bool IsExactNumber => Output is "int2out" or "int4out" or "int8out" or "numeric_out";
+
     public bool IsNumberOrBoolean =>
         Output
             is "boolout"

@@ -131,7 +131,7 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
         rows = stored > 0 ? rows.Narrow(relation, stored) : rows;
         var fork = new ForkTable(table with { Rows = rows }, rows, _values);
         await fork.PrepareAsync(null, null, isCompared: false);
-        using var merge = new MergeTable(script, fork.Own);
+        using var merge = new MergeTable(script, fork.Own, fork.Increments);
         var incomplete = new List<RowHistory?>();
         foreach (var origin in changes.DeletedRows)
         {

@@ -30,6 +30,19 @@ internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, Ro
 
     public bool HasChangedRows => Rows is { } && Changes.Inserted + Changes.Updated + Changes.Deleted > 0;
 
+    /// <summary>The rows of the fork that several transactions have updated, in a table that can have sums.</summary>
+    public IEnumerable<RowPosition> SharedRows =>
+        History?.Replaced.Keys.Where(origin => FindReplaced(origin).Count > 0) ?? [];
+
+    /// <summary>Returns the intermediate versions of one of <see cref="SharedRows"/>; none for another row.</summary>
+    public IReadOnlyList<ReplacedVersion> FindReplaced(RowPosition origin) =>
+        History?.Replaced.GetValueOrDefault(origin) is { } versions
+        && Rows is { HasPrimaryKey: true }
+        && Rows.Columns.Any(column => !column.IsKey && Rows.Storage[column.Stored].Type.IsExactNumber)
+        && FindPosition(origin) is not null
+            ? versions
+            : [];
+
     /// <summary>Returns the present position of a changed row of the fork; null if it was removed.</summary>
     public RowPosition? FindPosition(RowPosition origin) => Changes.IsEmptied ? null : Changes.RowsOfFork?.Find(origin);
 

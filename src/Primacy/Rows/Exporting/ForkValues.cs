@@ -21,6 +21,7 @@ internal sealed class ForkValues
     /// <summary>The rows of the fork, which either side's WAL may have.</summary>
     readonly Dictionary<(RelationFile, RowPosition), byte[]> _atFork = [];
     readonly Dictionary<(string Side, RowVersion), byte[]> _present = [];
+    readonly Dictionary<(string Side, RowVersion), byte[]> _replaced = [];
 
     /// <summary>The parts of the large values that the rows of the fork point to.</summary>
     readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
@@ -28,6 +29,9 @@ internal sealed class ForkValues
 
     /// <summary>When this memory is used up, further rows stay unknown.</summary>
     long _bytesLeft = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4;
+
+    /// <summary>Intermediate versions have their own memory, since an export is complete without them.</summary>
+    long _replacedBytesLeft = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16;
 
     /// <summary>The memory for the pages that a replay keeps between their image and their last change.</summary>
     public static long PageBytesMax { get; } = Math.Max(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
@@ -54,7 +58,11 @@ internal sealed class ForkValues
             )
                 wanted.Add(version);
         }
+        var replaced = rows.SelectMany(row => ListReplaced(row.Table, row.Origin))
+            .Where(version => !_replaced.ContainsKey((side.Name, version)))
+            .ToHashSet();
         wanted.UnionWith(olds);
+        wanted.UnionWith(replaced);
         await ReplayAsync(side, wanted, Add, cancellation);
         // Replacing a large value deletes its chunks, so WAL has their pages, too.
         await ReadChunksAsync(
@@ -66,7 +74,9 @@ internal sealed class ForkValues
 
         void Add(RowVersion version, StoredRow row)
         {
-            if (!olds.Contains(version))
+            if (replaced.Contains(version))
+                KeepReplaced(side, version, row.Bytes);
+            else if (!olds.Contains(version))
                 Keep(_present, (side.Name, version), row.Bytes);
             // A row that a transaction wrote before the oldest WAL, and committed after the fork, did not exist there.
             else if (side.Wal.Changes.CommitsWithUnknownStart == 0 || !side.Log.Contains(row.Writer))
@@ -104,6 +114,24 @@ internal sealed class ForkValues
         && _present.TryGetValue((table.Side.Name, version), out var row)
             ? StoredRow.TrySplit(row, source.Storage.Select(column => column.Type)) ?? []
             : [];
+
+    /// <summary>Returns the stored values of all versions of a row since the fork; null if one is unknown.</summary>
+    public List<List<ReadOnlyMemory<byte>>>? SplitVersions(ExportedTable table, RowPosition origin)
+    {
+        if (table.Rows is not { } source || Split(table, origin) is not { Present.Count: > 0 } stored)
+            return null;
+        List<List<ReadOnlyMemory<byte>>> versions = [stored.AtFork];
+        foreach (var version in ListReplaced(table, origin))
+        {
+            if (
+                !_replaced.TryGetValue((table.Side.Name, version), out var row)
+                || StoredRow.TrySplit(row, source.Storage.Select(column => column.Type)) is not { } values
+            )
+                return null;
+            versions.Add(values);
+        }
+        return [.. versions, stored.Present];
+    }
 
     /// <summary>Returns whether a row of the fork still has the same bytes in a column.</summary>
     public bool IsUnchanged(ExportedTable table, RowPosition origin, RowColumn column) =>
@@ -170,6 +198,9 @@ internal sealed class ForkValues
         }
     }
 
+    static IEnumerable<RowVersion> ListReplaced(ExportedTable table, RowPosition origin) =>
+        table.FindReplaced(origin).Select(version => new RowVersion(table.File, version.At, version.Written));
+
     static IEnumerable<RowVersion> ListDeleted(ExportedSide side, RelationFile file) =>
         (side.Log.Files.GetValueOrDefault(file)?.Deleted ?? []).Select(row => new RowVersion(
             file,
@@ -234,6 +265,12 @@ internal sealed class ForkValues
     {
         if (_bytesLeft > 0 && store.TryAdd(key, bytes))
             _bytesLeft -= bytes.Length + BytesPerEntry;
+    }
+
+    void KeepReplaced(ExportedSide side, RowVersion version, byte[] bytes)
+    {
+        if (_replacedBytesLeft > 0 && _replaced.TryAdd((side.Name, version), bytes))
+            _replacedBytesLeft -= bytes.Length + BytesPerEntry;
     }
 
     StoredVersions? Split(ExportedTable table, RowPosition origin)

@@ -111,7 +111,12 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         var all = tables.ConvertAll(one => one.Table);
         await export.Fork.ReadAsync(
             side,
-            [.. all.SelectMany(table => table.Decoded, (table, origin) => (table.Own, origin))],
+            [
+                .. all.SelectMany(
+                    table => table.Decoded.Union(table.Own.SharedRows),
+                    (table, origin) => (table.Own, origin)
+                ),
+            ],
             cancellation
         );
         if (

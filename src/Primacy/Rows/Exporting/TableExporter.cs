@@ -43,7 +43,7 @@ internal sealed class TableExporter(
     /// <param name="other">The name of the other side; null if it was not read.</param>
     public async Task ExportAsync(string? other)
     {
-        using var merge = script is null ? null : new MergeTable(script, _own);
+        using var merge = script is null ? null : new MergeTable(script, _own, table.Increments);
         using var files = new ChangeFiles(directory, conflicts, _own, other, table.Counterpart);
         var changes = _own.Changes.Rows;
         var olds = new RowPairReader<RowPosition>(null, table.Counterpart, origin => (null, table.Locate(origin)));

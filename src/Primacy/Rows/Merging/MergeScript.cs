@@ -28,6 +28,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
     readonly Dictionary<int, string> _held = [];
     readonly List<string> _incomplete = [];
+    readonly Dictionary<(RelationFile, RowPosition), SharedRow> _shared = [];
     int _tables;
     int _rows;
     bool _isStarted;
@@ -59,6 +60,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
     public void HoldReferences(CatalogRelation table) => _incomplete.Add(SqlText.QuoteName(table));
+
+    /// <summary>Adds a row that need not tie its transactions together, if its columns are decided as sums.</summary>
+    public void Share(RelationFile file, RowPosition origin, SharedRow row) => _shared[(file, origin)] = row;
 
     public void WriteLine(string line)
     {
@@ -104,7 +108,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     )
                 )
         );
+        CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
+        Copy("merge_branch_end", [Line(from.Wal.Changes.To)]);
         Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
@@ -153,6 +159,26 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         WriteLine("CALL check_target();");
     }
 
+    void CopyIncrements(CatalogDatabase database)
+    {
+        if (_shared.Count == 0)
+            return;
+        Copy(
+            "merge_increments",
+            _shared.Values.SelectMany(
+                row => row.Increments,
+                (row, one) => Line(row.Table, row.Number, one.Transaction, one.Column, one.Difference, one.IsStamp)
+            )
+        );
+        var subgroups = from.Log.GroupWithout(_shared.Keys.ToHashSet());
+        Copy(
+            "merge_subgroups",
+            from.Log.Transactions.Index()
+                .Where(one => one.Item.Database == database.Oid)
+                .Select(one => Line(one.Item.Id, subgroups.Find(one.Index)))
+        );
+    }
+
     void Copy(string table, IEnumerable<string> lines)
     {
         WriteLine($"COPY {table} FROM STDIN;");
@@ -172,3 +198,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
 /// <summary>The number of a changed row in its script, its group, and the ID of its last transaction.</summary>
 internal readonly record struct NumberedChange(int Number, int Group, uint Transaction);
+
+/// <summary>A row that several transactions have updated, with its staged table and its number in the script.</summary>
+internal sealed record SharedRow(string Table, int Number, IReadOnlyList<Increment> Increments);

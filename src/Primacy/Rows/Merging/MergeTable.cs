@@ -13,29 +13,32 @@ internal sealed class MergeTable : IDisposable
 
     readonly MergeScript _script;
     readonly ExportedTable _from;
+    readonly IncrementReader _increments;
     readonly string _name;
+    readonly string _staged;
 
     /// <summary>The indexes of all columns, and of those that identify a row.</summary>
     readonly int[] _columns;
     readonly int[] _matched;
     readonly StringBuilder _line = new();
 
-    public MergeTable(MergeScript script, ExportedTable from)
+    public MergeTable(MergeScript script, ExportedTable from, IncrementReader increments)
     {
         if (from is not { Rows: { } source, Changes.Relation: { } table })
             throw new ArgumentException("The side does not have the table.", nameof(from));
         (_script, _from, _name) = (script, from, $"{table.Schema}.{table.Name}");
         _columns = [.. Enumerable.Range(0, source.Columns.Count)];
         _matched = source.HasPrimaryKey ? [.. _columns.Where(i => source.Columns[i].IsKey)] : _columns;
-        var (staged, names) = (script.NameTable(), source.Columns.Select(column => column.Name).ToArray());
+        (_staged, _increments) = (script.NameTable(), increments);
+        var names = source.Columns.Select(column => column.Name).ToArray();
         // The other side may have given the OID of a new table to another one.
         var oid = from.Changes.Kind is TableChangeKind.Kept ? table.Oid : 0;
         script.WriteLine(
-            $"CALL stage('{staged}', {SqlText.QuoteLiteral(source.Name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
+            $"CALL stage('{_staged}', {SqlText.QuoteLiteral(source.Name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
                 + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"
         );
         string[] all = ["#row", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
-        script.WriteLine($"COPY {staged} ({string.Join(", ", all.Select(SqlText.QuoteIdentifier))}) FROM STDIN;");
+        script.WriteLine($"COPY {_staged} ({string.Join(", ", all.Select(SqlText.QuoteIdentifier))}) FROM STDIN;");
     }
 
     public void Insert(RowHistory? history, string?[] row)
@@ -59,6 +62,8 @@ internal sealed class MergeTable : IDisposable
         var compared = _columns.Where(i => old.Values[i]?.Length <= ComparedLengthMax);
         Write(start, $"o\t{numbers}\t{ListUnknown(old)}", old.Values, [.. _matched, .. changed, .. compared]);
         Write(start, $"u\t{numbers}\t\\N", row, changed);
+        if (_increments.Read(known) is [_, ..] increments)
+            _script.Share(_from.File, known.Origin, new SharedRow(_staged, start.Number, increments));
     }
 
     public void Dispose() => _script.WriteLine(MergeScript.EndOfData);

@@ -17,7 +17,8 @@ CREATE FUNCTION is_stamp(x merge_conflicts, type regtype) RETURNS bool LANGUAGE 
     SELECT EXISTS (
         SELECT FROM as_seconds(x.loser, type) AS loser, as_seconds(x.kept, type) AS kept, LATERAL (
                SELECT 0 FROM merge_transactions
-                WHERE g = x.g AND committed BETWEEN to_timestamp(loser - 60) AND to_timestamp(loser + 60)
+                WHERE (g = x.g OR id = x.transaction)
+                  AND committed BETWEEN to_timestamp(loser - 60) AND to_timestamp(loser + 60)
                UNION ALL
                SELECT zone FROM merge_transactions, LATERAL (SELECT loser - date_part('epoch', committed)) AS a (ahead),
                                 LATERAL (SELECT 900 * round(ahead / 900)) AS z (zone)

@@ -74,11 +74,13 @@ CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
 DECLARE
     held int8;
 BEGIN
-    CALL spread_holds();
+    CALL spread_holds_over_sums();
     PERFORM check_rows(t) FROM merge_writable;
     LOOP
-        CALL spread_holds();
+        CALL spread_holds_over_sums();
         held := count(*) FROM merge_held;
+        PERFORM check_rows(t) FROM merge_writable
+          WHERE (t).staged IN (SELECT staged FROM merge_shares WHERE is_withdrawn);
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
         PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);

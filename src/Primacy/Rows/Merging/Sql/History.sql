@@ -1,4 +1,11 @@
--- Reads and writes the schema primacy_merge. Scripts of earlier releases use the same tables, so their columns stay.
+-- Reads and writes the schema primacy_merge. Its tables "transactions" and "keys" repeat a part of the journals, for
+-- people, for dumps and for the scripts of earlier releases. So their columns stay.
+
+-- The transactions of the export that earlier runs have carried. "journal" is null if it cannot be continued.
+CREATE TEMP TABLE merge_carried (id int8 PRIMARY KEY, journal regclass);
+
+-- The group that these transactions get.
+CREATE FUNCTION carried_group() RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT -1 $$;
 
 -- Another role can create the schema at any time, also by a function that this script calls, or unseen by the snapshot
 -- of a rehearsal. Its tables could run that role's code.
@@ -11,37 +18,59 @@ BEGIN
     END IF;
 END $$;
 
+CREATE FUNCTION read_carried(journal regclass) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($query$
+        WITH carried AS (
+            SELECT j.g, m.id, bool_and(m.id IS NOT NULL) OVER () AS is_covered FROM %1$s AS j
+              LEFT JOIN merge_transactions AS m ON (m.id, m.committed) = (j.transaction, j.committed)
+             WHERE entry = 'transaction'),
+        keys AS (
+            INSERT INTO merge_keys SELECT rel, col, before::int8, after::int8 FROM %1$s
+             WHERE entry = 'key' AND g IN (SELECT g FROM carried WHERE id IS NOT NULL))
+        INSERT INTO merge_carried SELECT id, CASE WHEN is_covered THEN $1 END FROM carried WHERE id IS NOT NULL
+            ON CONFLICT DO NOTHING
+        $query$, journal) USING journal;
+END $$;
+
 CREATE PROCEDURE read_earlier_runs() LANGUAGE plpgsql AS $$
 BEGIN
     IF to_regnamespace('primacy_merge') IS NULL THEN
         RETURN;
     END IF;
     CALL check_history_owner();
-    INSERT INTO merge_held
-    SELECT g, CASE WHEN count(e.id) < count(*) THEN 'changes a row that an earlier run has carried' END
-      FROM merge_transactions LEFT JOIN primacy_merge.transactions AS e USING (id, committed)
-     WHERE EXISTS (SELECT FROM primacy_merge.transactions) GROUP BY g HAVING count(e.id) > 0
-        ON CONFLICT (g) DO UPDATE SET reason = excluded.reason;
+    ANALYZE merge_transactions;
+    -- A new journal has no statistics, and would be taken for a few rows.
+    SET LOCAL enable_nestloop = off;
+    PERFORM read_carried(journal) FROM merge_journals WHERE is_readable;
     INSERT INTO merge_keys
     SELECT to_regclass(table_name), column_name, old, new
-      FROM primacy_merge.keys JOIN merge_transactions USING (id, committed);
+      FROM primacy_merge.keys JOIN merge_transactions AS m USING (id, committed)
+     WHERE NOT EXISTS (SELECT FROM merge_carried WHERE id = m.id);
+    INSERT INTO merge_carried
+    SELECT id FROM primacy_merge.transactions JOIN merge_transactions USING (id, committed) ON CONFLICT DO NOTHING;
+    CALL continue_groups();
+    SET LOCAL enable_nestloop = on;
 END $$;
 
+-- A publication FOR ALL TABLES leaves out unlogged tables. A crash empties them, but not the journals.
 CREATE PROCEDURE create_history() LANGUAGE plpgsql AS $$
-DECLARE
-    reader regrole;
 BEGIN
     IF to_regnamespace('primacy_merge') IS NULL THEN
         CREATE SCHEMA primacy_merge;
-        CREATE TABLE primacy_merge.transactions (id int8, committed timestamptz);
-        CREATE TABLE primacy_merge.keys (
-            id int8, committed timestamptz, table_name text, column_name name, old int8, new int8);
-        IF EXISTS (SELECT FROM pg_publication WHERE puballtables) THEN
-            RAISE WARNING 'a publication includes the new tables of primacy_merge'
-                  USING HINT = 'Create them on its subscribers, too.';
-        END IF;
+        EXECUTE format($tables$
+            CREATE %1$s TABLE primacy_merge.transactions (id int8, committed timestamptz);
+            CREATE %1$s TABLE primacy_merge.keys (
+                id int8, committed timestamptz, table_name text, column_name name, old int8, new int8)
+            $tables$, CASE WHEN EXISTS (SELECT FROM pg_publication WHERE puballtables) THEN 'UNLOGGED' END);
     END IF;
     CALL check_history_owner();
+END $$;
+
+CREATE PROCEDURE protect_history() LANGUAGE plpgsql AS $$
+DECLARE
+    reader regrole;
+BEGIN
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
     -- pg_dump fails if its role cannot read a table. A role that can read all others may read these, too.
@@ -50,7 +79,7 @@ BEGIN
                      AND NOT EXISTS (SELECT FROM catalog_tables
                                       WHERE NOT has_table_privilege(oid, rel, 'SELECT') AND NOT is_of_extension(rel))
     LOOP
-        EXECUTE format('GRANT SELECT ON ALL TABLES IN SCHEMA primacy_merge TO %s', reader);
+        EXECUTE format('GRANT SELECT ON primacy_merge.transactions, primacy_merge.keys TO %s', reader);
     END LOOP;
 END $$;
 
@@ -60,21 +89,25 @@ $$;
 
 -- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
 -- no code. The OID distinguishes the database from its copies.
-CREATE PROCEDURE publish_result() LANGUAGE plpgsql AS $$
+CREATE FUNCTION publish_result(carried int8, held int8, exported int8, lsn text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
         obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'),
-        (SELECT format('database=%s fork=%s timeline=%s time=%s carried=%s held=%s exported=%s', oid, fork, timeline,
-                       floor(date_part('epoch', clock_timestamp()))::int8, total - held, held, commits)
-           FROM merge_branch, merge_source JOIN pg_database ON datname = database,
-                (SELECT count(*), count(reason) FROM merge_transactions LEFT JOIN merge_held USING (g))
-                AS counts (total, held))));
+        format('%s time=%s carried=%s held=%s exported=%s%s', describe_branch(),
+               floor(date_part('epoch', clock_timestamp()))::int8, carried, held, exported, ' end=' || lsn)));
 END $$;
+
+CREATE FUNCTION describe_branch() RETURNS text LANGUAGE sql AS $$
+    SELECT format('database=%s fork=%s timeline=%s', oid, fork, timeline)
+      FROM merge_branch, merge_source JOIN pg_database ON datname = database
+$$;
 
 CREATE PROCEDURE record_run() LANGUAGE plpgsql AS $$
 BEGIN
     CALL create_history();
-    CALL publish_result();
+    CALL save_journal();
+    CALL protect_history();
+    PERFORM publish_result(carried + earlier, held, commits, (TABLE merge_branch_end)) FROM merge_summary, merge_branch;
     INSERT INTO primacy_merge.transactions
     SELECT id, committed FROM merge_transactions AS m WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = m.g);
     INSERT INTO primacy_merge.keys

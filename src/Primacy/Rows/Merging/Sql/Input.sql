@@ -5,12 +5,20 @@ CREATE TEMP TABLE merge_source (
     database text, side text, system text, started timestamptz, timeline text, first_transaction xid, added text[]);
 -- The start of its branch, and the number of exported commits in all databases.
 CREATE TEMP TABLE merge_branch (fork text, commits int8);
+-- How far the export has read the branch. Scripts before 0.4 leave it empty.
+CREATE TEMP TABLE merge_branch_end (lsn text);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The loser's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- Groups that are not carried. Those that an earlier run has carried have no reason.
 CREATE TEMP TABLE merge_held (g int PRIMARY KEY, reason text);
+-- What each transaction did to a column of a row that several have updated. "difference" is null unless the column is
+-- an exact number. "is_stamp" means that it was set to the time of the commit.
+CREATE TEMP TABLE merge_increments (
+    staged text, r int, transaction int8, number int, difference numeric, is_stamp bool);
+-- The groups that the transactions would have without these rows. Empty if there are no increments.
+CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 -- Tables of which the loser has written rows that are not merged.
 CREATE TEMP TABLE merge_incomplete (name text, why text DEFAULT 'was not exported', root regclass);
 -- "columns" are those of the loser, and "matched" identify a row there.
@@ -53,6 +61,7 @@ $$;
 --   #columns  the numbers of the columns that an update changes; of the others, o has the matched and short values
 --   #unknown  the numbers of the columns whose value at the fork is unknown
 --   #place    the position of this server's version
+--   #partition  the partition that has received a written row
 CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
 DECLARE
     target regclass := coalesce(
@@ -66,7 +75,8 @@ BEGIN
     RETURNING * INTO t;
     INSERT INTO merge_columns SELECT * FROM describe_columns(t);
     EXECUTE format('CREATE TEMP TABLE %I ("#row" int, "#group" int, "#transaction" int8, "#change" "char", '
-                   '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid %s)', staged,
+                   '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid, '
+                   '"#partition" oid %s)', staged,
                    (SELECT string_agg(format(', %I text', coalesce(c.name, l)), '')
                       FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
 END $$;

@@ -57,6 +57,9 @@ BEGIN
     RETURN QUERY SELECT value FROM merge_answers WHERE call = id;
 END $$;
 
+-- Further tables that an undo searches for references.
+CREATE TEMP TABLE merge_searched (root regclass);
+
 -- The relations that the merge uses, with the rights that it needs. A root's owner also acts for its partitions.
 CREATE TEMP VIEW merge_rights AS
 SELECT root, r.relowner AS owner, c.oid::regclass AS rel, c.relnamespace AS schema, rights,
@@ -64,6 +67,7 @@ SELECT root, r.relowner AS owner, c.oid::regclass AS rel, c.relnamespace AS sche
        c.relrowsecurity AND (c.relforcerowsecurity OR c.relowner <> r.relowner) AS has_policies
   FROM (SELECT root, unnest(ancestors), '{SELECT,INSERT,UPDATE,DELETE}'::text[] FROM merge_tables
         UNION SELECT root_of(rel), rel, '{SELECT}' FROM merge_foreign_keys, unnest(ARRAY[child, parent]) AS rel
+        UNION SELECT root, root, '{SELECT}' FROM merge_searched
         UNION SELECT seq, seq, '{SELECT}' FROM merge_sequences
         UNION SELECT seq, seq, '{SELECT}' FROM merge_serials) AS used (root, rel, rights)
   JOIN pg_class AS r ON r.oid = root JOIN pg_class AS c ON c.oid = used.rel;

@@ -4,6 +4,8 @@ DECLARE
     is_real bool := (SELECT NOT dry_run FROM merge_options);
 BEGIN
     CALL read_decisions();
+    CALL split_groups();
+    CALL convert_all_values();
     CALL read_available_catalog();
     CALL check_sums();
     CALL select_sequences();
@@ -47,5 +49,4 @@ BEGIN
 END $$;
 
 CALL read_earlier_runs();
-CALL convert_all_values();
 CALL run_steps('merge_steps');

@@ -21,19 +21,30 @@ BEGIN
     DROP TABLE merge_probe;
 END $$;
 
-CREATE FUNCTION convert_values(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+-- The name of a staged table's texts after the conversion. The journal saves the loser's own values from there.
+CREATE FUNCTION original_of(t merge_tables) RETURNS text LANGUAGE sql AS $$ SELECT t.staged || '_original' $$;
+
+CREATE FUNCTION copy_converted(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    conversion text := (
-        SELECT format('ALTER TABLE %I ', t.staged) || string_agg(
-                   format('ALTER %1$I TYPE %2$s USING %1$I::%3$s', name, staged_type, format_type(type, -1)), ', ')
-          FROM columns_of(t) WHERE staged_type <> 'text');
+    definitions text;
+    converted text;
 BEGIN
-    IF conversion IS NOT NULL THEN
-        EXECUTE conversion;
-    END IF;
+    SELECT string_agg(format('%I %s %s', attname, coalesce(staged_type, format_type(atttypid, -1)),
+                             CASE attname WHEN '#is_held' THEN 'DEFAULT false' END), ', ' ORDER BY attnum),
+           string_agg(concat(quote_ident(attname), '::' || format_type(type, -1)), ', ' ORDER BY attnum)
+      INTO definitions, converted
+      FROM pg_attribute LEFT JOIN columns_of(t) ON name = attname AND NOT is_opaque
+     WHERE attrelid = t.staged::regclass AND attnum > 0 AND NOT attisdropped;
+    EXECUTE format('ALTER TABLE %1$I RENAME TO %2$I; CREATE TEMP TABLE %1$I (%3$s); '
+                   'INSERT INTO %1$I SELECT %4$s FROM %2$I', t.staged, original_of(t), definitions, converted);
+END $$;
+
+CREATE FUNCTION convert_values(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM copy_converted(t);
 EXCEPTION WHEN data_exception OR syntax_error_or_access_rule_violation OR invalid_schema_name THEN
     PERFORM remove_invalid_values(c) FROM columns_of(t) AS c WHERE staged_type <> 'text';
-    EXECUTE conversion;
+    PERFORM copy_converted(t);
 END $$;
 
 CREATE PROCEDURE convert_all_values() LANGUAGE plpgsql AS $$

@@ -30,15 +30,28 @@ BEGIN
     END IF;
 END $$;
 
--- In a new row, the columns that the loser lacks get their defaults.
-CREATE FUNCTION insert_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
-    SELECT run_as_owner(t.rel, format('INSERT INTO %s %s OVERRIDING SYSTEM VALUE SELECT %s FROM %s AS b WHERE %s',
-                                      t.root, '(' || names || ')', names, typed(t, kinds), condition))
-      FROM (VALUES ('{u}', is_replaced(t), t.updated), ('{i}', 'true', t.inserted)) AS v (kinds, condition, count),
-           list('%I', ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND (number > 0 OR kinds = '{u}')))
-           AS names
-     WHERE count > 0
-$$;
+-- In a new row, the columns that the loser lacks get their defaults. The journal needs what this server has chosen, so
+-- those values and the partition are copied back. RETURNING has the order of the inserted rows.
+CREATE FUNCTION insert_rows(t merge_tables, kind text, condition text) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    given name[] := ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND (number > 0 OR kind = 'u'));
+    rows text := format('%s AS b WHERE %s', typed(t, ARRAY[kind]::text), condition);
+    statement text := format('INSERT INTO %s %s OVERRIDING SYSTEM VALUE SELECT %s FROM %s',
+                             t.root, '(' || list('%I', given) || ')', list('%I', given), rows);
+    chosen text := (SELECT string_agg(format(', %I = %s', name, untyped(c, format('a.%I', name))), '')
+                      FROM columns_of(t) AS c WHERE name <> ALL (given));
+BEGIN
+    IF chosen IS NOT NULL OR t.rel <> t.root THEN
+        statement := format($query$
+            WITH written AS (%s ORDER BY "#row" RETURNING tableoid, *)
+            UPDATE %I AS b SET "#partition" = a.tableoid %s
+              FROM (SELECT *, row_number() OVER () AS "#n" FROM written) AS a
+              JOIN (SELECT "#row", row_number() OVER (ORDER BY "#row") AS "#n" FROM %s) AS n USING ("#n")
+             WHERE b."#row" = n."#row" AND b."#change" = %L
+            $query$, statement, t.staged, chosen, rows, kind);
+    END IF;
+    PERFORM run_as_owner(t.rel, statement);
+END $$;
 
 CREATE FUNCTION count_changes(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -58,12 +71,14 @@ DECLARE
     triggers merge_triggers[] := ARRAY(SELECT one FROM merge_triggers AS one);
     statement text;
 BEGIN
-    PERFORM setval(seq, after::int8) FROM merge_counters JOIN merge_writable_sequences USING (seq) WHERE after <> before;
+    PERFORM setval(seq, after::int8) FROM merge_counters JOIN merge_writable_sequences USING (seq)
+      WHERE after <> before;
     FOR statement IN SELECT disable FROM unnest(triggers) LOOP
         EXECUTE statement;
     END LOOP;
     PERFORM change_rows(t) FROM merge_tables AS t WHERE updated + deleted > 0;
-    PERFORM insert_rows(t) FROM merge_tables AS t WHERE inserted + updated > 0;
+    PERFORM insert_rows(t, 'u', is_replaced(t)) FROM merge_tables AS t WHERE updated > 0;
+    PERFORM insert_rows(t, 'i', 'true') FROM merge_tables AS t WHERE inserted > 0;
     FOR statement IN SELECT enable FROM unnest(triggers) LOOP
         EXECUTE statement;
     END LOOP;

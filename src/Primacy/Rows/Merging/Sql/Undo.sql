@@ -1,0 +1,220 @@
+-- Takes the last merge back. The inverse of its journal takes the place of an export, and passes the same checks, with
+-- the same privileges. Sequences stay where they are: the application may have drawn from them since.
+
+CREATE TEMP TABLE merge_undone AS SELECT * FROM merge_journals WHERE is_readable ORDER BY number DESC LIMIT 1;
+
+CREATE PROCEDURE load_last_run() LANGUAGE plpgsql AS $$
+DECLARE
+    journal regclass := (SELECT u.journal FROM merge_undone AS u);
+    run jsonb;
+BEGIN
+    IF journal IS NOT NULL THEN
+        CALL check_history_owner();
+        CALL load_journal(journal);
+    END IF;
+    SELECT facts INTO run FROM merge_journal WHERE entry = 'run';
+    IF NOT FOUND THEN
+        RAISE 'the database % has no merge that can be taken back', current_database()
+              USING ERRCODE = 'no_data_found', HINT = 'Dumps, and scripts of releases before 0.4, lack the old values.';
+    END IF;
+    INSERT INTO merge_source (database, side, timeline, first_transaction)
+    VALUES (current_database(), run ->> 'side', run ->> 'timeline', (run ->> 'oldest')::xid);
+    INSERT INTO merge_branch VALUES (run ->> 'fork');
+    INSERT INTO merge_transactions SELECT g, transaction, committed FROM merge_journal WHERE entry = 'transaction';
+    INSERT INTO merge_decisions
+    SELECT d.* FROM merge_journal, jsonb_populate_record(NULL::merge_decisions, facts) AS d
+     WHERE entry = 'decision' AND EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (d.root, d.col));
+    -- A group that stays needs the groups that it refers to.
+    INSERT INTO merge_dependents SELECT g, numbers FROM merge_journal WHERE entry = 'link';
+    ALTER TABLE merge_dependents ADD PRIMARY KEY (g);
+END $$;
+
+CREATE OR REPLACE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT 'a transaction that is held back refers to its rows'
+$$;
+
+CREATE PROCEDURE stage_inverse() LANGUAGE plpgsql AS $$
+BEGIN
+    WITH tables AS MATERIALIZED (
+        SELECT source, target, stage_saved(target, name, saved, identity) AS staged
+          FROM (SELECT DISTINCT source, target FROM merge_saved_rows) AS used JOIN merge_saved_tables ON rel = source)
+    INSERT INTO merge_changes
+    SELECT staged, r, g, transaction, CASE change WHEN 'i' THEN 'd' WHEN 'd' THEN 'i' ELSE 'u' END::"char",
+           differences(before, after) || CASE WHEN g < carried_group() THEN changed END, NULL, after, before
+      FROM merge_saved_rows JOIN tables USING (source, target);
+    INSERT INTO merge_shares
+    SELECT staged, col, r, c.g, j.g, j.transaction, -after::numeric
+      FROM merge_journal AS j JOIN merge_changes AS c USING (r) WHERE entry = 'share';
+    CALL stage_changes();
+    CALL convert_all_values();
+END $$;
+
+-- Returns whether the lost transactions have set a column to the time of their commit.
+CREATE FUNCTION has_stamps(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT CASE WHEN c.type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN EXISTS (
+        SELECT FROM merge_saved_rows JOIN merge_transactions ON id = transaction
+         WHERE target = (SELECT rel FROM merge_tables WHERE staged = c.staged) AND c.name = ANY (changed)
+           AND abs(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed)) < 60) END
+$$;
+
+-- Sums are reduced by what the merge has added. Beside them, a time of change stays if the application has set it.
+CREATE PROCEDURE invert_rules() LANGUAGE sql AS $$
+    UPDATE merge_decisions SET verb = 'kept' WHERE verb = 'greatest';
+    INSERT INTO merge_decisions (verb, root, col)
+    SELECT 'kept', root, name FROM merge_columns AS c
+     WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add')
+       AND ((staged, name) IN (SELECT staged, col FROM merge_shares WHERE difference IS NULL) OR has_stamps(c));
+$$;
+
+-- Any change of a written row may build on the merge, also one of another column: a paid order was shipped. That is not
+-- so for the sums of an updated row, nor for a row in which the merge has only added to sums.
+CREATE FUNCTION hold_changed_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    compared name[] := ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated);
+    sums name[] := ARRAY(SELECT name FROM columns_of(t) AS c WHERE rule_of(c) = 'add');
+    ruled int[] := ARRAY(SELECT number FROM columns_of(t) AS c WHERE rule_of(c) IS NOT NULL OR is_generated);
+    is_changed CONSTANT text :=
+        'o.%1$I::text IS DISTINCT FROM k.%1$I::text AND (o."#change" = ''d'' OR %1$L <> ALL ($2))';
+BEGIN
+    EXECUTE format($query$
+        INSERT INTO merge_held
+        SELECT o."#group", format('the row (%%s) of %%s %%s', %2$s, $1, CASE WHEN k."#row" IS NULL
+                   THEN 'was deleted or replaced after the merge' ELSE 'was changed after the merge: ' || %3$s END)
+          FROM %1$I AS o LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
+         WHERE o."#change" IN ('o', 'd')
+           AND (k."#row" IS NULL OR (false %4$s) AND (o."#columns" && $3 AND o."#columns" <@ $4) IS NOT TRUE)
+            ON CONFLICT DO NOTHING
+        $query$, t.staged, describe_row('o', t.matched), describe_row('k', compared, is_changed),
+        list('OR ' || is_changed, compared, ' ')) USING t.name, sums, numbers_of(t.columns, sums), ruled;
+END $$;
+
+-- A column without a foreign key counts as a reference if the merge took it for one, or if it is named after a table.
+CREATE PROCEDURE find_referring_columns() LANGUAGE sql AS $$
+    WITH candidates AS MATERIALIZED (
+        SELECT rel, attname, stem_of(attname) AS stem FROM catalog_tables JOIN pg_attribute ON attrelid = rel
+         WHERE NOT is_partition AND attnum > 0 AND atttypid < 16384 AND is_named_as_key(attname)
+           AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = rel AND contype = 'f' AND attnum = ANY (conkey))
+           AND (rel, attname) NOT IN (SELECT root, col FROM merge_decisions))
+    INSERT INTO merge_decisions (verb, root, col, parent, parent_col)
+    SELECT DISTINCT 'reference', c.rel, attname, t.root, matched[1]
+      FROM merge_tables AS t JOIN catalog_tables AS p ON p.rel = t.root, singular(p.name), candidates AS c
+     WHERE cardinality(matched) = 1 AND (c.rel, attname) <> (t.root, matched[1]) AND name_score(stem, singular) > 1;
+    DELETE FROM merge_decisions WHERE verb = 'reference' AND parent NOT IN (
+        SELECT root FROM merge_tables
+         WHERE root IS NOT NULL AND has_rows(format('SELECT FROM %I WHERE "#change" = ''d''', staged)));
+    INSERT INTO merge_searched SELECT DISTINCT root FROM merge_decisions WHERE verb = 'reference';
+$$;
+
+-- Holds back the removal of rows whose key is in such a column, in a row that was written since the merge and stays.
+CREATE FUNCTION hold_referred_rows(d merge_decisions) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    is_new text := format('age(t.xmin) <= age(%L::xid)', (SELECT first_transaction FROM merge_source));
+    is_of_kind text := CASE WHEN d.kind IS NOT NULL THEN format(' AND t.%I::text = %L', d.kind, d.kind_value) END;
+    query text := kept(d.root, format('DISTINCT t.%I::text', d.col), concat(is_new, is_of_kind));
+    keys text[] := ARRAY(
+        SELECT key FROM ask_owner(d.root, query) AS value, LATERAL (
+               SELECT value UNION SELECT (regexp_matches(value, key_pattern(d.prefix), 'g'))[1]) AS k (key));
+    trouble text := (SELECT reason FROM merge_unreadable WHERE root = d.root);
+    parent merge_columns;
+BEGIN
+    FOR parent IN SELECT * FROM merge_columns WHERE (root, name) = (d.parent, d.parent_col) LOOP
+        PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''d''', parent.staged), trouble);
+        EXECUTE format('INSERT INTO merge_held SELECT "#group", $2 || %2$s FROM %1$I AS b '
+                       'WHERE "#change" = ''d'' AND b.%3$I::text IN (SELECT unnest($1)) ON CONFLICT DO NOTHING',
+                       parent.staged, describe_row('b', ARRAY[parent.name]), parent.name)
+          USING keys, format('%s.%I refers to the row of %s with ', d.root, d.col, d.parent);
+    END LOOP;
+END $$;
+
+CREATE PROCEDURE check_removals() LANGUAGE plpgsql AS $$
+DECLARE
+    held int8;
+BEGIN
+    LOOP
+        CALL check_constraints();
+        held := count(*) FROM merge_held;
+        PERFORM hold_referred_rows(d) FROM merge_decisions AS d WHERE verb = 'reference';
+        EXIT WHEN held = (SELECT count(*) FROM merge_held);
+    END LOOP;
+END $$;
+
+-- Rows can be deleted from a published table only if it has a replica identity.
+CREATE PROCEDURE forget_transactions(history regclass) LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_publication) THEN
+        EXECUTE format('ALTER TABLE %s REPLICA IDENTITY FULL', history);
+    END IF;
+    EXECUTE format('DELETE FROM %s AS e USING merge_transactions AS m WHERE (e.id, e.committed) = (m.id, m.committed) '
+                   'AND NOT EXISTS (SELECT FROM merge_held WHERE g = m.g)', history);
+END $$;
+
+-- The service reads the last line of the fullest export of a branch, so that is repeated with the new counts.
+CREATE PROCEDURE publish_undo(undone int8) LANGUAGE sql AS $$
+    WITH last AS (
+        SELECT field[1]::int8 AS carried, field[2]::int8 AS held, field[3]::int8 AS exported, field[4] AS lsn
+          FROM regexp_matches(obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'), describe_branch()
+                              || ' time=\d+ carried=(\d+) held=(\d+) exported=(\d+)(?: end=(\S+))?', 'g')
+               WITH ORDINALITY AS line (field, number)
+         ORDER BY exported DESC, number DESC LIMIT 1)
+    SELECT publish_result(greatest(carried - undone, 0), held + undone, exported, lsn) FROM last
+$$;
+
+-- The journal keeps what was held back, for another undo.
+CREATE PROCEDURE record_undo() LANGUAGE plpgsql AS $$
+DECLARE
+    undone merge_undone := (SELECT u FROM merge_undone AS u);
+    summary merge_summary := (SELECT s FROM merge_summary AS s);
+    comment text := obj_description(undone.journal, 'pg_class');
+BEGIN
+    IF summary.carried = 0 THEN
+        RETURN;
+    END IF;
+    CALL check_history_owner();
+    CALL forget_transactions('primacy_merge.transactions');
+    CALL forget_transactions('primacy_merge.keys');
+    EXECUTE format('DROP MATERIALIZED VIEW %1$s; DROP FUNCTION %1$s()', undone.journal);
+    IF summary.held > 0 THEN
+        CALL create_journal(undone.relname, $query$
+            SELECT * FROM merge_journal WHERE g IS NULL OR g IN (SELECT g FROM merge_held)
+                OR entry = 'row' AND r IN (SELECT r FROM merge_shares JOIN merge_held USING (g))
+            $query$, comment);
+        CALL protect_history();
+    END IF;
+    CALL publish_undo(summary.carried);
+END $$;
+
+CREATE PROCEDURE undo_steps() LANGUAGE plpgsql AS $$
+DECLARE
+    is_real bool := (SELECT NOT dry_run FROM merge_options);
+BEGIN
+    CALL read_available_catalog();
+    DELETE FROM merge_serials;
+    CALL open_gates();
+    CALL hold_transactions();
+    CALL hold_troubles();
+    PERFORM check_columns(t) FROM merge_tables AS t;
+    IF is_real THEN
+        CALL lock_all();
+    END IF;
+
+    CALL locate_rows();
+    PERFORM hold_changed_rows(t) FROM merge_modified;
+    CALL compare_rows();
+    INSERT INTO merge_held
+    SELECT g, format('%s.%I was changed after the merge', root, col)
+      FROM merge_conflicts JOIN merge_tables USING (staged) WHERE rule IS NULL ON CONFLICT DO NOTHING;
+    CALL check_removals();
+
+    PERFORM count_changes(t) FROM merge_tables AS t;
+    IF is_real THEN
+        CALL write_rows();
+        CALL drop_stand_ins();
+        CALL record_undo();
+    END IF;
+END $$;
+
+CALL load_last_run();
+CALL stage_inverse();
+CALL invert_rules();
+CALL find_referring_columns();
+CALL run_steps('undo_steps');
