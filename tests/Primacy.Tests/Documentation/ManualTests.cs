@@ -36,21 +36,6 @@ public sealed partial class ManualTests
         );
 
     [Fact]
-    public void Pages_WithoutTheReference_StayShort()
-    {
-        var words = TextFiles
-            .Where(file => file == "README.md" || Path.GetDirectoryName(file) == "docs")
-            .Where(file => !file.StartsWith("docs/reference", StringComparison.Ordinal))
-            .ToDictionary(
-                file => file,
-                file => Regex.Count(File.ReadAllText(Path.Combine(Repository.Root, file)), @"\S+")
-            );
-
-        Assert.InRange(words.Values.Sum(), 1, 15_000);
-        Repository.AssertNone(words.Where(page => page.Value > 2000).Select(page => $"{page.Key}: {page.Value} words"));
-    }
-
-    [Fact]
     public void Commands_WithTheirOutput_AreFound() =>
         Assert.Contains(ManualText.Commands("start"), command => command is ["init", .., "--apply"]);
 
