@@ -26,7 +26,7 @@ internal sealed record SimulateOptions(
             10_000,
             Environment.ProcessorCount,
             ".",
-            ["wild", "storm", "split", "quiet", "protect"],
+            ["wild", "storm", "split", "quiet", "protect", "partition"],
             false
         );
         for (var i = 0; i < arguments.Length; i += 2)
@@ -60,7 +60,7 @@ internal sealed record SimulateOptions(
             "--jobs" when Number(value) is { } jobs => this with { Jobs = Math.Max(jobs, 1) },
             "--keep" => this with { Keep = value },
             "--go-on" when value is "yes" or "no" => this with { ContinuesAfterFailure = value == "yes" },
-            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" => this with
+            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" or "partition" => this with
             {
                 Kinds = [value],
             },

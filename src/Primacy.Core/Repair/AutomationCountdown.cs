@@ -2,8 +2,8 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// Follows the decisions about one incident from poll to poll: a decision is announced when it is steady, and its plan
-/// is due when the veto time has passed. Only observed time counts, so that neither a frozen process nor a change of
-/// the clock shortens a wait.
+/// is due when the veto time has passed. That time runs once for a loser and the primary to keep. Only observed time
+/// counts, so that neither a frozen process nor a change of the clock shortens a wait.
 /// </summary>
 internal sealed record AutomationCountdown
 {
@@ -24,21 +24,32 @@ internal sealed record AutomationCountdown
     /// <summary>Time of the newest poll.</summary>
     public DateTimeOffset At { get; private init; }
 
+    /// <summary>The basis of the newest decision that did not wait.</summary>
+    EquatableArray<string>? Basis { get; init; }
+
+    /// <summary>The time with that basis. A poll that waits, as for a late router, neither adds to it nor ends it.</summary>
     TimeSpan SteadyFor { get; init; }
 
     public bool NeedsAnnouncement =>
-        SteadyFor >= SteadyTime && !Decision!.IsWaiting && Decision.Basis != Announced?.Basis;
+        SteadyFor >= SteadyTime && !Decision!.IsWaiting && Decision.Subject != Announced?.Subject;
 
     /// <param name="isDelivered">True if a receiver has accepted the last announcement.</param>
     public AutomationCountdown Next(AutomationDecision decision, DateTimeOffset at, bool isDelivered)
     {
         var observed = TimeSpan.FromTicks(Math.Clamp((at - At).Ticks, 0, GapMax.Ticks));
-        return this with
+        var next = this with
         {
             Decision = decision,
             At = at,
-            SteadyFor = decision.Basis == Decision?.Basis ? SteadyFor + observed : TimeSpan.Zero,
             NotifiedFor = NotifiedFor + observed ?? (isDelivered ? TimeSpan.Zero : null),
+        };
+        // A refusal has to last without a break, since its announcement ends the countdown.
+        if (decision.IsWaiting)
+            return Basis is [] ? next with { Basis = null } : next;
+        return next with
+        {
+            Basis = decision.Basis,
+            SteadyFor = decision.Basis == Basis ? SteadyFor + observed : TimeSpan.Zero,
         };
     }
 

@@ -27,9 +27,11 @@ internal sealed class AutomationPolicy(
             return fencing;
         // A pgpool in a pod leaves the loser only when that is replaced, so the fence has to be part of such a plan.
         var whole = DecidePlan();
-        return whole is { Effect.Action: RepairAction.Rejoin } or { IsWaiting: true }
-            ? whole
-            : Decline([.. fencing.Objections, .. whole.Objections]);
+        if (whole is { Effect.Action: RepairAction.Rejoin })
+            return whole;
+        if (fencing.IsWaiting)
+            return fencing;
+        return whole.IsWaiting ? whole : Decline([.. fencing.Objections, .. whole.Objections]);
     }
 
     /// <summary>
@@ -58,7 +60,9 @@ internal sealed class AutomationPolicy(
             let loser = RepairCaseFinder.Target(view, member)
             where loser is not null && !context.Memory.BeyondSql.Contains(loser)
             let evidence = new LoserEvidence(context, view, split, keep, member.Id)
-            let action = context.Rules.FenceFor(evidence.Kind) ?? RepairAction.Fence
+            let action = evidence.HasLostFence
+                ? RepairAction.UrgentFence
+                : context.Rules.FenceFor(evidence.Kind) ?? RepairAction.Fence
             select DecideFence(
                 new(action, RepairAuthority.Automation, loser, kept) { Reason = SplitDescription.Recommendation(keep) },
                 evidence
@@ -154,7 +158,9 @@ internal sealed class AutomationPolicy(
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
             && selected.Rejoin is not null;
         if (canRejoin && copy is null)
-            return Plan(repairCase, actions);
+            return selected.Rejoin?.WaitReason is { } reason
+                ? Decline([Objection.Waiting(ObjectionCodes.CutOff, reason)])
+                : Plan(repairCase, actions);
         return (FencesFirst && isFenced) || (canRejoin && copy is { IsTransient: true })
             ? Decline([copy ?? NoRejoin(repairCase, actions)])
             : Plan(repairCase, OnlyFence(actions));
@@ -203,12 +209,13 @@ internal sealed record AutomationDecision(RepairEffect? Effect, EquatableArray<O
 
     public bool IsOnlyAboutRouter => Objections.Count > 0 && Objections.All(one => one.Code is ObjectionCodes.Router);
 
-    /// <summary>The facts that must stay the same before automation acts or declines.</summary>
-    public EquatableArray<string> Basis =>
-        Effect switch
-        {
-            { Plan: { } plan } => plan.Basis,
-            { } fence => [$"fence {fence.Server}, keep {fence.Keep}"],
-            null => IsWaiting ? ["waiting"] : [],
-        };
+    /// <summary>
+    /// The subject of an announcement: a loser and the primary to keep, whether the next action is a fence or a rejoin.
+    /// A stop may cut the power of a host, and an announcement of those does not cover it.
+    /// </summary>
+    public (InstanceId? Loser, InstanceId? Keep, bool Stops) Subject =>
+        (Effect?.Server.Instance, Effect?.Keep?.Instance, Effect?.Action is RepairAction.Stop);
+
+    /// <summary>The facts that must stay the same for some polls before automation acts or declines.</summary>
+    public EquatableArray<string> Basis => Effect is { } effect ? [$"stop {effect.Server}, keep {effect.Keep}"] : [];
 }

@@ -17,8 +17,19 @@ internal sealed record AutomationStatus(
         if (context.Running is { IsAutomatic: true })
             return new(AutomationState.Running, "An automatic repair is in progress.");
         var countdown = state.Split?.Countdown ?? new();
+        var isRetried =
+            state.Split is { } followed
+            && PlanRetry.FindTime(
+                context with
+                {
+                    Incident = followed.Incident,
+                    Memory = new() { Plans = followed.Plans },
+                }
+            )
+                is not null;
         if (
-            countdown.Decision is not { Effect: not null, Plan: null }
+            !isRetried
+            && countdown.Decision is not { Effect: not null, Plan: null }
             && RepairGate.CheckHistory(context with { Incident = null }, view.At) is { } block
         )
             return new(

@@ -101,6 +101,9 @@ internal sealed record AvailableRejoin(string Name, string? Fence, ActionAvailab
     /// <inheritdoc cref="AvailableActions.RejoinObstacle"/>
     public ActionAvailability.Impossible? Obstacle { get; init; }
 
+    /// <summary>The reason why its result would not last at the moment, as in a partition; null if it would.</summary>
+    public string? WaitReason { get; init; }
+
     /// <summary>True if its fence also replaces the pods that side with the loser.</summary>
     public bool ReplacesPods { get; init; }
 

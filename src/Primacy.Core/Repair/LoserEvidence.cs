@@ -24,6 +24,9 @@ internal sealed class LoserEvidence(
             _ => SplitKind.WritesOnBoth,
         };
 
+    /// <summary>True if a restart has removed its fence. Routers and people have had their time before.</summary>
+    public bool HasLostFence => context.Memory.RestartedSinceFence.Contains(loser);
+
     /// <summary>A recommendation stands while its manager does not answer, which is not enough to act.</summary>
     bool HasQuorum => ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance == keep.Instance;
 
@@ -144,7 +147,8 @@ internal sealed class LoserEvidence(
         if (report.IsRouter && (usesLoser || !report.IsFresh(view.At)))
             return new(
                 ObjectionCodes.Router,
-                $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. {remedy}"
+                $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. {remedy}",
+                IsTransient: !usesLoser && context.Memory.HasRecentRouterAnswer
             );
         return usesLoser && !HasQuorum
             ? new(ObjectionCodes.Router, $"{report.DisplayName} names {loser} as the primary.")
@@ -165,7 +169,7 @@ internal sealed class LoserEvidence(
         );
 
     Objection? AwaitRouter() =>
-        IsNew && !context.Memory.HasRouterStayed
+        IsNew && !context.Memory.HasRouterStayed && !HasLostFence
             ? Objection.Waiting(
                 ObjectionCodes.NewPrimary,
                 $"{loser} is a new primary without client work. It is fenced if clients still commit on {keep.Instance} "

@@ -23,6 +23,8 @@ internal static class ObjectionCodes
     public const string OtherCluster = "other-cluster";
     public const string Disarmed = "disarmed";
     public const string RecentRepair = "recent-repair";
+    public const string Retry = "retry";
+    public const string CutOff = "cut-off";
     public const string ManagerUnstated = "manager-unstated";
     public const string ManagerUnlisted = "manager-unlisted";
     public const string ManagerPaused = "manager-paused";

@@ -53,11 +53,20 @@ internal sealed record SplitMemory
     /// <inheritdoc cref="RouterWait.HasStayed"/>
     public bool HasRouterStayed { get; init; }
 
+    /// <summary>True if the routers have answered a short time ago, so that a silent one may only be late.</summary>
+    public bool HasRecentRouterAnswer { get; init; }
+
     /// <summary>True if this replica was not always allowed to act, so that another one may have a veto.</summary>
     public bool HasJoinedLate { get; init; }
 
     /// <summary>True if a primary has had a fence, and has none now.</summary>
     public bool WasReopened { get; init; }
+
+    /// <summary>The primaries that were restarted after they had a fence. A start script may remove it.</summary>
+    public EquatableArray<InstanceId> RestartedSinceFence { get; init; }
+
+    /// <summary>The number of automatic plans that this process has started for the split.</summary>
+    public int Plans { get; init; }
 
     /// <summary>Servers whose clients cannot be stopped by SQL, so that they take a plan.</summary>
     public EquatableArray<RepairTarget> BeyondSql { get; init; }
@@ -68,7 +77,11 @@ internal sealed record SplitMemory
 
 /// <summary>A repair that automation has started.</summary>
 /// <param name="HasFailed">True if a step failed or its result is unknown.</param>
-internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, bool HasFailed);
+internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, bool HasFailed)
+{
+    /// <summary>The time at which it ended without success; null while it runs, and after a success.</summary>
+    public DateTimeOffset? GaveUpAt { get; init; }
+}
 
 /// <summary>The person who has approved a plan, and the server that it stops.</summary>
 internal sealed record ApprovedRepair(string By, InstanceId Loser);

@@ -54,6 +54,12 @@ internal static class RepairGate
     public static Objection? CheckHistory(RepairContext context, DateTimeOffset now) =>
         context.LastRun switch
         {
+            _ when PlanRetry.FindTime(context) is { } retryAt => now >= retryAt
+                ? null
+                : Objection.Waiting(
+                    ObjectionCodes.Retry,
+                    $"The last repair has not ended the split. Primacy tries again from {retryAt:HH:mm:ss} UTC."
+                ),
             { HasFailed: true } => new(
                 ObjectionCodes.Disarmed,
                 "A step of the last automatic repair failed or has an unknown result: no plan starts until automation is re-armed."

@@ -81,15 +81,20 @@ internal static class RepairMessages
         string cluster,
         AutomationDecision decision,
         Verdict split,
-        RepairOptions options,
+        RepairContext context,
         string? rows
     )
     {
+        var options = context.Options;
+        var sequel =
+            context.Rules.Rejoins && decision.Effect is { Action: RepairAction.Fence }
+                ? " A rejoin may follow without another announcement."
+                : "";
         var note = rows is null ? "" : $" {rows}";
         RepairLogEntry entry = decision.Effect is { } effect
             ? new(
                 "repair.announce",
-                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s. {effect.Reason}{note}",
+                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel} {effect.Reason}{note}",
                 $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
             )
             : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster));

@@ -5,7 +5,7 @@ namespace Primacy.Repair;
 /// <summary>The commands and limits for repairs of a cluster.</summary>
 internal sealed record RepairOptions
 {
-    /// <summary>From a promotion until DNS has dropped the losing pods, without the veto times.</summary>
+    /// <summary>From a promotion until DNS has dropped the losing pods, without the veto time.</summary>
     static readonly TimeSpan ReplacementTime = TimeSpan.FromSeconds(40);
 
     /// <summary>Not zero, so that a receiver still has to accept the announcement.</summary>
@@ -64,8 +64,8 @@ internal sealed record RepairOptions
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromHours(6);
 
     /// <summary>
-    /// Fits the default veto time, which passes before the fence and again before the rejoin, into the time after which
-    /// probes restart a primary in a split. That may be the one to keep, which then copies the loser's data.
+    /// Fits the default veto time into the time after which probes restart a primary in a split. That may be the one to
+    /// keep, which then copies the loser's data. Half of the spare time is a reserve for a slow node.
     /// </summary>
     public RepairOptions WithSplitTolerance(TimeSpan tolerance)
     {

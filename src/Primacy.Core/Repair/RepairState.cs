@@ -41,12 +41,18 @@ internal sealed record FollowedSplit(string Incident, bool IsShadow)
 
     public RouterWait Router { get; init; }
 
+    /// <summary>The last poll with a fresh report of every router; null if there was none.</summary>
+    public DateTimeOffset? RoutersAnsweredAt { get; init; }
+
     public bool WasForbidden { get; init; }
 
-    /// <summary>The primaries that have had a fence.</summary>
-    public EquatableArray<InstanceId> Fenced { get; init; }
+    /// <summary>The postmasters that have had a fence.</summary>
+    public EquatableArray<RepairTarget> Fenced { get; init; }
 
-    /// <summary>True once a plan was started, or shadow mode has recorded an action.</summary>
+    /// <inheritdoc cref="SplitMemory.Plans"/>
+    public int Plans { get; init; }
+
+    /// <summary>True from the start of a plan until it gives up, and once shadow mode has recorded an action.</summary>
     public bool IsClosed { get; init; }
 
     public bool AwaitsDelivery => Countdown is { Announced.Effect: not null, NotifiedFor: null };

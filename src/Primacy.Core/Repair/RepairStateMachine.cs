@@ -15,6 +15,9 @@ internal sealed class RepairStateMachine
     /// <summary>Longer than the age of the details of a probe, which show the effect of a change.</summary>
     static readonly TimeSpan UnseenTime = TimeSpan.FromSeconds(6);
 
+    /// <summary>A router that is silent for longer is not just busy, and a person is asked.</summary>
+    static readonly TimeSpan RouterSilenceMax = TimeSpan.FromSeconds(30);
+
     readonly RepairInputs _inputs;
     readonly DateTimeOffset _now;
     readonly List<ServerRepair> _servers;
@@ -214,9 +217,17 @@ internal sealed class RepairStateMachine
 
     FollowedSplit Decide(FollowedSplit split, bool isForbidden)
     {
-        var isFenced = View.Primaries.ToLookup(one => one.State is { IsFenced: true }, one => one.Id);
+        var isFenced = View.Primaries.ToLookup(
+            one => one.State is { IsFenced: true },
+            one => RepairCaseFinder.TargetOnAnyTimeline(View, one)
+        );
+        var reopened = isFenced[false].Where(open => split.Fenced.Any(one => one.Instance == open.Instance)).ToArray();
         split = split with
         {
+            IsClosed = split.IsClosed && !HasPlanGivenUp(split),
+            RoutersAnsweredAt = View.Evidence.ManagerReports.All(one => !one.IsRouter || one.IsFresh(View.At))
+                ? View.At
+                : split.RoutersAnsweredAt,
             WasForbidden = split.WasForbidden || isForbidden,
             Fenced = [.. split.Fenced.Union(isFenced[true])],
             Router = _inputs.Assessment.Split is { } verdict
@@ -233,8 +244,11 @@ internal sealed class RepairStateMachine
             Memory = new()
             {
                 HasRouterStayed = split.Router.HasStayed,
+                HasRecentRouterAnswer = (View.At - split.RoutersAnsweredAt)?.Duration() < RouterSilenceMax,
                 HasJoinedLate = split.WasForbidden && !isForbidden,
-                WasReopened = isFenced[false].Any(one => split.Fenced.Contains(one)),
+                WasReopened = reopened.Length > 0,
+                RestartedSinceFence = [.. reopened.Except(split.Fenced).Select(one => one.Instance)],
+                Plans = split.Plans,
                 BeyondSql = [.. _servers.Where(IsBeyondSql).Select(one => one.Server)],
                 MissingRows =
                     Context.Rules.FencesFirst && !split.IsShadow && !isForbidden
@@ -246,6 +260,12 @@ internal sealed class RepairStateMachine
         var isDelivered = split.AwaitsDelivery && (split.IsShadow || _inputs.IsAnnouncementDelivered);
         return split with { Countdown = split.Countdown.Next(policy.Decide(), View.At, isDelivered) };
     }
+
+    bool HasPlanGivenUp(FollowedSplit split) =>
+        !split.IsShadow
+        && Context is { Rules.FencesFirst: true, LastRun: { GaveUpAt: not null } run }
+        && run.Incident == split.Incident
+        && !_pending.Exists(effect => effect.Plan is not null);
 
     FollowedSplit Act(FollowedSplit split)
     {
@@ -259,9 +279,7 @@ internal sealed class RepairStateMachine
         {
             // The incident stays open for some seconds after the split has ended. That is not announced.
             if (_inputs.Assessment.Split is { } verdict)
-                _entries.Add(
-                    RepairMessages.Announcement(View.Cluster, decision, verdict, Context.Options, FindExport())
-                );
+                _entries.Add(RepairMessages.Announcement(View.Cluster, decision, verdict, Context, FindExport()));
             split = split with { AnnouncedAt = _now, Countdown = split.Countdown.AfterAnnouncement() };
         }
         if (split.Countdown.FindDue(Context.Options.VetoTime) is not { } due)
@@ -318,8 +336,17 @@ internal sealed class RepairStateMachine
         _pending.Remove(effect);
         if (effect.Plan is not null)
         {
-            if (result.Status is not EffectStatus.Done && _split is not null)
-                _split = _split with { IsClosed = false };
+            if (_split is not null)
+                _split =
+                    result.Status is EffectStatus.Done
+                        ? _split with
+                        {
+                            Plans = _split.Plans + 1,
+                        }
+                        : _split with
+                        {
+                            IsClosed = false,
+                        };
             return;
         }
         if (result.Status is EffectStatus.Withheld)

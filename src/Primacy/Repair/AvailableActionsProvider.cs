@@ -64,7 +64,10 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         lock (_gate)
         {
             cached = FindCached(repairCase);
-            if (cached is not null && (cached.IsUpdating || time.GetElapsedTime(cached.At) < AgeMax))
+            // After a partition, the rejoin has to come before probes restart the primary to keep.
+            var isWaiting = cached?.Actions?.Rejoins.Any(way => way.WaitReason is not null) is true;
+            var ageMax = isWaiting ? ShownAgeMax : AgeMax;
+            if (cached is not null && (cached.IsUpdating || time.GetElapsedTime(cached.At) < ageMax))
                 return cached.Actions;
             Cache(repairCase, cached?.Actions, isUpdating: true);
         }
@@ -124,6 +127,10 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
             return new(way.Name, way.Fence, availability)
             {
                 Obstacle = obstacle,
+                WaitReason =
+                    fork is not null && availability is ActionAvailability.Possible
+                        ? await way.FindWaitReasonAsync(loser, keep, cancellation)
+                        : null,
                 IsLosslessOnly = way.IsLosslessOnly(loser.Cluster),
                 IsManagersOwn = way.IsManagersOwn,
                 ReplacesPods = way.ReplacesPods,

@@ -42,6 +42,10 @@ internal interface IRejoiner
         CancellationToken cancellation
     ) => Task.FromResult<ActionAvailability.Impossible?>(null);
 
+    /// <inheritdoc cref="AvailableRejoin.WaitReason"/>
+    Task<string?> FindWaitReasonAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation) =>
+        Task.FromResult<string?>(null);
+
     /// <summary>Rejoins the server, or has its HA manager begin to. The next step verifies the result.</summary>
     Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation);
 }

@@ -59,6 +59,11 @@ internal sealed class PlanExecutor(
         {
             var step = _plan.Steps[number];
             var isChange = step.Kind is not PlanStepKind.KeepBranch && IsGuarded(step);
+            if (await AwaitLastingResultAsync(number, stop) is { } obstacle)
+            {
+                Stop($"Stopped before {NameOf(number)}: {obstacle}");
+                return;
+            }
             // A fence that is under way on the primary to keep has to show before the other one gets its own.
             using var kept =
                 step.Kind is PlanStepKind.Fence ? await tools.Turns.EnterAsync(_plan.Case.Keep, stop) : null;
@@ -85,6 +90,32 @@ internal sealed class PlanExecutor(
             End(RepairRunState.Verified, $"{_plan.Steps[^1].Effect}{RecordingSummary}");
         else
             End(RepairRunState.NotVerified, $"Not verified: {_unconfirmed}{Run.RemainingEffects}{RecordingSummary}");
+    }
+
+    /// <summary>
+    /// Waits before a step that restarts the loser until it would return as a standby. Returns why the plan ends
+    /// instead; null to go on. The fence by SQL is kept up meanwhile.
+    /// </summary>
+    async Task<string?> AwaitLastingResultAsync(int number, CancellationToken stop)
+    {
+        var step = _plan.Steps[number];
+        if (
+            step.Kind is not PlanStepKind.Fence
+            || tools.FindFence(step.Method) is not { Effect: FenceEffect.RestartsServer }
+            || _plan.Steps.FirstOrDefault(one => one.Kind is PlanStepKind.Rejoin) is not { } rejoin
+        )
+            return null;
+        var isLogged = false;
+        while (await RejoinerOf(rejoin).FindWaitReasonAsync(_plan.Case.Loser, _plan.Case.Keep, stop) is { } reason)
+        {
+            if ((approved.Veto() ?? FindCurrentObjection(step)) is { } objection)
+                return $"{objection} {reason}";
+            if (!isLogged)
+                log.Write(Run, "repair.step", $"{NameOf(number)}, waits: {reason}");
+            isLogged = true;
+            await Task.Delay(timeouts.Retry, time, stop);
+        }
+        return null;
     }
 
     /// <summary>Checks whether a step changes a server or is the precondition of such a change.</summary>
@@ -327,7 +358,7 @@ internal sealed class PlanExecutor(
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var (loser, keep) = (_plan.Case.Loser, _plan.Case.Keep);
         var request = new RejoinRequest(loser, keep, step.Availability!, () => FindCurrentObjection(step));
-        var rejoin = RejoinerOf(step).RejoinAsync(request, end.Token);
+        var rejoin = RejoinWithRetriesAsync(step, request, end.Token);
         string? relapse = null;
         Task watch = WaitForAsync(
             snapshot => relapse = PlanValidator.FindRelapse(_plan, snapshot.View),
@@ -338,6 +369,33 @@ internal sealed class PlanExecutor(
         await end.CancelAsync();
         await Task.WhenAll(rejoin, watch).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return relapse is null ? await rejoin : StepResult.Failed($"{relapse} Request a new plan.");
+    }
+
+    /// <summary>
+    /// Repeats the rejoin of <c>protect</c> while it cannot reach the primary. The loser has been stopped by then, so no
+    /// later plan could do that.
+    /// </summary>
+    async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)
+    {
+        var result = await RejoinerOf(step).RejoinAsync(request, stop);
+        if (!result.IsPassing || !_plan.NeedsRows)
+            return result;
+        var entry = new RepairLogEntry(
+            "repair.step",
+            $"{Run.Loser} cannot connect to {Run.Keep}. Primacy repeats the rejoin until it can. {result.Outcome}",
+            $"Check the network and the login from {Run.Loser} to {Run.Keep}."
+        );
+        log.Write(feed.Newest[Run.Cluster], entry, actor: Run.Actor);
+        var started = time.GetTimestamp();
+        var limit = tools.Lookup?.OptionsOf(Run.Cluster).RejoinTimeout;
+        while (result.IsPassing && time.GetElapsedTime(started) < limit)
+        {
+            await Task.Delay(timeouts.Retry + (time.GetElapsedTime(started) / 10), time, stop);
+            result = approved.Veto() is { } veto
+                ? StepResult.Failed($"{result.Outcome} It is not repeated: {veto}")
+                : await RejoinerOf(step).RejoinAsync(request, stop);
+        }
+        return result;
     }
 
     /// <summary>
@@ -435,58 +493,3 @@ internal sealed class PlanExecutor(
 /// <param name="Veto">Returns why the next step must not start, in addition to the checks of every plan.</param>
 /// <param name="Replaced">Ends the wait for the result, because a newer plan is carried out.</param>
 internal sealed record ApprovedRun(RepairPlan Plan, RepairRun Start, ObjectionCheck Veto, CancellationToken Replaced);
-
-internal sealed record RepairTimeouts
-{
-    /// <summary>For a fence or recorder to report whether it is available.</summary>
-    public TimeSpan Availability { get; init; } = TimeSpan.FromSeconds(5);
-
-    /// <summary>For an observation that started after the step.</summary>
-    public TimeSpan Observation { get; init; } = TimeSpan.FromSeconds(10);
-
-    /// <summary>For the count of transactions to reach the position at which writes were blocked.</summary>
-    public TimeSpan Count { get; init; } = TimeSpan.FromSeconds(40);
-
-    /// <summary>For a recording to start, and to complete.</summary>
-    public TimeSpan Record { get; init; } = TimeSpan.FromMinutes(2);
-
-    /// <summary>
-    /// For a fence, including its verification. Fences have timeouts of their own, and a pod may use all of its grace
-    /// period: a shorter limit would end the recording while the server still writes.
-    /// </summary>
-    public TimeSpan Fence { get; init; } = TimeSpan.FromHours(1);
-
-    /// <summary>For counting the changed rows once writes are blocked; the repair then continues anyway.</summary>
-    public TimeSpan Rows { get; init; } = TimeSpan.FromSeconds(15);
-
-    /// <summary>For moving sequences while the loser still accepts writes, which delays its fence.</summary>
-    public TimeSpan Sequences { get; init; } = TimeSpan.FromSeconds(2);
-
-    /// <summary>From the end of the incident until the loser streams.</summary>
-    public TimeSpan Verify { get; init; } = TimeSpan.FromMinutes(5);
-
-    /// <summary>Between two checks whether a fence still holds; each is a query on the stopped server.</summary>
-    public TimeSpan BreachCheck { get; init; } = TimeSpan.FromSeconds(2);
-
-    /// <summary>Checks whether a view is too old to act on, or from before a change of the clock.</summary>
-    public bool IsOutdated(ClusterView view, TimeProvider time) =>
-        (time.GetUtcNow() - view.At).Duration() > Observation;
-}
-
-/// <param name="IsDone">Whether its effect was confirmed.</param>
-/// <param name="Outcome">The result as a sentence.</param>
-internal sealed record StepResult(bool IsDone, string Outcome)
-{
-    public static StepResult Done(string outcome) => new(true, outcome);
-
-    public static StepResult Failed(string outcome) => new(false, outcome);
-
-    public static StepResult Of(FenceResult result) =>
-        result switch
-        {
-            FenceResult.Fenced fenced => Done(fenced.Evidence),
-            FenceResult.Refused refused => Failed($"Refused, nothing was changed: {refused.Reason}"),
-            FenceResult.Unknown unknown => Failed($"It is unknown whether the server has stopped: {unknown.Reason}"),
-            _ => throw new System.Diagnostics.UnreachableException(),
-        };
-}

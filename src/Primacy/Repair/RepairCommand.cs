@@ -12,6 +12,9 @@ internal sealed partial class RepairCommand
 {
     const int OutputMax = 400;
 
+    /// <summary>repmgr's exit code ERR_DB_CONN. Its rejoin connects to the primary before it changes anything.</summary>
+    const int RepmgrCannotConnect = 6;
+
     /// <summary>The inherited environment variables; * ends a prefix. Others may hold passwords of Primacy.</summary>
     static readonly string[] Inherited =
     [
@@ -122,7 +125,10 @@ internal sealed partial class RepairCommand
             return new(
                 result.IsSuccess,
                 $"The command ended with exit code {result.ExitCode}{(output.Length > 0 ? ": " : "")}{output}."
-            );
+            )
+            {
+                IsPassing = OnlyRewinds && result.ExitCode == RepmgrCannotConnect,
+            };
         }
         catch (ProgramStartException fault)
         {
@@ -144,10 +150,10 @@ internal sealed partial class RepairCommand
     public static string Quote(string word) =>
         PlainWord().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
-    /// <summary>A name in braces, unless it is a variable of a shell.</summary>
     [GeneratedRegex(@"\brepmgr\b.* node +rejoin\b[^|;&\n]*$")]
     private static partial Regex RepmgrRejoin();
 
+    /// <summary>A name in braces, unless it is a variable of a shell.</summary>
     [GeneratedRegex(@"(?<!\$)\{([A-Za-z]+)\}")]
     private static partial Regex Placeholder();
 

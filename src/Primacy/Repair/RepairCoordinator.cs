@@ -184,6 +184,7 @@ internal sealed class RepairCoordinator(
             Reason = approval.Reason.Trim(),
             StartedAt = time.GetUtcNow(),
             Steps = [.. plan.Steps.Select(RepairRunStep.FromPlan)],
+            IsRetry = plan.NeedsRows && GetLatestRun(approval.Cluster)?.Incident == plan.Case.Incident,
             WasFenced = plan.Case.LoserSide.IsFenced,
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
         };

@@ -105,7 +105,9 @@ internal sealed partial class RepairLog(
         // A run that was replaced ends after the next one has started.
         var newest = _latestRuns.AddOrUpdate(run.Cluster, run, (_, old) => old?.StartedAt > run.StartedAt ? old : run);
         LogSaved(run.Cluster, run.Id, action, text);
-        if (newest?.Id == run.Id)
+        // While the split lasts, another attempt follows, or the announcement that none does.
+        var isRepetition = run.IsRetry && feed.Newest.GetValueOrDefault(run.Cluster)?.Assessment.Split is not null;
+        if (newest?.Id == run.Id && !isRepetition)
             notifier.Notify(run);
     }
 

@@ -52,6 +52,11 @@ internal sealed record RepairRun
     /// <summary>True if the loser was fenced before the run. It is only known while the run is in progress.</summary>
     public bool WasFenced { get; init; }
 
+    /// <summary>
+    /// True if automation repeats an earlier run of the incident, whose failure was notified. It is not stored.
+    /// </summary>
+    public bool IsRetry { get; init; }
+
     public RepairRunStep? FailedStep => Steps.FirstOrDefault(step => step.State is RepairStepState.Failed);
 
     public bool IsAutomatic => Actor.AuthenticatedBy == Automation.AuthenticatedBy;

@@ -42,6 +42,26 @@ public sealed class AutomationSequenceTests
     }
 
     [Fact]
+    public void Rejoin_ThatFails_IsRepeatedAfterGrowingPauses_AndThenLeftToAPerson()
+    {
+        Assert.Contains(Rejoin, Poll(Closed, 60));
+
+        foreach (var pause in (int[])[10, 30, 90, 270, 810])
+        {
+            _context = _context with { LastRun = new(Incident, _now, HasFailed: true) { GaveUpAt = _now } };
+            Assert.Empty(Poll(Closed, pause - 1));
+            Assert.Equal(AutomationState.Waiting, AutomationStatus.Of(_state, _context, Closed.View, null).State);
+            Assert.Equal([Rejoin], Poll(Closed, 1));
+        }
+        _context = _context with { LastRun = new(Incident, _now, HasFailed: true) { GaveUpAt = _now } };
+
+        Assert.Empty(Poll(Closed, 3000));
+        Assert.Equal(AutomationState.Disarmed, AutomationStatus.Of(_state, _context, Closed.View, null).State);
+        Assert.Single(_log, entry => entry.Action == "repair.announce");
+        Assert.Single(_log, entry => entry.Action == "repair.decline");
+    }
+
+    [Fact]
     public void Rejoin_AfterAFailedExport_IsDeclined()
     {
         _endings[Export] = EffectStatus.Failed;

@@ -24,7 +24,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _repairs;
     int _completed;
 
-    /// <summary>Creates a batch of a kind: "wild", "storm", "split", "quiet" or "protect".</summary>
+    /// <summary>Creates a batch of a kind: "wild", "storm", "split", "quiet", "protect" or "partition".</summary>
     public static SimulationBatch Of(
         string kind,
         string directory,
@@ -38,6 +38,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "storm" => SimulatedHistory.Storm,
                 "split" => SimulatedHistory.Split,
                 "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
+                "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
                 _ => SimulatedHistory.Wild,
             },
             kind
@@ -127,7 +128,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
         }
         catch (InvariantViolationException failure)
         {
-            if (kind == "protect")
+            if (kind is "protect" or "partition")
                 return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);

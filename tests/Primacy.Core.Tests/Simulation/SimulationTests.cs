@@ -29,6 +29,9 @@ public sealed class SimulationTests
     public void Protection_violates_no_invariant() => Run("protect", Seed, Count / 4);
 
     [Fact]
+    public void Repairs_outlast_their_partitions() => Run("partition", Seed, Count / 8);
+
+    [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();

@@ -110,6 +110,42 @@ public sealed class ManagedRejoinTests
         await HasDataAsync(repmgr, 1, of: 2);
     }
 
+    [Fact]
+    public async Task Repmgr_StopFailsOnceAndThePrimaryRefusesForAWhile_RejoinsWithoutAPerson()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Repmgr);
+        await using var repmgr = await RepmgrCluster.StartAsync(Cancellation);
+        using var files = new TemporaryDirectory();
+        string[] failsOnce = ["sh", "-c", "if mkdir \"$0\"; then exit 255; fi; exec \"$@\"", files["tried"]];
+        string[] stop = [.. failsOnce, .. repmgr.CommandTemplate("node", "service", "--action=stop")];
+        var rejoin = repmgr.CommandTemplate(
+            "node",
+            "rejoin",
+            "--force-rewind",
+            "-d",
+            "postgresql://repmgr@{primaryHost}:{primaryPort}/repmgr"
+        );
+        await using var service = await StartAsync(
+            repmgr,
+            $"mode: protect, vetoTime: 0s, stopCommand: {JsonSerializer.Serialize(stop)}, rejoinCommand: {JsonSerializer.Serialize(rejoin)}",
+            "managers: { repmgr: true }"
+        );
+        await repmgr.StopWithoutManagerAsync(1, Cancellation);
+        const string IsFollowed = "SELECT NOT pg_is_in_recovery() AND EXISTS (TABLE pg_stat_replication)";
+        await LabPolling.UntilAsync(() => PeerEnvironment.ScalarAsync<bool>(repmgr.Ports[1], IsFollowed, Cancellation));
+        await repmgr.ExecuteAsync(2, "CHECKPOINT", Cancellation);
+        await WriteAsync(repmgr, 2);
+        await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr NOLOGIN", Cancellation);
+        await repmgr.StartWithoutManagerAsync(1, Cancellation);
+
+        await service.NotifiedAsync("exit code 255");
+        await service.NotifiedAsync("node-1 cannot connect to node-2");
+        await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr LOGIN", Cancellation);
+
+        await service.HealthyAsync();
+        await HasDataAsync(repmgr, 1, of: 2);
+    }
+
     static async Task<ConfiguredRepairService> StartAsync(IManagedCluster cluster, string repair, string managers)
     {
         foreach (var sql in (string[])["ALTER ROLE primacy SUPERUSER", "CREATE DATABASE shop"])

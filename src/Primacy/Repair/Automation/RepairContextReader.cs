@@ -85,6 +85,9 @@ internal sealed class RepairContextReader(
             run = log.GetLatestAutomaticRun(cluster);
         return run is not null && run.Id != log.InstructionsFor(cluster).RearmedAfter
             ? new AutomaticRun(run.Incident, run.StartedAt, run.HasFailedStep)
+            {
+                GaveUpAt = run.State is RepairRunState.Verified ? null : run.EndedAt,
+            }
             : null;
     }
 }

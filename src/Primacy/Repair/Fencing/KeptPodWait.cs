@@ -46,9 +46,9 @@ internal sealed class KeptPodWait(ServerLookup lookup, TimeProvider time)
     }
 
     /// <summary>Returns null if the pod is not ready, or if that is unknown.</summary>
-    async Task<DateTimeOffset?> FindReadyTimeAsync(RepairTarget keep, CancellationToken cancellation)
+    public async Task<DateTimeOffset?> FindReadyTimeAsync(RepairTarget member, CancellationToken cancellation)
     {
-        if (lookup.Kubernetes is not { } api || lookup.FindPod(keep) is not { } pod)
+        if (lookup.Kubernetes is not { } api || lookup.FindPod(member) is not { } pod)
             return null;
         try
         {

@@ -39,11 +39,23 @@ sealed class ProtectedCluster : ISimulatedManager
         scheduler.Every(2000, RunHeartbeat);
     }
 
+    /// <summary>Creates pods that take their role from their partners, behind a pgpool that is often late.</summary>
+    public static ProtectedCluster InPods(ProtectionHistory history) =>
+        new(history, "orders")
+        {
+            Stack = SimulatedStack.Pods,
+            HasHeartbeat = false,
+            Configuration = new(RepairMode.Protect, new() { RouterTime = TimeSpan.FromSeconds(4) })
+            {
+                Managers = new(true, HaManagers.Repmgr, 1) { InPods = true },
+            },
+        };
+
     public string Name { get; }
 
     public SimulatedCluster Model { get; }
 
-    public SimulatedStack Stack { get; }
+    public SimulatedStack Stack { get; private init; }
 
     public IReadOnlyList<ISimulatedManager> Managers => Stack is SimulatedStack.Plain ? [] : [this];
 
@@ -55,7 +67,7 @@ sealed class ProtectedCluster : ISimulatedManager
     public bool HasStopCommand { get; }
 
     /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
-    public bool HasHeartbeat { get; }
+    public bool HasHeartbeat { get; private init; }
 
     /// <summary>True if the application keeps its sessions between transactions.</summary>
     public bool HasPool { get; }
@@ -80,14 +92,17 @@ sealed class ProtectedCluster : ISimulatedManager
 
     public ManagerReport Report()
     {
-        var (isPgpool, primary) = Stack is SimulatedStack.Pgpool ? (true, Target) : (false, Leader);
+        var (isPgpool, primary) = Stack is SimulatedStack.Pgpool or SimulatedStack.Pods
+            ? (true, Target)
+            : (false, Leader);
         return new()
         {
             Manager = isPgpool ? "pgpool" : "Patroni",
             Source = "manager",
             At = default,
             IsRouter = isPgpool,
-            CanBeMoved = isPgpool,
+            CanBeMoved = Stack is SimulatedStack.Pgpool,
+            Error = Stack is SimulatedStack.Pods && _history.Scheduler.Chance(0.3) ? "did not answer in time" : null,
             CanHaveQuorum = !isPgpool,
             HasQuorum = !isPgpool && primary.Mode is ServerMode.Primary,
             Members = [new(primary.Name, primary.Name, 5432, ServerRole.Primary, "up")],
@@ -104,6 +119,15 @@ sealed class ProtectedCluster : ISimulatedManager
         server.Fence = server.Fence is SimulatedFence.None ? SimulatedFence.None : SimulatedFence.Settings;
         server.HasDelaySetting = false;
         new PlannedOperations(_history.Scheduler, Model).Start(server, afterCrash: false);
+    }
+
+    /// <summary>Restarts a container that finds no other primary. Its script writes the configuration again.</summary>
+    public void RestartAsPrimary(SimulatedServer server)
+    {
+        Trace($"{server.Name} restarts, and loses its fence");
+        server.Mode = ServerMode.Down;
+        server.Fence = SimulatedFence.None;
+        new PlannedOperations(_history.Scheduler, Model).Start(server, afterCrash: true);
     }
 
     void RunClients()
@@ -136,6 +160,9 @@ enum SimulatedStack
 
     /// <summary>A pgpool that Primacy may move.</summary>
     Pgpool,
+
+    /// <summary>Pods behind a pgpool that Primacy cannot move.</summary>
+    Pods,
 }
 
 /// <summary>The truth about the current fault of a cluster, which only the checks use.</summary>
@@ -168,6 +195,15 @@ sealed class Episode
 
     /// <summary>The number of commits in the last complete export of each server.</summary>
     public Dictionary<SimulatedServer, int> SavedCommits { get; } = [];
+
+    /// <summary>True while the loser cannot reach the primary to keep.</summary>
+    public bool IsPartitioned { get; set; }
+
+    /// <summary>The number of veto times that have begun.</summary>
+    public int Announcements { get; set; }
+
+    /// <summary>The plans that will still fail for a passing reason; null if any may.</summary>
+    public int? FailingPlans { get; set; }
 
     /// <summary>The attempts to fence that will still fail.</summary>
     public int FailingFences { get; set; }

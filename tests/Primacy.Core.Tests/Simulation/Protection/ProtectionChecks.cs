@@ -90,8 +90,11 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
                 .All(one => one.Value == 1),
             $"a server gets two changes at once"
         );
+        Episode.Announcements += entries.Count(entry => entry.Action is "repair.announce");
+        var isFirstOrRetry =
+            worker.LastRun is not { } last || (last.GaveUpAt is not null && last.Incident == worker.Incident);
         Require(
-            !effects.Any(one => one.Plan is not null) || worker.Context is { LastRun: null, OtherCluster: null },
+            !effects.Any(one => one.Plan is not null) || (isFirstOrRetry && worker.Context.OtherCluster is null),
             $"5: a plan begins in spite of a brake"
         );
     }
@@ -120,6 +123,7 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
     public void CheckOverwrite(SimulatedServer loser, SimulatedServer keep)
     {
         var (lost, saved) = (loser.CountCommitsNotIn(keep), Episode.SavedCommits.GetValueOrDefault(loser));
+        Require(!Episode.IsPartitioned, $"10: {loser.Name} is restarted, and will return as a primary");
         Require(lost <= saved, $"6: {loser.Name} is overwritten with {lost} commits, of which {saved} are saved");
         Require(
             !loser.HasDelaySetting && !(loser.Branch.IsAtTarget && loser.Branch.Parent == keep.Branch),

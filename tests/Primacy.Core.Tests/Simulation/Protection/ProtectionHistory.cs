@@ -34,9 +34,24 @@ sealed class ProtectionHistory : ISimulationResult
     {
         var history = new ProtectionHistory(seed);
         history.Schedule();
+        return Run(history, Episodes * ClusterEpisodes.LengthMilliseconds);
+    }
+
+    /// <summary>Runs one <see cref="PartitionEpisode"/>.</summary>
+    public static ProtectionHistory RunPartition(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.InPods(history);
+        history.Services.Add(new(history, "first", [cluster]));
+        new PartitionEpisode(history, cluster).Begin();
+        return Run(history, PartitionEpisode.LengthMilliseconds);
+    }
+
+    static ProtectionHistory Run(ProtectionHistory history, long milliseconds)
+    {
         try
         {
-            history.Scheduler.Run(Episodes * ClusterEpisodes.LengthMilliseconds);
+            history.Scheduler.Run(milliseconds);
             return history;
         }
         catch (InvariantViolationException failure)

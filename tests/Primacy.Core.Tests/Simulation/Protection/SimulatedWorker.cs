@@ -58,7 +58,25 @@ sealed class SimulatedWorker : IWatchObserver
 
     EventScheduler Scheduler => _history.Scheduler;
 
-    AvailableActions Actions =>
+    AvailableActions Actions => Cluster.Stack is SimulatedStack.Pods ? ActionsInPods : ActionsOnMachines;
+
+    AvailableActions ActionsInPods =>
+        new(
+            Possible,
+            [new("sql", FenceEffect.BlocksWrites, Possible), new("pod", FenceEffect.RestartsServer, Possible)]
+        )
+        {
+            Rejoins =
+            [
+                new("pod", "pod", Possible)
+                {
+                    ReplacesPods = true,
+                    WaitReason = Cluster.Episode.IsPartitioned ? "It is cut off." : null,
+                },
+            ],
+        };
+
+    AvailableActions ActionsOnMachines =>
         new(
             Possible,
             [
@@ -80,7 +98,7 @@ sealed class SimulatedWorker : IWatchObserver
     {
         _generation++;
         if (_running is not null)
-            EndPlan(hasFailed: true);
+            EndPlan(EffectStatus.Failed);
         _succession = PrimarySuccession.From(_newest?.State ?? ClusterState.Initial);
         _state = RepairState.Initial;
         _results.Clear();
@@ -135,7 +153,7 @@ sealed class SimulatedWorker : IWatchObserver
             case { Plan: { } plan }:
                 LastRun = new(plan.Case.Incident, _clock.Now, HasFailed: false);
                 _running = new(effect.Server.Instance, IsAutomatic: true, IsVerifying: false);
-                Later(3000, () => EndPlan(hasFailed: !RunPlan(effect, plan, server)));
+                Later(3000, () => EndPlan(RunPlan(effect, plan, server)));
                 return EffectStatus.Done;
             case { Action: RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, Keep: { } keep }:
                 return Fence(server, Cluster[keep.Instance]);
@@ -175,9 +193,9 @@ sealed class SimulatedWorker : IWatchObserver
     }
 
     /// <summary>
-    /// Follows the executor of plans, with the same checks of the core. Returns false if a step fails.
+    /// Follows the executor of plans, with the same checks of the core.
     /// </summary>
-    bool RunPlan(RepairEffect effect, RepairPlan plan, SimulatedServer loser)
+    EffectStatus RunPlan(RepairEffect effect, RepairPlan plan, SimulatedServer loser)
     {
         var keep = Cluster[plan.Case.Keep.Instance];
         if (
@@ -185,12 +203,12 @@ sealed class SimulatedWorker : IWatchObserver
             || !MayAct(effect)
             || PlanValidator.BeforeFence(plan, step.View, step.Assessment, step.State.Incidents).Count > 0
         )
-            return true;
+            return EffectStatus.Withheld;
         _checks.CheckAction(effect.Action, loser);
         if (!plan.Rejoins)
         {
             loser.Mode = ServerMode.Down;
-            return true;
+            return EffectStatus.Done;
         }
         var lost = loser.CountCommitsNotIn(keep);
         // Its fence step fails while WAL advances.
@@ -198,19 +216,30 @@ sealed class SimulatedWorker : IWatchObserver
             Cluster.LeakingSince is not null
             || keep.Mode is not ServerMode.Primary
             || lost > plan.LossLimit
-            || Scheduler.Chance(0.3)
+            || (Cluster.Episode.FailingPlans is null ? Scheduler.Chance(0.3) : Cluster.Episode.FailingPlans-- > 0)
         )
-            return false;
+            return EffectStatus.Failed;
         if (lost > 0 && !Export(loser, keep) && plan.NeedsRows)
-            return false;
+            return EffectStatus.Failed;
         _checks.CheckOverwrite(loser, keep);
         Cluster.Trace($"{Service.Name} rejoins {loser.Name}");
         Cluster.Rebuild(loser, keep);
-        return true;
+        foreach (
+            var companion in PlanValidator.WithCurrentPods(plan, step.View, step.Assessment).Case.Pods?.Members ?? []
+        )
+            Cluster.Rebuild(Cluster[companion.Instance], keep);
+        return EffectStatus.Done;
     }
 
-    void EndPlan(bool hasFailed) =>
-        (_running, LastRun) = (null, LastRun is { } run ? run with { HasFailed = hasFailed } : null);
+    void EndPlan(EffectStatus status)
+    {
+        _running = null;
+        LastRun = LastRun! with
+        {
+            HasFailed = status is EffectStatus.Failed,
+            GaveUpAt = status is EffectStatus.Done ? null : _clock.Now,
+        };
+    }
 
     void Later(long millisecondsMax, Action action)
     {
