@@ -119,7 +119,8 @@ internal sealed class AutomationPolicy(
         if (side.ClientCommits is not { } lost || !(isRecent || side.NothingLost))
             return new(ObjectionCodes.NotCounted, $"The transactions of {side.Instance} are not counted.")
             {
-                IsTransient = comparison is null || (isRecent && comparison.UnknownReason is null),
+                // A comparison that is only late ends within its deadline, with a count or a reason.
+                IsTransient = comparison?.UnknownReason is null,
             };
         if (lost > options.MaxLostTransactions && !fencesOverLimit)
             return new(
