@@ -27,7 +27,10 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         CREATE TABLE hashed (id serial) PARTITION BY HASH (id);
         CREATE TABLE nested (id serial, kind int) PARTITION BY LIST (kind);
         CREATE TABLE nested_1 PARTITION OF nested FOR VALUES IN (1) PARTITION BY RANGE (id);
-        CREATE TABLE checked (id serial CHECK (id < 1000));
+        CREATE TABLE checked (id serial CHECK (id BETWEEN -5 AND 999));
+        CREATE TABLE positive (id serial CHECK (id >= 0));
+        CREATE TABLE either (id serial CHECK (id > 0 AND (id < 500 OR id > 5000000)));
+        CREATE SEQUENCE pooled_seq INCREMENT 50; CREATE TABLE pooled (id int2 PRIMARY KEY);
         CREATE SEQUENCE code; CREATE TABLE codes (id text DEFAULT lpad(nextval('code')::text, 4, '0'));
         CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50
         """;
@@ -39,14 +42,17 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     [
         ("orders_id_seq", 102, 100_002),
         ("\"Odd; name\"", 101, 100_002),
-        ("down", -501, -500_006),
+        ("down", -501, -100_006),
         ("ring", 1, 1),
         ("narrow", 101, 329),
         ("parent_id_seq", 101, 329),
         ("ranged_id_seq", 1, 1),
         ("hashed_id_seq", 101, 100_002),
         ("nested_id_seq", 1, 1),
-        ("checked_id_seq", 101, 1),
+        ("checked_id_seq", 101, 11),
+        ("positive_id_seq", 101, 100_002),
+        ("either_id_seq", 101, 1),
+        ("pooled_seq", 5001, 351),
         ("code", 101, 1),
         ("restarted", 150, 100_051),
     ];
@@ -106,7 +112,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         const string Omitted =
             "Did not move shop.public.ranged_id_seq, shop.public.nested_id_seq on node-2: "
             + "a partition for later numbers may be missing.";
-        Assert.Equal($"Moved 9 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
+        Assert.Equal($"Moved 12 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
         Assert.Equal(Omitted, second);
         foreach (var (name, next, _) in Expected)
             Assert.Equal((name, next), (name, await NextAsync(name)));
@@ -122,7 +128,14 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         if (isHook)
             await RunAsync(2, ManualText.Pages["sequences"].Split("```")[1]["sql".Length..], LabCluster.MonitorRole);
         else
-            Assert.True(await Mover.LeaveGapAsync(_keep, () => null, Cancellation) is { IsDone: true });
+        {
+            var result = await Mover.LeaveGapAsync(_keep, () => null, Cancellation);
+            Assert.True(result is { IsDone: true });
+            Assert.Matches(
+                "Did not move shop.public.either_id_seq, shop.public.code on node-2: a check",
+                result.Outcome
+            );
+        }
 
         var aborted = $"SELECT bool_or(txid_status(x) = 'aborted') FROM generate_series({since}, txid_current()) AS x";
         Assert.Equal(true, await RunAsync(2, aborted));

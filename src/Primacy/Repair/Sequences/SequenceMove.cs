@@ -9,11 +9,15 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
     /// <summary>The most numbers that are taken from a sequence, which takes a few seconds.</summary>
     const long CountMax = 10_000_000;
 
-    const int NamesMax = 3;
+    const int NamesMax = 10;
+    const string MayLackPartition = "a partition for later numbers may be missing";
     const string LacksRight = "Primacy's role lacks a right, which 'primacy init' grants";
 
     readonly HashSet<string> _moved = [];
     readonly List<(string Name, string Reason)> _omitted = [];
+
+    /// <summary>Sequences that are not suited for a gap. Leaving them out is not a failure.</summary>
+    readonly List<(string Name, string Reason)> _skipped = [];
 
     public async Task PassAsync(PostgresConnection session, string database, IEnumerable<SequenceState> ofLoser)
     {
@@ -33,11 +37,17 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
         List<(SequenceState Sequence, long Count)> rests = [];
         foreach (var sequence in await SequenceCatalog.ReadAsync(session))
         {
-            if (sequence.Cycles || sequence.IsPartitionKey || sequence.HasUnknownRange)
+            if (FindReasonAgainstGap(sequence) is { } reason)
+            {
+                _skipped.Add((NameOf(database, sequence), reason));
                 continue;
+            }
             if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
                 continue;
-            var count = Math.Min(gap, sequence.CountBetween(last, sequence.End) / 100);
+            var increments = Math.Max(1, Math.Abs(gap / sequence.Increment));
+            var count = Math.Min(increments, sequence.CountBetween(last, sequence.End) / 100);
+            if (count <= 0)
+                _skipped.Add((NameOf(database, sequence), "fewer than 100 numbers are left"));
             // Clients write already, so every sequence gets a small part of its gap first.
             await DrawAsync(session, database, sequence, count / 100);
             rests.Add((sequence, count - count / 100));
@@ -53,9 +63,10 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
     public StepResult? ToResult(string distance)
     {
         List<string> sentences = [];
-        if (_moved.Except(_omitted.Select(one => one.Name)).Count() is var count and > 0)
+        var unmoved = _omitted.Union(_skipped).ToList();
+        if (_moved.Except(unmoved.Select(one => one.Name)).Count() is var count and > 0)
             sentences.Add($"Moved {count} {(count == 1 ? "sequence" : "sequences")} of {primary} {distance}.");
-        foreach (var names in _omitted.Distinct().GroupBy(one => one.Reason, one => one.Name))
+        foreach (var names in unmoved.GroupBy(one => one.Reason, one => one.Name))
         {
             var more = names.Count() > NamesMax ? $" and {names.Count() - NamesMax} more" : "";
             sentences.Add($"Did not move {string.Join(", ", names.Take(NamesMax))}{more} on {primary}: {names.Key}.");
@@ -69,7 +80,7 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
             return;
         if (sequence.IsPartitionKey)
         {
-            Omit(NameOf(database, sequence), "a partition for later numbers may be missing");
+            Omit(NameOf(database, sequence), MayLackPartition);
             return;
         }
         if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
@@ -106,6 +117,15 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
             return null;
         }
     }
+
+    static string? FindReasonAgainstGap(SequenceState sequence) =>
+        sequence switch
+        {
+            { Cycles: true } => "the numbers cycle",
+            { IsPartitionKey: true } => MayLackPartition,
+            { HasUnknownRange: true } => "a check or the type of a column may reject later numbers",
+            _ => null,
+        };
 
     static string NameOf(string database, SequenceState sequence) => $"{database}.{sequence.Name}";
 }
