@@ -47,6 +47,8 @@ internal static class MergeDecisionCases
                     reference note.n ticket.id
                     reference note.t ticket.id after /t/
                     reference note.j ticket.id after '"t": '
+                    plain note.t after ''
+                    plain note.j after '"x": '
                     reference note.target ticket.id when kind = Ticket
                     plain note.target when kind = Size
                     """,

@@ -141,6 +141,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     [InlineData("reference notes.stars tickets", "line 1: tickets is not exactly one column")]
     [InlineData("plain notes.stars when sort = 1", "a table with the column sort")]
     [InlineData("kept notes.who\nloser notes.who", "line 2: public.notes.who is decided differently")]
+    [InlineData("sequence tickets.id notes", "line 1: notes is not a sequence")]
     [InlineData("add notes.ticket_id", "is a key or a reference")]
     [InlineData("add notes.stars\nreference notes.stars tickets.id", "is a key or a reference")]
     [InlineData(null, "the file missing cannot be read")]

@@ -67,30 +67,9 @@ SELECT oid, conname AS name, conrelid::regclass AS child, names(conrelid, conkey
 CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);
 CREATE TEMP TABLE merge_foreign_keys (LIKE catalog_foreign_keys);
 
--- Keys that come from a sequence. The rest of such a key may only be a foreign key or a partition key: with a column
--- such as a version, several rows have the same number on purpose. A default can name any sequence, also one that the
--- table's owner may not use.
-CREATE TEMP VIEW catalog_serials AS
-SELECT DISTINCT ON (staged, attname) staged, root, attname AS col, seq, rest
-  FROM merge_tables AS t JOIN merge_indexes AS i USING (rel)
-  JOIN pg_attribute ON attrelid IN (rel, root) AND attname = ANY (keys) JOIN pg_type AS y ON y.oid = atttypid, LATERAL (
-       SELECT ARRAY(SELECT unnest(names(conrelid, conkey)) FROM pg_constraint
-                     WHERE conrelid = rel AND contype = 'f') AS referring,
-              ARRAY(SELECT unnest(keys) EXCEPT SELECT attname EXCEPT
-                    SELECT unnest(partition_keys(ancestors))) AS rest,
-              CASE WHEN attidentity <> '' THEN pg_get_serial_sequence(attrelid::regclass::text, attname)::regclass
-              ELSE (SELECT seqrelid::regclass FROM pg_attrdef AS d
-                      JOIN pg_depend ON classid = d.tableoid AND objid = d.oid
-                      JOIN pg_sequence ON seqrelid = refobjid AND refclassid = 'pg_class'::regclass
-                     WHERE (adrelid, adnum) = (attrelid, attnum)
-                       AND pg_get_expr(adbin, adrelid) ~ '^nextval[(].*::regclass[)]$' LIMIT 1) END AS seq) AS s
- WHERE is_unique AND seq IS NOT NULL AND attname <> ALL (referring) AND rest <@ referring
-   AND cardinality(keys) = cardinality(expressions)
-   AND has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = attrelid), seq, 'USAGE, UPDATE')
-   AND coalesce(nullif(typbasetype, 0), y.oid) = ANY ('{int2,int4,int8,numeric}'::regtype[])
- ORDER BY staged, attname, cardinality(rest);
-
-CREATE TEMP TABLE merge_serials (LIKE catalog_serials);
+-- Keys with a sequence, and the rest of their columns. They are not "drawn" if the loser's clients have chosen them.
+CREATE TEMP TABLE merge_serials (
+    staged text, root regclass, col name, seq regclass, rest name[], is_drawn bool DEFAULT true);
 
 CREATE FUNCTION has_foreign_key(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM merge_tables JOIN merge_foreign_keys ON child = ANY (ancestors)
@@ -102,8 +81,7 @@ CREATE PROCEDURE read_catalog() LANGUAGE sql AS $$
     INSERT INTO merge_indexes TABLE catalog_indexes;
     INSERT INTO merge_foreign_keys TABLE catalog_foreign_keys;
     ANALYZE merge_indexes, merge_foreign_keys;
-    INSERT INTO merge_serials SELECT * FROM catalog_serials
-     WHERE (staged, col) IN (SELECT staged, name FROM merge_columns WHERE NOT is_opaque);
     UPDATE merge_incomplete SET root = root_of(to_regclass(name));
     UPDATE merge_sequences SET seq = (SELECT seqrelid FROM pg_sequence WHERE seqrelid = to_regclass(name));
+    CALL find_serials();
 $$;

@@ -22,12 +22,14 @@ BEGIN
     END IF;
     result.place := place;
     result.verb := words[1];
-    IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations') THEN
+    IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
+                           'sequence') THEN
         RAISE '%: % is not a decision', place, result.verb
-              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit or migrations.';
+              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations '
+                           'or sequence.';
     END IF;
     LOOP
-        IF result.verb = 'reference' AND words[last - 1] = 'after' AND result.prefix IS NULL THEN
+        IF result.verb IN ('reference', 'plain') AND words[last - 1] = 'after' AND result.prefix IS NULL THEN
             result.prefix := words[last];
             last := last - 2;
         ELSIF result.verb IN ('reference', 'plain') AND (words[last - 3], words[last - 1]) = ('when', '=')
@@ -39,7 +41,7 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
-    IF result.verb = 'reference' THEN
+    IF result.verb IN ('reference', 'sequence') THEN
         result.parent := words[last];
         last := last - 1;
     END IF;
@@ -64,7 +66,14 @@ CREATE FUNCTION find_parent(l merge_lines, child_schema name) RETURNS merge_name
 DECLARE
     parent merge_names;
 BEGIN
-    IF l.parent IS NOT NULL THEN
+    IF l.verb = 'sequence' THEN
+        SELECT oid INTO parent.root FROM pg_class WHERE relkind = 'S' AND l.parent <> 'none'
+           AND (oid::regclass::text = l.parent OR oid = to_regclass(format('%I.%I', child_schema, l.parent)));
+        IF NOT FOUND AND l.parent <> 'none' THEN
+            RAISE '%: % is not a sequence of this database', l.place, l.parent
+                  USING HINT = 'Write: sequence TABLE.COLUMN SCHEMA.SEQUENCE, or none for the sequence.';
+        END IF;
+    ELSIF l.parent IS NOT NULL THEN
         SELECT * INTO STRICT parent FROM merge_names WHERE name = l.parent AND col IS NOT NULL
          ORDER BY schema <> child_schema FETCH FIRST ROW WITH TIES;
     END IF;
@@ -82,7 +91,7 @@ DECLARE
 BEGIN
     INSERT INTO merge_decisions
     SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
-           nullif(l.prefix, ''), p.root, p.col
+           CASE l.verb WHEN 'plain' THEN l.prefix ELSE nullif(l.prefix, '') END, p.root, p.col
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
      WHERE (n.col IS NULL) = (wanted = 'table')
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
@@ -112,6 +121,7 @@ BEGIN
       FROM merge_decisions AS a JOIN merge_decisions AS b USING (root, col)
      WHERE a.ctid < b.ctid
        AND (ARRAY[a.verb, b.verb] <@ rules AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
+            OR a.verb = 'sequence' AND b.verb = 'sequence' AND a.parent IS DISTINCT FROM b.parent
             OR a.verb = 'reference' AND b.verb = 'reference'
                AND (a.kind = b.kind AND a.kind_value <> b.kind_value) IS NOT TRUE
                AND (right(a.prefix, length(b.prefix)) <> right(b.prefix, length(a.prefix))) IS NOT TRUE);
@@ -160,5 +170,6 @@ $$;
 
 -- Returns a condition for the staged rows (as "b") that a decision is about.
 CREATE FUNCTION condition_of(d merge_decisions) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN d.kind IS NULL THEN 'true' ELSE format('b.%I::text = %L', d.kind, d.kind_value) END
+    SELECT CASE WHEN d.kind IS NULL THEN 'true'
+                ELSE format('coalesce(b.%I::text, '''') = %L', d.kind, d.kind_value) END
 $$;

@@ -1,4 +1,7 @@
--- Guesses the meaning of a column. A guess proposes a decision or refuses one; it never changes a value.
+-- Guesses the meaning of a column. A guess alone never changes a value: the data or a person must confirm it.
+
+-- The keys that a name can point to.
+CREATE TEMP TABLE merge_parents (root regclass, col name, schema name, singular text, key_stem text);
 
 -- Returns a name as lower-case words with underscores, the last one in the singular.
 CREATE FUNCTION singular(name text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
@@ -27,12 +30,60 @@ CREATE FUNCTION name_score(stem text, singular text) RETURNS int IMMUTABLE LANGU
                 WHEN right(singular, length(stem) + 1) = '_' || stem THEN 1 ELSE 0 END
 $$;
 
+-- Like is_named_as_key and stem_of, but also for names without an underscore, such as userid.
+CREATE FUNCTION may_be_key(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
+    SELECT singular(name) ~ 'id$|(^|_)(pk|fk)$|^(id|fk)_'
+$$;
+
+CREATE FUNCTION short_stem(name text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT regexp_replace(singular(name), '_?(uu)?id$|(^|_)(pk|fk)$|^(id|fk)_', '')
+$$;
+
+-- Returns whether a stem may stand for a row of any table.
+CREATE FUNCTION is_generic(stem text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
+    SELECT stem ~ ('(^|_)(|object|target|entity|item|record|row|res|resource|ref|reference|subject|source|instance|owner'
+                   '|parent|key|value|old|new|arg|argument|param|data|payload)$')
+$$;
+
 -- Returns the column that may name the table which a column refers to, such as owner_type for owner_id.
 CREATE FUNCTION kind_of(c merge_columns) RETURNS name LANGUAGE sql AS $$
-    SELECT name FROM merge_columns, substring(stem_of(name), '^(.*?)_?(?:type|kind|class|model)$') AS stem
-     WHERE staged = c.staged AND name <> c.name
-       AND (stem = stem_of(c.name) OR stem IN ('', 'content') AND stem_of(c.name) IN ('object', 'target', 'entity'))
-     ORDER BY stem = stem_of(c.name) DESC LIMIT 1
+    SELECT coalesce((SELECT min(kind) FROM merge_decisions WHERE (root, col) = (c.root, c.name)), (
+        SELECT name FROM merge_columns, short_stem(c.name) AS own,
+                         substring(stem_of(name), '^(.*?)_?(?:type|kind|class|model|table)(?:_name)?$') AS stem
+         WHERE staged = c.staged AND name <> c.name AND name ~* 'type|kind|class|model|table' AND own <> ''
+           AND (stem = own OR stem IN ('', 'content') AND is_generic(own) AND own !~ 'parent$')
+         ORDER BY stem = own DESC, name LIMIT 1))
+$$;
+
+-- Returns an expression for the kind of a row (as "b").
+CREATE FUNCTION value_of_kind(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT coalesce('coalesce(b.' || quote_ident(kind_of(c)) || '::text, '''')', 'NULL::text')
+$$;
+
+CREATE PROCEDURE list_parents() LANGUAGE sql AS $$
+    INSERT INTO merge_parents
+    SELECT rel, attname, schema, singular(name),
+           CASE WHEN (rel, attname) IN (SELECT root, col FROM merge_serials) AND NOT is_generic(short_stem(attname))
+                THEN short_stem(attname) END
+      FROM catalog_tables JOIN pg_index ON indrelid = rel JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
+     WHERE indisprimary AND indnkeyatts = 1 AND NOT is_partition AND NOT EXISTS (SELECT FROM merge_parents)
+$$;
+
+-- Returns the tables that these words may name, as name_score rates them. Abbreviations and roles of users rate lowest.
+-- Of tables with the same name, only the one beside the child counts.
+CREATE FUNCTION named_parents(child regclass, col name, words text[])
+RETURNS TABLE (parent regclass, parent_col name, score int) LANGUAGE sql AS $$
+    SELECT root, col, score FROM (
+        SELECT p.root, p.col, max(score) AS score, rank() OVER (
+                   PARTITION BY p.singular ORDER BY p.schema <> (SELECT schema FROM catalog_tables WHERE rel = child))
+          FROM merge_parents AS p, unnest(words) AS word, greatest(
+                   name_score(word, p.singular), name_score(word, key_stem) - 1,
+                   CASE WHEN p.root = child AND word ~ '(^|_)(parent|root)$' THEN 2
+                        WHEN p.singular ~ '(^|_)user$'
+                             AND word ~ '(^|_)(u|author|creator|poster|owner|assignee|assigned_to|by)$' THEN 1
+                        WHEN length(word) > 2 AND starts_with(p.singular, word) AND p.singular !~ '_' THEN 1 END) AS score
+         WHERE score > 0 AND (p.root, p.col) <> (child, $2) GROUP BY p.root, p.col, p.singular, p.schema) AS named
+     WHERE rank = 1
 $$;
 
 -- Returns whether each update of a column has set it to the key of a row that the same transaction has inserted.

@@ -35,7 +35,7 @@ BEGIN
         ON CONFLICT DO NOTHING;
 END $$;
 
--- The reason of a dependent group, until explain_suspects finds a more exact one.
+-- The reason of a dependent group, until doubt_references finds a more exact one.
 CREATE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
     SELECT 'refers to a row of a transaction that is held back'
 $$;
@@ -47,7 +47,8 @@ BEGIN
         RETURN;
     END IF;
     ANALYZE merge_held;
-    CALL find_mentions_of_new_keys();
+    CALL judge_mentions();
+    CALL find_mentions_of_compound_keys();
     INSERT INTO merge_dependents
     SELECT parent_group, array_agg(g)
       FROM (SELECT parent_group, g FROM merge_matches UNION SELECT parent_group, child_group FROM merge_links) AS e

@@ -1,4 +1,4 @@
--- Gives inserted rows a new key if theirs is taken. The keys are computed, so that a rehearsal uses no sequence.
+-- Gives inserted rows a new key if theirs is taken or reserved. They are computed, so a dry run uses no sequence.
 
 -- Keys of earlier runs have no group.
 CREATE TEMP TABLE merge_keys (root regclass, col name, old int8, new int8, g int);
@@ -27,16 +27,17 @@ CREATE PROCEDURE read_sequences() LANGUAGE sql AS $$
     SELECT advance(seq, value) FROM merge_sequences;
 $$;
 
--- A key stays if the loser has chosen it: beyond the value of its sequence, or as that of a row which it has removed.
+-- A key stays if the loser has chosen it: beyond its sequence's last block, or as that of a row which it has removed.
 CREATE FUNCTION renumber(s merge_serials) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     is_rising bool := (SELECT step > 0 FROM merge_counters WHERE seq = s.seq);
     t merge_tables := (SELECT m FROM merge_tables AS m WHERE staged = s.staged);
-    last int8;
+    last numeric;
     taken int8[];
     count int8;
 BEGIN
-    SELECT value INTO last FROM merge_sequences WHERE seq = s.seq;
+    SELECT value::numeric + step - sign(step::numeric) INTO last
+      FROM merge_sequences JOIN merge_counters USING (seq) WHERE seq = s.seq;
     -- The export could not read the sequence.
     IF NOT FOUND THEN
         EXECUTE format('SELECT %s("#1") FROM %s AS n', CASE WHEN is_rising THEN 'max' ELSE 'min' END,
@@ -44,12 +45,12 @@ BEGIN
         PERFORM advance(s.seq, last);
     END IF;
     taken := ask_owner(s.root, format(
-        'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::int8 '
+        'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::numeric '
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
-        'AND EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) '
+        'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) OR %8$s) '
         'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
         list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '), changes(s.root, ARRAY[s.col], '{o,d,m}'),
-        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last));
+        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last, is_reserved(s.root, s.col, s.seq)));
     count := cardinality(taken) / 2;
     -- A row for which the sequence has no number left keeps its key, and is held back for it.
     INSERT INTO merge_keys

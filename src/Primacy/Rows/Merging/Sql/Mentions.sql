@@ -3,49 +3,122 @@
 
 -- The keys that the loser has created. A key is "renumbered", "deleted" again by the loser, or just "new" in a group.
 CREATE TEMP TABLE merge_new_keys (root regclass, col name, value text, state text, g int, transaction int8);
-CREATE TEMP TABLE merge_mentions (staged text, root regclass, col name, r int, g int, transaction int8, value text);
+-- Evidence.sql explains "slot" and its parts.
+CREATE TEMP TABLE merge_mentions (
+    staged text, root regclass, col name, r int, g int, transaction int8, value text, kind name, kind_value text,
+    prefix text, slot text);
 CREATE TEMP TABLE merge_compound_matches (
     LIKE merge_mentions, parent regclass, parent_col name, parent_group int, parent_transaction int8);
+-- The parents that the existing rows rule out.
+CREATE TEMP TABLE merge_unrelated (slot text, parent regclass, parent_col name);
 
 CREATE TEMP VIEW merge_matches AS
 SELECT m.*, k.root AS parent, k.col AS parent_col, k.g AS parent_group, k.transaction AS parent_transaction, state
-  FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value) WHERE (m.root, m.col) <> (k.root, k.col)
+  FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value)
+ WHERE (m.root, m.col) <> (k.root, k.col) AND (slot, k.root, k.col) NOT IN (TABLE merge_unrelated)
 UNION ALL SELECT *, 'new' FROM merge_compound_matches;
-
--- The columns that may be references, with a condition for the staged rows (as "b") that no decision is about.
-CREATE TEMP VIEW merge_undecided AS
-SELECT c, coalesce('(' || decided || ') IS NOT TRUE', 'true') AS undecided FROM merge_columns AS c, LATERAL (
-       SELECT string_agg(condition_of(d), ' OR ') AS decided, bool_or(kind IS NULL) AS is_complete
-         FROM merge_decisions AS d
-        WHERE (d.root, d.col) = (c.root, c.name) AND verb IN ('reference', 'plain', 'add')) AS d
- WHERE form IS NOT NULL AND number > 0 AND NOT is_generated AND is_complete IS NOT TRUE AND NOT has_foreign_key(c)
-   AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials);
-
--- Splits a text, an array or JSON into numbers and words, into names such as UUIDs and addresses, and into quoted
--- strings. Dates, times and escaped line breaks are left out.
-CREATE FUNCTION parts_of(value text) RETURNS SETOF text STABLE LANGUAGE sql AS $$
-    SELECT DISTINCT part
-      FROM regexp_replace(value, '\m\d{4}-\d\d-\d\d([T ]\d\d:\d\d[0-9:.+-]*|\M)|\\[nrt]', ' ', 'g') AS rest,
-           unnest(regexp_split_to_array(rest, '[^0-9A-Za-z]+') || regexp_split_to_array(rest, '[^0-9A-Za-z-]+')
-                  || regexp_split_to_array(rest, '[][{}(),:;=/"''\s]+') || string_to_array(rest, '"')) AS part
-     WHERE part <> '' AND part <> value
-$$;
 
 CREATE FUNCTION as_text(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT format(CASE c.form WHEN 'bytes' THEN 'encode(b.%I, ''escape'')'
                               WHEN 'number' THEN 'trim_scale(b.%I::numeric)::text' ELSE 'b.%I::text' END, c.name)
 $$;
 
+-- Like as_text, but without escaped bytes, whose digits are not numbers of the value.
+CREATE FUNCTION as_words(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT format(CASE c.form WHEN 'bytes' THEN 'regexp_replace(%s, ''\\(\\|[0-7]{3})'', '' '', ''g'')' ELSE '%s' END,
+                  as_text(c))
+$$;
+
+-- Like as_words, but without the keys after a decided prefix. The rest of the value stays undecided.
+CREATE FUNCTION undecided_words(c merge_columns) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    key CONSTANT text := '(?:[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]+){4}|-?[0-9A-Za-z]+)';
+    result text := as_words(c);
+    d merge_decisions;
+BEGIN
+    FOR d IN SELECT * FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND prefix <> '' LOOP
+        -- The decision of order= as plain says nothing about work_order=.
+        result := format('regexp_replace(%s, CASE WHEN %s THEN %L ELSE ''^$'' END, '' '', ''g'')', result, condition_of(d),
+                         concat(CASE WHEN d.verb = 'plain' AND d.prefix ~ '^\w' THEN '(?<![A-Za-z_])' END,
+                                quote_pattern(d.prefix), key));
+    END LOOP;
+    RETURN result;
+END $$;
+
+-- The columns that may be references. For the staged rows (as "b"), "undecided" is the condition that no decision is
+-- about the whole value, "rest" its undecided text, and "needs_prefix" the condition that its other parts are plain.
+CREATE TEMP VIEW merge_undecided AS
+SELECT c, coalesce('(' || decided || ') IS NOT TRUE', 'true') AS undecided, undecided_words(c) AS rest,
+       coalesce(needs_prefix, 'false') AS needs_prefix FROM merge_columns AS c, LATERAL (
+       SELECT string_agg(condition_of(d), ' OR ') FILTER (WHERE prefix IS NULL) AS decided,
+              string_agg(condition_of(d), ' OR ') FILTER (WHERE prefix = '') AS needs_prefix,
+              bool_or(kind IS NULL AND prefix IS NULL) AS is_complete
+         FROM merge_decisions AS d
+        WHERE (d.root, d.col) = (c.root, c.name) AND verb IN ('reference', 'plain', 'add')) AS d
+ WHERE form IS NOT NULL AND number > 0 AND NOT is_generated AND is_complete IS NOT TRUE AND NOT has_foreign_key(c)
+   AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials WHERE is_drawn);
+
+-- Removes dates, times and escaped line breaks.
+CREATE FUNCTION without_times(value text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT regexp_replace(value, '\m\d{4}-\d\d-\d\d([T ]\d\d:\d\d[0-9:.+-]*|\M)|\\[nrt]', E'\n', 'g')
+$$;
+
+-- Splits a text, an array or JSON into numbers and words, into names such as UUIDs and addresses, and into quoted
+-- strings.
+CREATE FUNCTION parts_of(value text) RETURNS SETOF text STABLE LANGUAGE sql AS $$
+    SELECT DISTINCT part FROM without_times(value) AS rest,
+           unnest(regexp_split_to_array(rest, '[^0-9A-Za-z]+') || regexp_split_to_array(rest, '[^0-9A-Za-z-]+')
+                  || regexp_split_to_array(rest, '[][{}(),:;=/"''\s]+') || string_to_array(rest, '"')) AS part
+     WHERE part <> '' AND part <> value
+$$;
+
+-- Returns the numbers of a value, each with the word and the signs before it. The prefix is empty at the beginning, in
+-- a list of numbers, and in a mail address, whose words are names. It is null if no word says what the number is.
+CREATE FUNCTION numbers_in(value text) RETURNS TABLE (prefix text, number text) STABLE LANGUAGE sql AS $$
+    SELECT '', value WHERE value ~ '^[0-9]{1,18}$'
+    UNION ALL
+    SELECT CASE WHEN i = 1 AND starts_with(value, m[2]) OR value ~ '^[][{}, 0-9]*$|^[\w.-]+@[\w.-]+$' THEN ''
+                ELSE m[1] END, m[2]
+      FROM regexp_matches(without_times(value) COLLATE "C",
+                          '("?[A-Za-z][A-Za-z_.]*[ -/:-@[-`{-~]{1,4})?(?<![0-9A-Za-z])([0-9]{1,18})(?![0-9A-Za-z])', 'g')
+           WITH ORDINALITY AS n (m, i)
+     WHERE value ~ '[^0-9]'
+$$;
+
+CREATE FUNCTION slot_of(root oid, col name, kind_value text, prefix text) RETURNS text STABLE LANGUAGE sql AS $$
+    SELECT format('%s %I %s %s', root, col, md5(kind_value), md5(prefix))
+$$;
+
+CREATE FUNCTION may_hold_key(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT format(CASE c.form WHEN 'number' THEN 'b.%1$I = trunc(b.%1$I) AND abs(b.%1$I) < 1e38'
+                              ELSE 'b.%I IS NOT NULL' END, c.name)
+$$;
+
 -- Returns a query of everything in the loser's values of a column that could be a key, as (r, g, transaction, value).
-CREATE FUNCTION possible_keys(c merge_columns, condition text) RETURNS text LANGUAGE sql AS $$
+-- "words" is the expression whose parts count.
+CREATE FUNCTION possible_keys(c merge_columns, condition text, words text) RETURNS text LANGUAGE sql AS $$
     SELECT '(' || string_agg(format('SELECT "#row" AS r, "#group" AS g, "#transaction" AS transaction, %s AS value '
                                     'FROM %I AS b WHERE %s AND %s AND %s', value, c.staged, sets(c), condition, filter),
                              ' UNION ALL ') || ')'
-      FROM (SELECT as_text(c), format(CASE c.form WHEN 'number' THEN 'b.%1$I = trunc(b.%1$I) AND abs(b.%1$I) < 1e38'
-                                                  ELSE 'b.%I IS NOT NULL' END, c.name)
+      FROM (SELECT as_text(c), may_hold_key(c)
             UNION ALL
-            SELECT format('parts_of(%s)', as_text(c)), as_text(c) || ' COLLATE "C" ~ ''[^0-9A-Za-z]'''
+            SELECT format('parts_of(%s)', words), as_text(c) || ' COLLATE "C" ~ ''[^0-9A-Za-z]'''
              WHERE c.form IN ('text', 'bytes')) AS v (value, filter)
+$$;
+
+-- Returns a query of the undecided values of a column that another query has, in the form of merge_mentions.
+CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAGE sql AS $$
+    SELECT format($query$
+        SELECT %1$L, %2$L::oid, %3$L, k.*, %4$L, %5$s, p.prefix, slot_of(%2$L, %3$L, %5$s, p.prefix)
+          FROM (SELECT * FROM %6$s AS k WHERE value IN (%7$s) OFFSET 0) AS k
+          JOIN %1$I AS b ON b."#row" = k.r AND b."#change" IN ('i', 'u') LEFT JOIN LATERAL (%8$s) AS p (prefix) ON true
+         WHERE p.prefix <> '' OR NOT (%9$s)
+        $query$, (u.c).staged, (u.c).root::oid, (u.c).name, kind_of(u.c), value_of_kind(u.c),
+        possible_keys(u.c, u.undecided, u.rest), wanted,
+        CASE WHEN (u.c).form IN ('text', 'bytes')
+             THEN format('SELECT n.prefix FROM numbers_in(%s) AS n WHERE n.number = k.value '
+                         'UNION SELECT '''' WHERE k.value = %s', u.rest, as_text(u.c)) ELSE 'SELECT ''''::text' END,
+        u.needs_prefix)
 $$;
 
 -- The export lacks a row that the loser has inserted and deleted again, but a log may still have its key. That shows as
@@ -69,24 +142,27 @@ END $$;
 
 CREATE PROCEDURE find_mentions() LANGUAGE plpgsql AS $$
 DECLARE
+    key record;
     u merge_undecided;
 BEGIN
-    TRUNCATE merge_mentions;
+    FOR key IN SELECT (c).staged, (c).root, (c).name, as_text(c) AS value, sets(c) FROM merge_key_columns
+                WHERE EXISTS (SELECT FROM merge_undecided) LOOP
+        EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, %1$s, ''new'', "#group", "#transaction" '
+                       'FROM %2$I AS b WHERE %3$s AND octet_length(%1$s) BETWEEN 1 AND 1000',
+                       key.value, key.staged, key.sets) USING key.root, key.name;
+    END LOOP;
     ANALYZE merge_new_keys;
     FOR u IN SELECT * FROM merge_undecided WHERE EXISTS (SELECT FROM merge_new_keys) LOOP
-        EXECUTE format('INSERT INTO merge_mentions SELECT $1, $2, $3, * FROM %s AS k '
-                       'WHERE value IN (SELECT value FROM merge_new_keys)', possible_keys(u.c, u.undecided))
-          USING (u.c).staged, (u.c).root, (u.c).name;
+        EXECUTE 'INSERT INTO merge_mentions ' || mentions_in(u, format(
+            'SELECT value FROM merge_new_keys WHERE (root::oid, col) <> (%L, %L)', (u.c).root::oid, (u.c).name));
     END LOOP;
     ANALYZE merge_mentions;
 END $$;
 
-CREATE PROCEDURE hold_mentions_of_changed_keys() LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO merge_new_keys SELECT root, col, old::text, 'renumbered' FROM merge_keys;
-    CALL find_mentions();
-    INSERT INTO merge_held SELECT DISTINCT g, dependent_reason() FROM merge_matches ON CONFLICT DO NOTHING;
-END $$;
+CREATE PROCEDURE hold_mentions_of_changed_keys() LANGUAGE sql AS $$
+    INSERT INTO merge_held SELECT DISTINCT g, dependent_reason() FROM merge_matches WHERE state <> 'new'
+        ON CONFLICT DO NOTHING
+$$;
 
 -- The columns that identify a row by themselves, and that are not references.
 CREATE TEMP VIEW merge_key_columns AS
@@ -110,24 +186,23 @@ SELECT c, i.keys, p.parts, p.is_set FROM merge_tables AS t JOIN merge_indexes AS
 
 CREATE TEMP TABLE merge_new_compounds (
     root regclass, col name, keys name[], value text, parts text[], g int, transaction int8);
--- The values in the loser's rows that equal a part of such a key.
-CREATE TEMP TABLE merge_parts (LIKE merge_mentions, is_undecided bool);
+-- The values in the loser's rows that equal a part of such a key. Only undecided ones have a slot.
+CREATE TEMP TABLE merge_parts (LIKE merge_mentions);
 
 CREATE PROCEDURE collect_parts() LANGUAGE plpgsql AS $$
 DECLARE
-    source record;
+    wanted CONSTANT text := 'SELECT unnest(parts) FROM merge_new_compounds';
+    query text;
 BEGIN
     ANALYZE merge_new_compounds;
-    FOR source IN
-        SELECT c, possible_keys(c, undecided) AS query, true AS is_undecided FROM merge_undecided
+    FOR query IN
+        SELECT mentions_in(u, wanted) FROM merge_undecided AS u
         UNION ALL
-        SELECT c, format('(SELECT "#row", "#group", "#transaction", %s AS value FROM %I AS b '
-                         'WHERE "#change" IN (''i'', ''u''))', as_text(c), staged), false
+        SELECT format('SELECT %1$L, NULL, NULL, "#row", "#group", "#transaction", %2$s FROM %1$I AS b '
+                      'WHERE "#change" IN (''i'', ''u'') AND %2$s IN (%3$s)', staged, as_text(c), wanted)
           FROM merge_columns AS c WHERE form IS NOT NULL AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
     LOOP
-        EXECUTE format('INSERT INTO merge_parts SELECT $1, $2, $3, *, $4 FROM %s AS k '
-                       'WHERE value IN (SELECT unnest(parts) FROM merge_new_compounds)', source.query)
-          USING (source.c).staged, (source.c).root, (source.c).name, source.is_undecided;
+        EXECUTE 'INSERT INTO merge_parts ' || query;
     END LOOP;
     ANALYZE merge_parts;
 END $$;
@@ -155,24 +230,10 @@ BEGIN
         SELECT k.*, staged, r FROM wanted AS k JOIN (SELECT *, unnest(parts) AS part FROM contents) AS b USING (part)
          WHERE b.parts @> k.parts)
     INSERT INTO merge_compound_matches
-    SELECT staged, m.root, m.col, r, m.g, m.transaction, value, k.root, k.col, k.g, k.transaction
+    SELECT m.*, k.root, k.col, k.g, k.transaction
       FROM pairs AS k JOIN merge_parts AS m USING (staged, r, value)
-     WHERE is_undecided AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
+     WHERE slot IS NOT NULL AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
     INSERT INTO merge_mentions
-    SELECT staged, root, col, r, g, transaction, value FROM merge_compound_matches EXCEPT TABLE merge_mentions;
-END $$;
-
--- Extends the search to all keys of the loser. A merge that holds nothing back does not need that.
-CREATE PROCEDURE find_mentions_of_new_keys() LANGUAGE plpgsql AS $$
-DECLARE
-    key record;
-BEGIN
-    FOR key IN SELECT (c).staged, (c).root, (c).name, as_text(c) AS value, sets(c) FROM merge_key_columns LOOP
-        EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, coalesce(k.old::text, %1$s), ''new'', "#group", '
-                       '"#transaction" FROM %2$I AS b LEFT JOIN merge_keys AS k ON (k.root, k.col, k.new::text) = '
-                       '($1, $2, %1$s) WHERE %3$s AND octet_length(%1$s) BETWEEN 1 AND 1000',
-                       key.value, key.staged, key.sets) USING key.root, key.name;
-    END LOOP;
-    CALL find_mentions();
-    CALL find_mentions_of_compound_keys();
+    SELECT staged, root, col, r, g, transaction, value, kind, kind_value, prefix, slot FROM merge_compound_matches
+    EXCEPT TABLE merge_mentions;
 END $$;

@@ -6,7 +6,7 @@ CREATE TEMP TABLE merge_links (fk oid, child int, child_group int, parent int, p
 CREATE TEMP VIEW merge_references AS
 SELECT c, d FROM merge_decisions AS d JOIN merge_columns AS c ON (c.root, c.name) = (d.root, d.col)
  WHERE verb = 'reference' AND form IS NOT NULL AND NOT has_foreign_key(c)
-   AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials);
+   AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials WHERE is_drawn);
 
 CREATE FUNCTION link_foreign_key(f merge_foreign_keys) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -24,20 +24,39 @@ BEGIN
     END IF;
 END $$;
 
+CREATE FUNCTION quote_pattern(literal text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT regexp_replace(literal, '[][\\^$.|?*+(){}]', '\\\&', 'g')
+$$;
+
 -- Returns a regular expression for the numbers in a text that are keys.
 CREATE FUNCTION key_pattern(prefix text) RETURNS text LANGUAGE sql AS $$
-    SELECT coalesce('(?<=' || regexp_replace(prefix, '[][\\^$.|?*+(){}]', '\\\&', 'g') || ')', '(?<![0-9A-Za-z])')
+    SELECT coalesce('(?<=' || quote_pattern(prefix) || ')', '(?<![0-9A-Za-z])')
            || '-?[0-9]{1,18}(?![0-9A-Za-z])'
 $$;
 
 -- Returns a query of the keys in a decided reference, as (r, g, transaction, value).
 CREATE FUNCTION referred_keys(c merge_columns, d merge_decisions) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN d.prefix IS NULL THEN possible_keys(c, condition_of(d))
+    SELECT CASE WHEN d.prefix IS NULL THEN possible_keys(c, condition_of(d), as_words(c))
            ELSE format('(SELECT "#row" AS r, "#group" AS g, "#transaction" AS transaction, w.value FROM %I AS b, '
                        'unnest((string_to_array(b.%I::text, %L))[2:]) AS p (part), LATERAL (VALUES (p.part), '
                        '(substring(p.part, ''^-?[0-9]+'')), (substring(p.part, ''^[0-9A-Za-z_-]+''))) AS w (value) '
                        'WHERE %s AND %s)', c.staged, c.name, d.prefix, sets(c), condition_of(d)) END
 $$;
+
+-- A mistyped prefix leaves the keys that it was meant for undecided. One that has no use in this merge is harmless.
+CREATE PROCEDURE warn_of_unused_prefixes() LANGUAGE plpgsql AS $$
+DECLARE
+    unused record;
+BEGIN
+    FOR unused IN
+        SELECT (d).place, (d).prefix FROM merge_references WHERE (d).prefix IS NOT NULL GROUP BY 1, 2
+        HAVING NOT bool_or(has_rows(referred_keys(c, d))) AND bool_or(((d).root, (d).col) IN (
+                   SELECT root, col FROM merge_suspects JOIN merge_slots USING (slot)))
+    LOOP
+        RAISE WARNING '%: no lost value has the prefix %', unused.place, quote_literal(unused.prefix)
+              USING HINT = 'Only single quotes enclose a word. Double quotes are part of it.';
+    END LOOP;
+END $$;
 
 CREATE FUNCTION link_reference(c merge_columns, d merge_decisions) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -60,7 +79,7 @@ CREATE PROCEDURE hold_references_to_incomplete() LANGUAGE sql AS $$
       FROM merge_foreign_keys JOIN merge_incomplete ON root = root_of(parent);
     SELECT hold(format('SELECT g FROM %s AS k', referred_keys(c, d)), format('refers to %s, which %s', root, why))
       FROM merge_references JOIN merge_incomplete ON root = (d).parent;
-    SELECT hold(format('SELECT g FROM %s AS k', possible_keys(c, undecided)),
+    SELECT hold(format('SELECT g FROM %s AS k', possible_keys(c, undecided, rest)),
                 format('%s.%I may refer to %s, which %s', (c).root, (c).name, i.root, why))
       FROM merge_undecided, merge_incomplete AS i JOIN catalog_tables AS t ON t.rel = i.root
      WHERE name_score(stem_of((c).name), singular(t.name)) > 0;

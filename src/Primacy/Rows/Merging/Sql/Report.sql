@@ -2,14 +2,17 @@
 SELECT carried, held, earlier, omitted, held > 0 AS has_held, EXISTS (SELECT FROM merge_table_report) AS has_rows,
        EXISTS (SELECT FROM merge_rule_report) AS has_rules, keys, keys > 0 AND NOT dry_run AS has_keys,
        contested, contested > 0 AS has_overlaps,
-       EXISTS (SELECT FROM merge_suspects) OR EXISTS (SELECT FROM merge_conflicts WHERE rule IS NULL)
-           OR EXISTS (SELECT FROM merge_draft OFFSET 1) AS has_questions
+       EXISTS (SELECT FROM merge_inferences) AS has_inferences,
+       EXISTS (SELECT FROM merge_questions) AS has_questions
   FROM merge_summary, merge_options, (SELECT count(*) FROM merge_key_report) AS k (keys),
        (SELECT count(*) FROM merge_overlaps) AS o (contested) \gset
 \pset pager off
 \pset footer off
 \if :has_rows
 TABLE merge_table_report ORDER BY 1;
+\endif
+\if :has_inferences
+SELECT line AS "decided by the data", reason FROM merge_inferences ORDER BY 1;
 \endif
 \if :has_rules
 TABLE merge_rule_report ORDER BY 1, 2;

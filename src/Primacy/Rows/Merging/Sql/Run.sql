@@ -30,6 +30,8 @@ BEGIN
     CALL hold_references_to_incomplete();
     CALL read_sequences();
     PERFORM renumber(s) FROM merge_serials AS s;
+    CALL hold_reserved_keys();
+    CALL judge_mentions_of_changed_keys();
     PERFORM follow_reference(c, d) FROM merge_references;
     CALL set_new_keys();
     CALL follow_foreign_keys();
@@ -37,7 +39,8 @@ BEGIN
     PERFORM hold_conflicts(c) FROM merge_contested;
     CALL hold_mentions_of_changed_keys();
     CALL check_constraints();
-    CALL explain_suspects();
+    CALL list_questions();
+    CALL warn_of_unused_prefixes();
     CALL draft_decisions();
 
     PERFORM count_changes(t) FROM merge_tables AS t;

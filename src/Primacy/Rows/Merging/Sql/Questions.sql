@@ -1,0 +1,175 @@
+-- Lists what only a person can decide. Each question has an example, and its answers as lines of decisions.
+
+-- The first question holds back most. "subject" is the same in each run.
+CREATE TEMP TABLE merge_questions (number int, subject text, question text, example text, transactions int8);
+-- All choices are guesses, the likeliest first. "is_proposed" means that the name of a key points to exactly one table.
+CREATE TEMP TABLE merge_choices (question int, number int, label text, line text, is_proposed bool);
+-- Questions before they are ordered. One that is not a cause goes away when other groups are no longer held back.
+CREATE TEMP TABLE merge_doubts (
+    subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
+    is_first_proposed bool DEFAULT false);
+
+-- Returns the beginning of a staged row, with one column first.
+CREATE FUNCTION example_of(staged text, r int, first name) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    result text;
+BEGIN
+    EXECUTE format('SELECT concat_ws('', '', %s) FROM %I WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
+                   list('%1$L || ''='' || left(%1$I::text, 60)', ARRAY(
+                       SELECT name FROM merge_columns AS c WHERE c.staged = $1 ORDER BY name <> first, number LIMIT 9)),
+                   staged) INTO result USING r;
+    RETURN result;
+END $$;
+
+-- The slots with a key that is not carried as it is.
+CREATE TEMP VIEW merge_suspects AS
+SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(state <> 'new') AS is_cause,
+       min(ARRAY[m.staged, m.r::text, m.value]) AS example
+  FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g LEFT JOIN merge_held AS h ON h.g = m.parent_group
+ WHERE own.reason <> '' AND (m.state <> 'new' OR h.reason <> '' AND h.g <> m.g) GROUP BY slot;
+
+CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
+    SELECT ARRAY(SELECT c FROM merge_candidates AS c
+                  WHERE slot = s.slot AND (slot, parent, parent_col) NOT IN (TABLE merge_unrelated)
+                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC, score DESC, close DESC, matches DESC,
+                           parent = s.root, parent LIMIT 5)
+$$;
+
+-- An answer about a whole column would also overrule the references that the data shows in its other slots.
+CREATE FUNCTION choices_for(s merge_slots, parents merge_candidates[], OUT labels text[], OUT lines text[])
+LANGUAGE sql AS $$
+    WITH facts AS (
+        SELECT s.is_named_as_key OR parents[1].score > 0 OR parents[1].close > 1 AS is_likely,
+               s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
+               EXISTS (SELECT FROM merge_decisions WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
+          FROM merge_slots WHERE (root, col) = (s.root, s.col) AND prefix <> '')
+    SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place) FROM facts, LATERAL (
+        SELECT i, format(CASE WHEN s.prefix IS NULL OR s.prefix = '' AND NOT is_separable(s)
+                              THEN 'Yes, every number in it refers to %s' ELSE 'Yes, to %s' END,
+                         name_of(parents[i].parent, parents[i].parent_col)), reference_line(s, parents[i])
+          FROM generate_subscripts(parents, 1) AS i
+         WHERE (s.prefix <> '' OR is_partial IS NOT TRUE)
+           AND NOT EXISTS (SELECT FROM merge_columns WHERE (root, name, form) = (s.root, s.col, 'bytes'))
+        UNION ALL
+        SELECT CASE WHEN is_likely THEN 6 ELSE 0 END, 'No',
+               plain || clauses_of(s) || CASE WHEN is_partial AND coalesce(s.prefix, '') = '' THEN ' after '''''
+                                              ELSE '' END
+        UNION ALL
+        SELECT 7, 'No, and nothing else in this column does', plain WHERE is_partial AND NOT is_inferred
+    ) AS choices (place, label, line)
+$$;
+
+-- Also names the column and its likely parent in the reasons of the groups that it holds back.
+CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
+    CALL find_candidates();
+    WITH suspects AS MATERIALIZED (
+        SELECT s, root, col, groups, is_cause, example, likely_parents(s) AS parents,
+               name_of(root, col) || clauses_of(s) AS subject,
+               row_number() OVER (PARTITION BY root, col ORDER BY is_cause DESC, cardinality(groups) DESC, slot) AS place
+          FROM merge_suspects JOIN merge_slots AS s USING (slot)),
+    asked AS (
+        -- Free text has a slot for each word before a number, so a run asks about ten of them.
+        INSERT INTO merge_doubts
+        SELECT 'reference ' || subject,
+               format('%s has the value %s, which is also the key of a lost row. Does it refer to a table?',
+                      subject, left(example[3], 60)),
+               example_of(example[1], example[2]::int, col), groups, is_cause, labels, lines,
+               (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
+                   AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%' AND is_separable(s)
+          FROM suspects, choices_for(s, parents) WHERE place <= 10)
+    UPDATE merge_held AS h SET reason = format('%s.%I may refer to %s.%I', root, col, (c).parent, (c).parent_col)
+      FROM (SELECT DISTINCT ON (g) g, root, col, parents[1] AS c FROM suspects, unnest(groups) AS g
+             ORDER BY g, is_cause DESC, parents[1].score DESC, root, col) AS s
+     WHERE s.g = h.g AND reason = dependent_reason()
+       AND NOT EXISTS (SELECT FROM merge_links JOIN merge_held AS p ON p.g = parent_group
+                        WHERE child_group = h.g AND p.g <> h.g AND p.reason IS NOT NULL);
+$$;
+
+-- The rows have their new keys by now, so may_be_sum no longer sees that a column is set to them.
+CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT may_be_sum(c) AND (is_named_as_sum(c.name) OR NOT EXISTS (
+               SELECT FROM merge_slots JOIN merge_candidates USING (slot)
+                WHERE (root, col) = (c.root, c.name) AND 2 * close > matches))
+$$;
+
+CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
+    SELECT array_agg(label), array_agg(verb || ' ' || name_of(c.root, c.name)) FROM (
+        SELECT * FROM (VALUES
+            (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL WHEN x.is_known AND may_be_added(c)
+                       THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric END),
+            (2, 'kept', 'Keep the value of the current primary'),
+            (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value' END),
+            (4, 'greatest', CASE WHEN is_number(c.type) OR c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
+                            THEN 'Take the greater value' END)) AS rules (place, verb, label)
+         WHERE label IS NOT NULL ORDER BY verb <> propose_rule(c), place) AS ordered
+$$;
+
+-- A column that has a rule is not asked about again: a second rule would contradict it.
+CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
+    INSERT INTO merge_doubts
+    SELECT 'conflict ' || name,
+           format('Both servers changed %s: %s before, %L in the lost row, %L now. Which value is right?', name,
+                  CASE WHEN (x).is_known THEN quote_nullable(left((x).fork, 40)) ELSE 'unknown' END,
+                  left((x).loser, 40), left((x).kept, 40)),
+           example_of((x).staged, (x).r, ''), groups, true, labels, lines
+      FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM merge_conflicts AS x
+              JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)
+             WHERE rule IS NULL ORDER BY root, col, num_nulls(fork, loser, kept), r) AS first
+      JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups FROM merge_conflicts JOIN merge_tables USING (staged)
+             WHERE rule IS NULL GROUP BY 1, 2) AS held USING (root, col), name_of(root, col) AS name, rules_for(c, x)
+     WHERE rule_of(c) IS NULL
+$$;
+
+CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
+    INSERT INTO merge_doubts
+    SELECT 'sequence ' || name,
+           format('Both servers gave out the same keys for %s. Does the application draw them from a sequence?', name),
+           example_of(min(staged), NULL, col), max(groups), true,
+           array_agg(format('Yes, from %s: give the lost rows new keys', seq) ORDER BY reach, seq) || 'No'::text,
+           array_agg(format('sequence %s %s', name, quote_word(seq::text)) ORDER BY reach, seq)
+               || format('sequence %s none', name)
+      FROM (SELECT DISTINCT ON (root, col, seq) * FROM merge_supposed_serials
+             WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE reason <> '')) AS s,
+           name_of(root, col) AS name GROUP BY name, col
+$$;
+
+CREATE PROCEDURE doubt_caches() LANGUAGE plpgsql AS $$
+DECLARE
+    t merge_tables;
+    name text;
+    groups int[];
+BEGIN
+    FOR t IN SELECT * FROM merge_tables WHERE root::text ~* 'cache|session' LOOP
+        name := name_of(t.root, NULL);
+        EXECUTE format('SELECT array_agg(DISTINCT h.g) FROM %I AS b JOIN merge_held AS h ON h.g = b."#group" '
+                       'WHERE strpos(h.reason, $1) > 0', t.staged) INTO groups USING t.root::text;
+        INSERT INTO merge_doubts
+        SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be left out?', name),
+               example_of(t.staged, NULL, ''), groups, true, '{"Yes, leave them out"}', ARRAY['omit ' || name]
+         WHERE groups IS NOT NULL;
+    END LOOP;
+END $$;
+
+CREATE PROCEDURE list_questions() LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM merge_held WHERE reason IS NOT NULL) THEN
+        RETURN;
+    END IF;
+    CALL doubt_references();
+    CALL doubt_conflicts();
+    CALL doubt_sequences();
+    CALL doubt_caches();
+    WITH counted AS (
+        SELECT subject, count(DISTINCT id) AS transactions
+          FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_transactions USING (g) GROUP BY 1),
+    ordered AS (
+        SELECT row_number() OVER (ORDER BY is_cause DESC, transactions DESC, subject) AS number, *
+          FROM (SELECT DISTINCT ON (subject) * FROM merge_doubts ORDER BY subject, is_cause DESC) AS d
+          JOIN counted USING (subject)),
+    questions AS (
+        INSERT INTO merge_questions
+        SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions FROM ordered)
+    INSERT INTO merge_choices
+    SELECT number, i, printable(label), line, i = 1 AND is_first_proposed IS TRUE
+      FROM ordered, unnest(labels, lines) WITH ORDINALITY AS c (label, line, i);
+END $$;
