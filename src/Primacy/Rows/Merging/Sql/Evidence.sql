@@ -50,7 +50,7 @@ BEGIN
     END IF;
     RETURN QUERY SELECT ask_owner(rel, query);
 EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
-    RETURN;
+    PERFORM set_current_table(NULL);
 END $$;
 
 -- Returns the names for the value of a kind: itself, or those in the row that its foreign key refers to.
@@ -135,19 +135,22 @@ BEGIN
     END LOOP;
 END $$;
 
--- Both bounds err upwards. They do not depend on which rows still exist, since a log may refer to deleted ones.
+-- Both bounds err upwards. Rows alone would not do, since a log may refer to deleted ones. So the loser's new keys
+-- count as the numbers that directly followed the fork.
 CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
     INSERT INTO merge_bounds
     SELECT root, col, bounds[1], bounds[2]
       FROM (SELECT DISTINCT root, col, before FROM merge_serials JOIN merge_counters USING (seq)
               JOIN pg_sequence ON seqrelid = seq
              WHERE (step, seqcache, seqcycle) = (1, 1, false) AND rest = '{}' AND is_drawn
-               AND (root, col) IN (SELECT parent, parent_col FROM merge_candidates WHERE matches > 0)) AS s,
+               AND (root, col) IN (SELECT parent, parent_col FROM merge_candidates WHERE matches > 0)) AS s, LATERAL (
+           SELECT max(value::numeric) - count(*) FROM merge_new_keys AS k
+            WHERE (k.root, k.col, state) = (s.root, s.col, 'new')) AS lost (before_lost),
            consult(root, col, format(
-               'SELECT ARRAY[greatest((SELECT min("#1") - 1 FROM %3$s AS n), '
+               'SELECT ARRAY[greatest(%3$L::numeric, '
                '(SELECT %1$I FROM %2$s WHERE %4$s AND %1$I IS NOT NULL ORDER BY 1 DESC LIMIT 1)), '
                'greatest(%5$s, (SELECT max(%1$I) FROM %2$s))]',
-               col, whole(root), changes(root, ARRAY[col], '{i}'), is_old(), before)) AS answer,
+               col, whole(root), before_lost, is_old(), before)) AS answer,
            CAST(answer AS numeric[]) AS bounds
 $$;
 

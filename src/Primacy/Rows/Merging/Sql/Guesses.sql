@@ -41,8 +41,8 @@ $$;
 
 -- Returns whether a stem may stand for a row of any table.
 CREATE FUNCTION is_generic(stem text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT stem ~ ('(^|_)(|object|target|entity|item|record|row|res|resource|ref|reference|subject|source|instance|owner'
-                   '|parent|key|value|old|new|arg|argument|param|data|payload)$')
+    SELECT stem ~ ('(^|_)(|object|target|entity|item|record|row|res|resource|ref|reference|subject|source|instance'
+                   '|owner|parent|key|value|old|new|arg|argument|param|data|payload)$')
 $$;
 
 -- Returns the column that may name the table which a column refers to, such as owner_type for owner_id.
@@ -65,7 +65,8 @@ CREATE PROCEDURE list_parents() LANGUAGE sql AS $$
     SELECT rel, attname, schema, singular(name),
            CASE WHEN (rel, attname) IN (SELECT root, col FROM merge_serials) AND NOT is_generic(short_stem(attname))
                 THEN short_stem(attname) END
-      FROM catalog_tables JOIN pg_index ON indrelid = rel JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
+      FROM catalog_tables JOIN pg_index ON indrelid = rel
+      JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
      WHERE indisprimary AND indnkeyatts = 1 AND NOT is_partition AND NOT EXISTS (SELECT FROM merge_parents)
 $$;
 
@@ -81,7 +82,8 @@ RETURNS TABLE (parent regclass, parent_col name, score int) LANGUAGE sql AS $$
                    CASE WHEN p.root = child AND word ~ '(^|_)(parent|root)$' THEN 2
                         WHEN p.singular ~ '(^|_)user$'
                              AND word ~ '(^|_)(u|author|creator|poster|owner|assignee|assigned_to|by)$' THEN 1
-                        WHEN length(word) > 2 AND starts_with(p.singular, word) AND p.singular !~ '_' THEN 1 END) AS score
+                        WHEN length(word) > 2 AND starts_with(p.singular, word) AND p.singular !~ '_' THEN 1
+                   END) AS score
          WHERE score > 0 AND (p.root, p.col) <> (child, $2) GROUP BY p.root, p.col, p.singular, p.schema) AS named
      WHERE rank = 1
 $$;

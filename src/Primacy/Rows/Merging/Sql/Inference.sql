@@ -8,7 +8,8 @@ CREATE TEMP VIEW merge_possible AS SELECT * FROM merge_candidates WHERE impossib
 -- A name and the data agree: no other table is named as well, and the values follow the table's new keys, or cannot be
 -- those of any other. A name that is not that of a key needs three such values.
 CREATE FUNCTION is_confirmed_by_name(s merge_slots, c merge_candidates) RETURNS bool LANGUAGE sql AS $$
-    WITH rivals AS (SELECT * FROM merge_possible WHERE slot = c.slot AND (parent, parent_col) <> (c.parent, c.parent_col))
+    WITH rivals AS (
+        SELECT * FROM merge_possible WHERE slot = c.slot AND (parent, parent_col) <> (c.parent, c.parent_col))
     SELECT c.score > 0
        AND NOT EXISTS (SELECT FROM rivals WHERE score > c.score OR score = c.score AND (fits OR matches > 0))
        AND CASE WHEN NOT s.is_named_as_key THEN c.recent >= 3

@@ -38,7 +38,8 @@ DECLARE
 BEGIN
     FOR d IN SELECT * FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND prefix <> '' LOOP
         -- The decision of order= as plain says nothing about work_order=.
-        result := format('regexp_replace(%s, CASE WHEN %s THEN %L ELSE ''^$'' END, '' '', ''g'')', result, condition_of(d),
+        result := format('regexp_replace(%s, CASE WHEN %s THEN %L ELSE ''^$'' END, '' '', ''g'')',
+                         result, condition_of(d),
                          concat(CASE WHEN d.verb = 'plain' AND d.prefix ~ '^\w' THEN '(?<![A-Za-z_])' END,
                                 quote_pattern(d.prefix), key));
     END LOOP;
@@ -80,7 +81,8 @@ CREATE FUNCTION numbers_in(value text) RETURNS TABLE (prefix text, number text) 
     SELECT CASE WHEN i = 1 AND starts_with(value, m[2]) OR value ~ '^[][{}, 0-9]*$|^[\w.-]+@[\w.-]+$' THEN ''
                 ELSE m[1] END, m[2]
       FROM regexp_matches(without_times(value) COLLATE "C",
-                          '("?[A-Za-z][A-Za-z_.]*[ -/:-@[-`{-~]{1,4})?(?<![0-9A-Za-z])([0-9]{1,18})(?![0-9A-Za-z])', 'g')
+                          '("?[A-Za-z][A-Za-z_.]*[ -/:-@[-`{-~]{1,4})?'
+                          '(?<![0-9A-Za-z])([0-9]{1,18})(?![0-9A-Za-z])', 'g')
            WITH ORDINALITY AS n (m, i)
      WHERE value ~ '[^0-9]'
 $$;
@@ -200,7 +202,8 @@ BEGIN
         UNION ALL
         SELECT format('SELECT %1$L, NULL, NULL, "#row", "#group", "#transaction", %2$s FROM %1$I AS b '
                       'WHERE "#change" IN (''i'', ''u'') AND %2$s IN (%3$s)', staged, as_text(c), wanted)
-          FROM merge_columns AS c WHERE form IS NOT NULL AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
+          FROM merge_columns AS c
+         WHERE form IS NOT NULL AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
     LOOP
         EXECUTE 'INSERT INTO merge_parts ' || query;
     END LOOP;

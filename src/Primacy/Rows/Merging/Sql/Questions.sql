@@ -14,7 +14,8 @@ CREATE FUNCTION example_of(staged text, r int, first name) RETURNS text LANGUAGE
 DECLARE
     result text;
 BEGIN
-    EXECUTE format('SELECT concat_ws('', '', %s) FROM %I WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
+    EXECUTE format('SELECT concat_ws('', '', %s) FROM %I '
+                   'WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
                    list('%1$L || ''='' || left(%1$I::text, 60)', ARRAY(
                        SELECT name FROM merge_columns AS c WHERE c.staged = $1 ORDER BY name <> first, number LIMIT 9)),
                    staged) INTO result USING r;
@@ -31,8 +32,8 @@ SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(state <> 'new') AS is_ca
 CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
     SELECT ARRAY(SELECT c FROM merge_candidates AS c
                   WHERE slot = s.slot AND (slot, parent, parent_col) NOT IN (TABLE merge_unrelated)
-                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC, score DESC, close DESC, matches DESC,
-                           parent = s.root, parent LIMIT 5)
+                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC, matches = 0, score DESC, close DESC,
+                           matches DESC, parent = s.root, parent LIMIT 5)
 $$;
 
 -- An answer about a whole column would also overrule the references that the data shows in its other slots.
@@ -41,19 +42,21 @@ LANGUAGE sql AS $$
     WITH facts AS (
         SELECT s.is_named_as_key OR parents[1].score > 0 OR parents[1].close > 1 AS is_likely,
                s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
-               EXISTS (SELECT FROM merge_decisions WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
+               EXISTS (SELECT FROM merge_decisions
+                        WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
           FROM merge_slots WHERE (root, col) = (s.root, s.col) AND prefix <> '')
     SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place) FROM facts, LATERAL (
         SELECT i, format(CASE WHEN s.prefix IS NULL OR s.prefix = '' AND NOT is_separable(s)
-                              THEN 'Yes, every number in it refers to %s' ELSE 'Yes, to %s' END,
+                              THEN 'Yes, every key in it refers to %s' ELSE 'Yes, to %s' END,
                          name_of(parents[i].parent, parents[i].parent_col)), reference_line(s, parents[i])
           FROM generate_subscripts(parents, 1) AS i
          WHERE (s.prefix <> '' OR is_partial IS NOT TRUE)
            AND NOT EXISTS (SELECT FROM merge_columns WHERE (root, name, form) = (s.root, s.col, 'bytes'))
         UNION ALL
-        SELECT CASE WHEN is_likely THEN 6 ELSE 0 END, 'No',
-               plain || clauses_of(s) || CASE WHEN is_partial AND coalesce(s.prefix, '') = '' THEN ' after '''''
-                                              ELSE '' END
+        SELECT CASE WHEN is_likely THEN 6 ELSE 0 END,
+               CASE WHEN is_rest THEN 'No, only numbers that follow a word may' ELSE 'No' END,
+               concat(plain, clauses_of(s), CASE WHEN is_rest THEN ' after ''''' END)
+          FROM (SELECT s.prefix IS NULL OR is_partial AND s.prefix = '') AS r (is_rest)
         UNION ALL
         SELECT 7, 'No, and nothing else in this column does', plain WHERE is_partial AND NOT is_inferred
     ) AS choices (place, label, line)
@@ -65,7 +68,8 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
     WITH suspects AS MATERIALIZED (
         SELECT s, root, col, groups, is_cause, example, likely_parents(s) AS parents,
                name_of(root, col) || clauses_of(s) AS subject,
-               row_number() OVER (PARTITION BY root, col ORDER BY is_cause DESC, cardinality(groups) DESC, slot) AS place
+               row_number() OVER (PARTITION BY root, col
+                                  ORDER BY is_cause DESC, cardinality(groups) DESC, slot) AS place
           FROM merge_suspects JOIN merge_slots AS s USING (slot)),
     asked AS (
         -- Free text has a slot for each word before a number, so a run asks about ten of them.
@@ -75,7 +79,8 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                       subject, left(example[3], 60)),
                example_of(example[1], example[2]::int, col), groups, is_cause, labels, lines,
                (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
-                   AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%' AND is_separable(s)
+                   AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
+                   AND is_separable(s)
           FROM suspects, choices_for(s, parents) WHERE place <= 10)
     UPDATE merge_held AS h SET reason = format('%s.%I may refer to %s.%I', root, col, (c).parent, (c).parent_col)
       FROM (SELECT DISTINCT ON (g) g, root, col, parents[1] AS c FROM suspects, unnest(groups) AS g

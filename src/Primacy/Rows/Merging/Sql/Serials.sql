@@ -81,7 +81,8 @@ $$;
 CREATE FUNCTION is_reserved(root regclass, col name, seq regclass) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN size <= 1 THEN 'false' ELSE format(
                '(n.%1$I > %4$L::numeric - %3$s AND n.%1$I < %4$L::numeric + %5$s OR EXISTS (SELECT FROM %2$s AS a '
-               'WHERE a.%1$I <= n.%1$I AND a.%1$I > n.%1$I::int8 - %3$s AND a.%1$I >= (SELECT min("#1") FROM %6$s AS i)))',
+               'WHERE a.%1$I <= n.%1$I AND a.%1$I > n.%1$I::int8 - %3$s '
+               'AND a.%1$I >= (SELECT min("#1") FROM %6$s AS i)))',
                col, whole(root), size, pg_sequence_last_value(seq), seqincrement, changes(root, ARRAY[col], '{i}')) END
       FROM pg_sequence, LATERAL (SELECT seqincrement::numeric * seqcache) AS block (size) WHERE seqrelid = seq
 $$;
