@@ -55,7 +55,19 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
                 ? Path.GetFullPath(state, environment.CurrentDirectory)
                 : options.StateDirectory,
         };
-        return new LoadedConfiguration.Valid(options, problems.Warnings) { Notes = problems.Notes };
+        return new LoadedConfiguration.Valid(WithWorkingLinks(options), problems.Warnings) { Notes = problems.Notes };
+    }
+
+    /// <summary>With TLS, the service's own port no longer answers HTTP. Another port is that of a proxy.</summary>
+    static WatchOptions WithWorkingLinks(WatchOptions options)
+    {
+        if (
+            options is not { Web.Options.Tls: not null, Notifications.ExternalUrl: { Scheme: "http" } page }
+            || page.Port != options.Listen?.Port
+        )
+            return options;
+        var secure = new UriBuilder(page) { Scheme = Uri.UriSchemeHttps }.Uri;
+        return options with { Notifications = options.Notifications with { ExternalUrl = secure } };
     }
 
     /// <summary>Returns true if repairs of any cluster can be approved.</summary>
