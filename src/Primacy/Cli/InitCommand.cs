@@ -27,7 +27,7 @@ internal sealed class InitCommand(CommandCall call)
     const string Examples = """
         primacy init 'host=db1 user=postgres' --apply
             Find the members, ask four questions, write the files, create the roles, send a test alert
-            and print a checklist. Exit with 0 if nothing is missing. A second run keeps all files.
+            and print a checklist. Exit with 0 if nothing is missing. A second run adds new members.
         primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
             Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
         """;
@@ -36,6 +36,8 @@ internal sealed class InitCommand(CommandCall call)
 
     /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
     bool _isRepeated;
+
+    bool _hasAddedMembers;
 
     bool MayAsk => call.Services.ReadLine is not null && !call.GetValue(Yes);
 
@@ -77,13 +79,22 @@ internal sealed class InitCommand(CommandCall call)
             var role = one == survey.Primary ? ", the primary" : "";
             _screen.Line($"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}");
         }
-        _screen.Line("A standby that does not stream now is not found. Add it to 'instances' in the file.");
+        _screen.Line("A standby that does not stream now is not found. Run this again when it does.");
         var files = await WriteFilesAsync(survey);
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
         var cluster =
             options.Clusters.FirstOrDefault(one => one.Instances.Any(member => survey.Has(member.Instance)))
             ?? throw new SetupException($"no cluster in the file has {survey.Primary}: add one, and run this again");
+        if (await survey.FindUnlistedAsync(cluster, call.Cancellation) is [_, ..] unlisted)
+        {
+            var name = cluster.Name;
+            await files.AddMembersAsync(name, survey, unlisted);
+            if (call.Load(new() { ConfigFile = files.Configuration }) is not { } extended)
+                return false;
+            cluster = extended.Clusters.First(one => one.Name == name);
+            _hasAddedMembers = true;
+        }
         string?[] secrets = [cluster.Instances[0].Connection.PasswordFile, cluster.RepairLogin?.PasswordFile];
         foreach (var path in secrets.OfType<string>())
             await files.CreateAsync(path);
@@ -95,7 +106,10 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Commands($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
         if (call.GetValue(Apply))
             await script.ApplyAsync(call.Time, call.Cancellation);
-        return await CheckAsync(files, options with { Clusters = [cluster] });
+        var isReady = await CheckAsync(files, options with { Clusters = [cluster] });
+        if (_hasAddedMembers)
+            _screen.Commands("A running service reads the new members after SIGHUP, or:", ["systemctl reload primacy"]);
+        return isReady;
     }
 
     async Task<SetupFiles> WriteFilesAsync(ClusterSurvey survey)

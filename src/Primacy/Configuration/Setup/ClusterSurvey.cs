@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair.Readiness;
 using Primacy.Topology;
@@ -43,6 +44,30 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
 
     public bool Has(Instance instance) =>
         Members.Any(one => (one.Host, one.Login.Port) == (instance.Host, instance.Port));
+
+    /// <summary>
+    /// Returns the members that a configured cluster lacks. One server can have several addresses, so none is returned
+    /// if a configured instance runs and cannot be identified. The checklist then reports the undeclared standbys.
+    /// </summary>
+    public async Task<SurveyedServer[]> FindUnlistedAsync(ClusterOptions cluster, CancellationToken cancellation)
+    {
+        var unlisted = Members.ToList();
+        foreach (var (instance, _) in cluster.Instances)
+        {
+            var matches = unlisted.RemoveAll(one =>
+                (one.Host, one.Login.Port) == (instance.Host, instance.Port) || NameOf(one) == instance.Id.Name
+            );
+            if (matches > 0 || unlisted.Count == 0)
+                continue;
+            var server = await Primary.ReadOtherAsync(instance.Host, instance.Port, cancellation);
+            if (server["identity"] is { } identity)
+                unlisted.RemoveAll(one => one["identity"] == identity);
+            else if (!server.IsSilent)
+                return [];
+        }
+        var others = cluster.Policy.Analysis.OtherStandbys;
+        return [.. unlisted.Where(one => !others.Any(name => name is "*" || name == one.Host || name == NameOf(one)))];
+    }
 
     /// <summary>Returns the name of a member: its name in replication, else its host, else its address.</summary>
     public string NameOf(SurveyedServer member)

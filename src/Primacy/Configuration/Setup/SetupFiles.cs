@@ -9,7 +9,7 @@ using Primacy.Repair;
 
 namespace Primacy.Configuration.Setup;
 
-/// <summary>Writes a configuration and its secrets. It never replaces a file.</summary>
+/// <summary>Writes a configuration and its secrets. In an existing file, it only adds members.</summary>
 /// <param name="isRoot">True to let the group of the service read the files, if it exists.</param>
 internal sealed class SetupFiles(string directory, bool isRoot, Action<string> report)
 {
@@ -33,9 +33,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             let value = Conninfo.Find(Conninfo.Write(primary.Login), key)
             where value is not (null or "prefer")
             select $"\n    {key}: {Quote(File.Exists(value) ? Path.GetFullPath(value) : value)}";
-        var members = survey.Members.Select(one =>
-            $"\n      - {{ name: {Quote(survey.NameOf(one))}, host: {Quote(one.Host)}, port: {one.Login.Port} }}"
-        );
+        var members = survey.Members.Select(one => $"\n      - {EntryOf(survey, one)}");
         var urls = survey.Members.Select(one => Quote($"{new UriBuilder("http", one.Host, 8008)}")).Distinct();
         var managers =
             primary["has_patroni"] is "t" ? $"managers: {{ patroni: [{string.Join(", ", urls)}] }}"
@@ -68,6 +66,25 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
         await CreateAsync(Configuration, text);
     }
 
+    /// <exception cref="SetupException">The cluster has no list to which the members can be added.</exception>
+    public async Task AddMembersAsync(string cluster, ClusterSurvey survey, SurveyedServer[] members)
+    {
+        string[] entries = [.. members.Select(one => EntryOf(survey, one))];
+        var before = await File.ReadAllTextAsync(Configuration);
+        var after =
+            InstanceList.Add(before, cluster, entries)
+            ?? throw new SetupException(
+                $"add {string.Join(", ", entries)} to the members of {cluster} in {Configuration}, and run this again"
+            );
+        // Writing in place keeps the owner, the permissions and links. The copy remains if that fails.
+        var copy = $"{Configuration}.{RandomNumberGenerator.GetHexString(8, lowercase: true)}.bak";
+        await using (var file = new StreamWriter(PrivateFile.Create(copy)))
+            await file.WriteAsync(before);
+        await File.WriteAllTextAsync(Configuration, after);
+        File.Delete(copy);
+        report($"Added {string.Join(", ", members.Select(survey.NameOf))} to {Configuration}");
+    }
+
     /// <summary>Creates a file unless it exists. Without a text, it gets a new secret.</summary>
     public async Task CreateAsync(string path, string? text = null)
     {
@@ -83,6 +100,9 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             throw new SetupException($"cannot let the service read {path}: {result.Errors}");
         report($"Wrote {path}");
     }
+
+    static string EntryOf(ClusterSurvey survey, SurveyedServer member) =>
+        $"{{ name: {Quote(survey.NameOf(member))}, host: {Quote(member.Host)}, port: {member.Login.Port} }}";
 
     /// <summary>Returns the line with the checks of a login that have no keys of their own, if any.</summary>
     static string Protections(ConnectionSettings login)
