@@ -67,6 +67,9 @@ internal sealed record ManagerReport
     /// </summary>
     public bool HasNeverAnswered { get; init; }
 
+    /// <summary>The declared members whose own Patroni has not answered. They are not stored.</summary>
+    public EquatableArray<InstanceId> SilentMembers { get; init; }
+
     /// <summary>Servers known to the manager.</summary>
     public EquatableArray<ReportedMember> Members { get; init; }
 
@@ -156,6 +159,10 @@ internal static class ManagerReports
         from entry in report.Members
         where view.FindMember(entry)?.Id == member.Id
         select (report, entry);
+
+    /// <summary>Checks whether Patroni answers on other members, but not on this one.</summary>
+    public static bool IsPatroniSilent(this ClusterView view, InstanceId member) =>
+        view.Evidence.ManagerReports.Any(report => report.IsFresh(view.At) && report.SilentMembers.Contains(member));
 
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
         report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);

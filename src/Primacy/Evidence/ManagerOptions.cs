@@ -54,7 +54,7 @@ internal interface IManagerReportFeed
 internal sealed record PatroniOptions
 {
     /// <summary>
-    /// The REST API of every member, if possible: only the leader's own shows that it holds the leader key.
+    /// The REST API of some or all members. <see cref="PatroniAddresses"/> adds those of the others.
     /// </summary>
     public required EquatableArray<Uri> Urls { get; init; }
 

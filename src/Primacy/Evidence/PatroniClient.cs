@@ -2,7 +2,7 @@ using Primacy.Topology;
 
 namespace Primacy.Evidence;
 
-/// <summary>Queries Patroni at every configured address of its REST API.</summary>
+/// <summary>Queries Patroni at every one of its <see cref="PatroniAddresses"/>.</summary>
 /// <remarks>
 /// <c>GET /cluster</c> alone does not prove the current state: a member that is cut off answers from its cached view of
 /// the DCS. But <c>GET /leader</c> returns 200 only from the member that renewed the leader key through a quorum of the
@@ -10,13 +10,19 @@ namespace Primacy.Evidence;
 /// member is that one and does not merely continue in failsafe mode, which works without the DCS.
 /// See https://patroni.readthedocs.io/en/latest/rest_api.html.
 /// </remarks>
-internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, TimeProvider time) : IManagerClient
+internal sealed class PatroniClient(
+    PatroniOptions options,
+    TimeSpan timeout,
+    TimeProvider time,
+    EquatableArray<Instance> members = default
+) : IManagerClient
 {
     const int MembersMax = 256;
 
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 
     readonly PatroniHttpClient _api = new(options);
+    readonly PatroniAddresses _addresses = new(options.Urls, members);
 
     /// <summary>True if the last known leader led a standby cluster.</summary>
     bool _isStandbyCluster;
@@ -30,41 +36,55 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
 
     public async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
     {
-        var report = await QueryAsync([], cancellation);
+        var report = await QueryAllAsync([], cancellation);
         if (report.HasQuorum && (_rulesAskedAt is not { } at || time.GetElapsedTime(at) > RulesAgeMax))
-            await ReadRulesAsync(options.Urls.First(url => url.ToString() == report.Source), cancellation);
+            await ReadRulesAsync(new Uri(report.Source), cancellation);
         return report with { Rules = _rules };
     }
 
     /// <summary>Once the leader has answered, addresses that were silent before are not awaited.</summary>
     public Task<ManagerReport> GetUrgentReportAsync(CancellationToken cancellation) =>
-        QueryAsync(_silent, cancellation);
+        QueryAllAsync(_silent, cancellation);
 
-    async Task<ManagerReport> QueryAsync(Uri[] optional, CancellationToken cancellation)
+    /// <summary>Repeats a query that has shown a new address, because that may be the leader's.</summary>
+    async Task<ManagerReport> QueryAllAsync(Uri[] optional, CancellationToken cancellation)
+    {
+        var asked = _addresses.All;
+        var report = await QueryAsync(asked, optional, cancellation);
+        return asked == _addresses.All ? report : await QueryAsync(_addresses.All, optional, cancellation);
+    }
+
+    async Task<ManagerReport> QueryAsync(EquatableArray<Uri> urls, Uri[] optional, CancellationToken cancellation)
     {
         using var deadline = new Deadline(timeout, time, cancellation);
         var started = time.GetTimestamp();
-        Task<PatroniResponse>[] requests =
-        [
-            .. options.Urls.Select(url => RequestAsync(url, ReduceTimeout, deadline.Token)),
-        ];
-        var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(options.Urls[index])));
+        Task<PatroniResponse>[] requests = [.. urls.Select(url => RequestAsync(url, ReduceTimeout, deadline.Token))];
+        var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(urls[index])));
         if (awaited.Any(response => response.HoldsLeaderKey))
             await deadline.ExpireAsync();
         var responses = await Task.WhenAll(requests);
         cancellation.ThrowIfCancellationRequested();
         if (optional.Length == 0)
             _silent = [.. responses.Where(response => response.Cluster is null).Select(response => response.Url)];
-        var leaders = responses.Where(response => response is { HoldsLeaderKey: true, Cluster: { } }).ToArray();
+        var leaders = _addresses.FindLeaders(responses);
         var best = leaders.FirstOrDefault() ?? Array.Find(responses, response => response.Cluster is { });
         _isStandbyCluster = best?.Cluster!.HasStandbyLeader ?? _isStandbyCluster;
         if (best is { })
+        {
             _scheduled = ScheduledAfter(best);
+            _addresses.Learn(best.Cluster!);
+        }
         var report =
             best is null ? CreateErrorReport(responses)
             : leaders.Length > 1 ? MergeReports(leaders)
             : CreateReport(best, hasQuorum: best.HoldsLeaderKey && NamesOneLeader(best));
-        return report with { IsStandbyCluster = _isStandbyCluster, Promotion = _scheduled, Rules = _rules };
+        return report with
+        {
+            IsStandbyCluster = _isStandbyCluster,
+            Promotion = _scheduled,
+            Rules = _rules,
+            SilentMembers = _addresses.FindSilent(responses),
+        };
 
         // The leader's response is the one that counts: the others get a little more time only.
         void ReduceTimeout()
@@ -136,16 +156,16 @@ internal sealed class PatroniClient(PatroniOptions options, TimeSpan timeout, Ti
             var holds = status == 200 && own is { IsUnlocked: false, IsFailsafe: false };
             if (holds)
                 onLeader();
-            return new PatroniResponse(url, asked, holds, cluster, null);
+            return new PatroniResponse(url, asked, holds, cluster, null) { Status = own };
         }
         catch (ManagerClientException fault)
         {
-            return NoResponse(url, own is { IsUnlocked: true } ? DcsUnreadable : fault.Message);
+            return NoResponse(url, own is { IsUnlocked: true } ? DcsUnreadable : fault.Message) with { Status = own };
         }
         catch (OperationCanceledException)
         {
             // /leader is answered immediately, but /cluster not at all: the member waits for its DCS.
-            return NoResponse(url, own is null ? TimeoutError : DcsUnreadable);
+            return NoResponse(url, own is null ? TimeoutError : DcsUnreadable) with { Status = own };
         }
     }
 
@@ -219,6 +239,12 @@ internal sealed record PatroniResponse(
     string? Fault
 )
 {
+    /// <summary>The state of the member behind the address; null if it has not answered at all.</summary>
+    public PatroniStatus? Status { get; init; }
+
+    public string? LeaderName =>
+        Cluster?.Members?.FirstOrDefault(one => one?.Role is "leader" or "standby_leader" or "master")?.Name;
+
     /// <summary>The members as reported; those without a name are left out.</summary>
     public EquatableArray<ReportedMember> Members =>
         [.. (Cluster?.Members ?? []).OfType<PatroniMember>().Where(member => member.Name is { }).Select(Member)];

@@ -13,7 +13,7 @@ using Primacy.Files;
 namespace Primacy.Evidence;
 
 /// <summary>
-/// Requests documents from Patroni's REST API over persistent connections. Only configured addresses are contacted,
+/// Requests documents from Patroni's REST API over persistent connections. Only configured hosts are contacted,
 /// never one that a response contains.
 /// </summary>
 internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
@@ -201,7 +201,8 @@ internal sealed record PatroniMember(
     string? State,
     string? Host,
     int? Port,
-    Dictionary<string, JsonElement>? Tags = null
+    Dictionary<string, JsonElement>? Tags = null,
+    string? ApiUrl = null
 );
 
 /// <summary>The part of a scheduled switchover that is used.</summary>
@@ -212,5 +213,6 @@ internal sealed record PatroniSwitchover(DateTimeOffset At, string? To);
 /// <param name="IsFailsafe">The member continues without its DCS because all members reach one another.</param>
 internal sealed record PatroniStatus(
     [property: JsonPropertyName("cluster_unlocked")] bool IsUnlocked,
-    [property: JsonPropertyName("failsafe_mode_is_active")] bool IsFailsafe
+    [property: JsonPropertyName("failsafe_mode_is_active")] bool IsFailsafe,
+    string? PostmasterStartTime = null
 );

@@ -99,7 +99,7 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
     {
         var (managers, timeout) = (cluster.Managers, cluster.Timeout);
         if (managers.Patroni is { } patroni)
-            yield return new PatroniClient(patroni, timeout, time);
+            yield return new PatroniClient(patroni, timeout, time, [.. cluster.Instances.Select(one => one.Instance)]);
         if (managers.Repmgr is { } repmgr)
         {
             foreach (var (instance, connection) in cluster.Instances)

@@ -134,6 +134,7 @@ internal static partial class StoredMapper
 
     private static partial SupplementaryEvidence ToEvidence(StoredSupplementaryEvidence stored);
 
+    [MapperIgnoreTarget(nameof(ManagerReport.SilentMembers))]
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
     [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]
