@@ -92,6 +92,7 @@ public sealed class DivergenceEndpointTests : IAsyncLifetime
         };
 
         Assert.Equal(isBehind, report.IsFarBehind([side]));
+        Assert.Equal(isBehind, !report.ComparedWith([side]).Complete);
     }
 
     [Fact]

@@ -40,10 +40,25 @@ internal sealed record RowComparisonReport
 
     /// <summary>Checks whether a side has more than twice the commits that this report knows.</summary>
     public bool IsFarBehind(IEnumerable<SplitSide> now) =>
-        Complete
-        && now.Any(side =>
-            Sides.Any(one => one.Instance == side.Instance.Name && side.ClientCommits > 2 * one.Commits)
-        );
+        Complete && now.Any(side => side.ClientCommits > 2 * CommitsOf(side));
+
+    /// <summary>Checks whether a side has any commits that this report lacks.</summary>
+    public bool IsBehind(IEnumerable<SplitSide> now) => now.Any(side => side.ClientCommits > CommitsOf(side));
+
+    /// <summary>Returns the report as incomplete if it lacks most commits of a side, so that it would mislead.</summary>
+    public RowComparisonReport ComparedWith(IEnumerable<SplitSide> now)
+    {
+        string[] counts =
+        [
+            .. from side in now
+            where side.ClientCommits > 2 * CommitsOf(side)
+            select $"{CommitsOf(side)} of the {side.ClientCommits} transactions of {side.Instance}",
+        ];
+        var note = $"It covers only {string.Join(", and ", counts)}. To count again: primacy divergence {Cluster}";
+        return counts.Length == 0 ? this : this with { Complete = false, NotCovered = [note, .. NotCovered] };
+    }
+
+    long? CommitsOf(SplitSide side) => Sides.FirstOrDefault(one => one.Instance == side.Instance.Name)?.Commits;
 
     /// <summary>
     /// Returns the report for a cluster without diverged servers. Members that cannot be reached may have diverged.

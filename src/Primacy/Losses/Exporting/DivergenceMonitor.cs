@@ -34,6 +34,9 @@ internal sealed partial class DivergenceMonitor(
     /// <summary>Requests within this time get the same report.</summary>
     static readonly TimeSpan ReuseFor = TimeSpan.FromSeconds(5);
 
+    /// <summary>A plan ends a split, so it waits no longer than this for its rows.</summary>
+    static readonly TimeSpan PlanWaitMax = TimeSpan.FromSeconds(4);
+
     static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(30);
 
     /// <summary>Reading takes at most a twentieth of the time, to add little load to a server in trouble.</summary>
@@ -71,6 +74,28 @@ internal sealed partial class DivergenceMonitor(
     /// </summary>
     public RowComparisonReport? GetLatest(ClusterSnapshot snapshot) =>
         FindIncident(snapshot) is { } incident ? history.GetLatest(snapshot.Cluster, incident) : null;
+
+    /// <summary>Returns the latest result, marked as incomplete if it lacks most of the commits by now.</summary>
+    public RowComparisonReport? GetForPlan(ClusterSnapshot snapshot) =>
+        GetLatest(snapshot)?.ComparedWith(snapshot.Assessment.Split?.Split?.Sides ?? []);
+
+    /// <summary>Returns the rows for a plan, and counts them again first if clients have committed since.</summary>
+    /// <inheritdoc cref="ReadAsync(string, bool, CancellationToken)" path="/param"/>
+    public async Task<RowComparisonReport?> ReadForPlanAsync(
+        string cluster,
+        bool isTrusted,
+        CancellationToken cancellation
+    )
+    {
+        if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
+            return null;
+        if (GetLatest(snapshot)?.IsBehind(snapshot.Assessment.Split?.Split?.Sides ?? []) is true)
+        {
+            Task reading = ReadAsync(cluster, isTrusted, cancellation).WaitAsync(PlanWaitMax, time, cancellation);
+            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        return GetForPlan(snapshot);
+    }
 
     /// <summary>
     /// Reads what each side has written up to now, or returns the latest result if a side cannot be read any more; null

@@ -13,7 +13,8 @@ internal sealed class PlanRoutes(
     ServerLookup lookup,
     RepairWorkers automation,
     ClusterStatusReader states,
-    RepairLog log
+    RepairLog log,
+    Authorization authorization
 )
 {
     const string Path = "/api/v1/clusters/{name}";
@@ -47,10 +48,11 @@ internal sealed class PlanRoutes(
     async Task<PlanReport> GetAsync(ApiRequest request)
     {
         var name = request.Cluster;
+        var rows = await divergences.ReadForPlanAsync(name, authorization.IsFromUser(request.Context), request.Aborted);
         var status =
             await repairs.GetStatusAsync(name, request.Query("keep"), request.Aborted) ?? throw clusters.NotFound(name);
         var cluster = lookup.FindCluster(name);
-        return PlanReport.From(status, divergences.GetLatest(name)) with
+        return PlanReport.From(status, rows) with
         {
             Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),
             State = StateReport.From(states.Read(clusters.Get(name)).Status),

@@ -46,6 +46,7 @@ internal sealed class PlanPages(
     async Task<IResult> ShowAsync(HttpContext context, PlanApproval typed, IReadOnlyList<string> errors)
     {
         var cluster = typed.Cluster;
+        var rows = await divergences.ReadForPlanAsync(cluster, isTrusted: true, context.RequestAborted);
         RepairStatus status;
         try
         {
@@ -57,7 +58,7 @@ internal sealed class PlanPages(
         {
             throw new RequestException(503, [.. errors, fault.Message]);
         }
-        var plan = new PlanSection(cluster, null, status, divergences.GetLatest(cluster));
+        var plan = new PlanSection(cluster, null, status, rows);
         var model = new ApprovePlanPage(forms.For(typed.Actor), plan, typed, errors);
         return Templates.Of(model).WithStatusOf(errors);
     }
