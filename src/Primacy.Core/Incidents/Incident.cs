@@ -99,6 +99,7 @@ internal enum RepairPhase
     Fencing,
     Fenced,
     Failed,
+    Lifted,
 }
 
 /// <summary>A change of an incident. It is stored before receivers are notified.</summary>

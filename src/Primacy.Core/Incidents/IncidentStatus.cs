@@ -50,6 +50,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             var next = verdict.Code.Descriptor.FiresAfter is null ? null : verdict.Code.Descriptor.NextStep(verdict);
             return new(verdict.Summary, NextAction.None, next);
         }
+        // The verdict is from the poll before, and still shows the fence.
+        if (repair is { Phase: RepairPhase.Lifted })
+            return new($"The fence of {repair.Subject} is lifted.", NextAction.None, repair.Next);
         var plan = $"primacy plan {cluster}";
         if (verdict.Split?.Sides.FirstOrDefault(side => side.IsLeaking) is { Instance: var leaking })
             return DuringLeak(leaking, repair, plan);

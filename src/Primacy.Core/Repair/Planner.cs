@@ -53,6 +53,7 @@ internal static class Planner
                 Steps = steps,
                 Loss = [.. description.Loss(), .. description.Replaced()],
                 RemainingWork = [.. description.RemainingWork(selected, actions.LastFailure ?? actions.RejoinObstacle)],
+                ManualRejoin = description.ManualRejoin(selected, actions.LastFailure ?? actions.RejoinObstacle),
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. description.Basis(steps)],
             }
@@ -232,9 +233,8 @@ internal sealed class PlanDescription(RepairCase repairCase)
     /// </summary>
     public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? lastFailure)
     {
-        var (fences, rejoin) = selected;
+        var fences = selected.Fences;
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
-        var stops = fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites);
         if (!repairCase.LoserSide.NothingLost)
         {
             yield return fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites)
@@ -242,24 +242,34 @@ internal sealed class PlanDescription(RepairCase repairCase)
                 : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }
-        if (rejoin is null && lastFailure is not null)
-            yield return $"{lastFailure.Reason} {lastFailure.Remedy}";
-        else if (rejoin is null && stops)
-            yield return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
-        else if (rejoin is null && repairCase.LockManager is { } manager)
-            yield return $"{manager} rewinds {loser} and makes it a standby of {keep.Instance}. If it hangs there, delete that pod.";
-        else if (rejoin is null && repairCase.IsUnderPatroni)
-            yield return $"Start or resume Patroni on {loser}, which rewinds it and makes it a standby of {keep.Instance}.";
-        else if (rejoin is null)
-        {
-            yield return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-                + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
-                + $"its changes, and makes it a standby of {keep.Instance}.";
-        }
+        if (ManualRejoin(selected, lastFailure) is { } rejoin)
+            yield return rejoin;
         foreach (var standby in repairCase.Stranded)
             yield return $"{standby} has replayed WAL that only {loser} has: rejoin it, too.";
         foreach (var other in repairCase.Remaining)
             yield return $"{other.Instance} is a primary too: request another plan for it.";
+    }
+
+    /// <summary>Describes how the loser becomes a standby; null if a step of the plan does that.</summary>
+    public string? ManualRejoin(SelectedActions selected, ActionAvailability.Impossible? lastFailure)
+    {
+        var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
+        if (selected.Rejoin is not null)
+            return null;
+        if (lastFailure is not null)
+            return $"{lastFailure.Reason} {lastFailure.Remedy}";
+        if (repairCase.LoserSide.IsPatroniSilent)
+            return $"Patroni on {loser} does not answer. {RepairMessages.RestartPatroni(loser)}";
+        if (selected.Fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites))
+            return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
+        if (repairCase.LockManager is { } manager)
+            return $"{manager} rewinds {loser} and makes it a standby of {keep.Instance}. If it hangs there, delete that pod.";
+        if (repairCase.IsUnderPatroni)
+            return $"Patroni makes {loser} a standby of {keep.Instance}, unless it is paused, stopped or hangs. "
+                + "End a pause with 'patronictl resume'. Kill a Patroni that hangs with SIGKILL, and start it again.";
+        return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
+            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
+            + $"its changes, and makes it a standby of {keep.Instance}.";
     }
 
     /// <summary>Lists everything that an approval covers.</summary>

@@ -111,12 +111,22 @@ internal static class RepairMessages
             _ => "fence",
         } + $" {effect.Server.Instance}";
 
+    /// <summary>A suspended Patroni continues its old cycle, in which it may overwrite the leader key.</summary>
+    public static string RestartPatroni(InstanceId loser) =>
+        $"Once the rows of {loser} are saved, kill that Patroni with SIGKILL and start it again: it then rewinds "
+        + $"{loser}. Do not let the old process continue, because it may take the leader key back.";
+
     public static string Reasons(AutomationDecision decision) =>
         string.Join(" ", decision.Objections.Select(one => one.Reason));
 
     public static string DescribeDecline(AutomationDecision decision, Verdict? split) =>
         split?.Split?.Sides.FirstOrDefault(side => !side.AcceptsWrites) is { } fenced
             ? $"{fenced.Instance} stays fenced, and Primacy does not rejoin it by itself. {Reasons(decision)}"
+                + (
+                    fenced.IsPatroniSilent
+                        ? $" Patroni on {fenced.Instance} does not answer. {RestartPatroni(fenced.Instance)}"
+                        : ""
+                )
             : $"Primacy does not repair this split by itself. {Reasons(decision)}";
 
     static RepairLogEntry Fenced(EffectResult result)
@@ -174,7 +184,14 @@ internal static class RepairMessages
             EffectStatus.Done => isPrimary ? "Check that clients can commit." : null,
             _ => "Lift it by hand.",
         };
-        return new(ReopenAction, $"{result.Effect.Reason} {result.Text}", next);
+        var phase = result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.None;
+        return new(
+            ReopenAction,
+            $"{result.Effect.Reason} {result.Text}",
+            next,
+            phase,
+            result.Effect.Server.Instance.Name
+        );
     }
 
     static string Review(string cluster) => $"Review the plan: primacy plan {cluster}";

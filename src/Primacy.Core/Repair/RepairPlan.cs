@@ -24,6 +24,9 @@ internal sealed record RepairPlan
     /// <summary>Manual work after the repair, one sentence per item.</summary>
     public required EquatableArray<string> RemainingWork { get; init; }
 
+    /// <summary>The part of that work that makes the loser a standby; null if a step does it.</summary>
+    public string? ManualRejoin { get; init; }
+
     /// <summary>
     /// Everything the plan depends on, one line each. Operators approve the hash of it, so it must not contain values
     /// that change on their own, such as WAL positions.

@@ -98,6 +98,17 @@ internal sealed partial class RepairLog(
         }
     }
 
+    /// <summary>Checks for a complete export in the open split, after which no client has passed the fence.</summary>
+    public bool HasSavedRows(ClusterSnapshot snapshot)
+    {
+        lock (_gate)
+            return snapshot.FindSplit() is { Verdict.Split.Sides: var sides } split
+                && sides.Count(side => side.AcceptsWrites) <= 1
+                && _savedRows.TryGetValue(snapshot.Cluster, out var saved)
+                && saved.Incident == split.Key
+                && saved.Rows.IsComplete;
+    }
+
     /// <summary>Saves a run before it becomes visible.</summary>
     public void Write(RepairRun run, string action, string text)
     {

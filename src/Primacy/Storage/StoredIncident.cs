@@ -73,7 +73,8 @@ internal sealed record StoredSplitSide(
     bool NothingLost,
     [property: JsonPropertyName("fenced"), JsonIgnore(Condition = WhenWritingNull)] bool? IsFenced = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLeaking = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsCountBehind = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsCountBehind = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsPatroniSilent = false
 );
 
 internal sealed record StoredSplit(

@@ -29,6 +29,7 @@ public sealed class IncidentStatusTests
     [InlineData("a B", "Fencing", "b", "b is fenced. No more writes are lost. None: Wait: ")]
     [InlineData("a b", "Fenced", "b", "b is fenced. No more writes are lost. None: Wait: ")]
     [InlineData("a b c", "Fenced", "b", $"3 primaries. Keep a. Plan: Fence c: {Plan}")]
+    [InlineData("a B", "Lifted", "b", "The fence of b is lifted. None: Wait: ")]
     [InlineData("A b", "Failed", "Rejoin failed.", $"a is fenced. Rejoin failed. Plan: Retry: {Plan} --keep NAME")]
     [InlineData("a B", "Failed", "Rejoin failed.", $"b is fenced. Rejoin failed. Plan: Retry: {Plan}")]
     public void Split_DuringRepair_FollowsItsPhase(string sides, string phase, string subject, string expected)

@@ -76,7 +76,10 @@ internal static class MultiplePrimaries
         var divergences = Divergences.Between(view, candidates);
         var kind = SplitClassifier.Of(view, candidates, divergences);
         var votes = VoteCounting.Of(view, candidates);
-        var sides = candidates.Select(m => SplitImpact.Of(m, divergences)).ToEquatableArray();
+        var silent = UnmanagedPrimary.FindSilentPatronis(view, candidates);
+        var sides = candidates
+            .Select(m => SplitImpact.Of(m, divergences) with { IsPatroniSilent = silent.Contains(m.Id) })
+            .ToEquatableArray();
         var recommendation = new PrimarySelection(view, candidates, divergences, votes).Choose();
         var situation = DescribeSituation(sides, divergences);
         return new Verdict
@@ -129,7 +132,10 @@ internal static class MultiplePrimaries
     }
 
     static string DescribeSituation(EquatableArray<SplitSide> sides, EquatableArray<Divergence> divergences) =>
-        $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}.";
+        $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}."
+        + string.Concat(
+            sides.Where(side => side.IsPatroniSilent).Select(side => $" Patroni on {side.Instance} does not answer.")
+        );
 
     static string Summarize(string situation, PrimaryRecommendation recommendation) =>
         $"{situation} {SplitDescription.Recommendation(recommendation)}";

@@ -22,8 +22,19 @@ internal static class SuccessiveTimelinesClassifier
     public static SplitClassification Of(ClusterView view, Member older, Member newer, Divergence pair)
     {
         var kind = Of(view, older, newer);
+        if (kind.Kind is SubKind.Partition && WasReplacedByPatroni(view, older, newer))
+            kind = kind with
+            {
+                Reason =
+                    $"Patroni has made {newer.Id} the leader. Patroni on {older.Id} does not answer, and has "
+                    + "not demoted its server.",
+            };
         return kind with { IsProven = kind.IsProven && pair is { IsNested: true, IsExact: true } };
     }
+
+    static bool WasReplacedByPatroni(ClusterView view, Member older, Member newer) =>
+        UnmanagedPrimary.FindSilentPatronis(view, [older, newer]).Contains(older.Id)
+        && view.ReportsOn(newer).Any(one => one.Report.CanHaveQuorum && one.Entry.Role is ServerRole.Primary);
 
     static SplitClassification Of(ClusterView view, Member older, Member newer)
     {

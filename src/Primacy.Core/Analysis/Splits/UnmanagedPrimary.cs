@@ -44,5 +44,12 @@ internal static class UnmanagedPrimary
         )
         && view.FollowersOf(primary).Any(HasPatroni);
 
+    /// <summary>Returns the primaries whose Patroni is silent. If all are, the way to them may be at fault.</summary>
+    public static EquatableArray<InstanceId> FindSilentPatronis(ClusterView view, IReadOnlyList<Member> primaries)
+    {
+        var silent = primaries.Select(one => one.Id).Where(one => view.IsPatroniSilent(one)).ToEquatableArray();
+        return silent.Count < primaries.Count ? silent : [];
+    }
+
     static bool HasPatroni(Member member) => member.State?.Managers.HasFlag(HaManagers.Patroni) is true;
 }

@@ -25,7 +25,10 @@ internal sealed class RepairFragments(
         try
         {
             if (snapshot.FindSplit() is not null)
-                return new(snapshot.Cluster, run, repairs.GetCachedStatus(snapshot), divergences.GetLatest(snapshot));
+                return new(snapshot.Cluster, run, repairs.GetCachedStatus(snapshot), divergences.GetForPlan(snapshot))
+                {
+                    HasSavedRows = log.HasSavedRows(snapshot),
+                };
         }
         // The page reports journal errors elsewhere.
         catch (JournalException) { }

@@ -35,9 +35,11 @@ internal static class VerdictLabels
 
     /// <summary>Returns the cause, "twin promotion" or "perhaps partition"; null if unknown.</summary>
     public static string? KindOf(Verdict verdict) =>
-        verdict.SubKind?.Slug.Replace('-', ' ') is { } kind
+        verdict is { SubKind: SubKind.Partition, Split.Sides: var sides } && sides.Any(side => side.IsPatroniSilent)
+            ? "Patroni does not answer"
+        : verdict.SubKind?.Slug.Replace('-', ' ') is { } kind
             ? $"{(verdict.Split is { IsProven: false } ? "perhaps " : "")}{kind}{(kind == "partition" ? " or manual promotion" : "")}"
-            : null;
+        : null;
 
     public static string IconOf(Severity severity) =>
         severity switch

@@ -15,6 +15,9 @@ internal sealed record PlanSection(
 {
     public const int LinesMax = 12;
 
+    /// <summary>True if the rows of the fenced server are exported completely, with or without a run.</summary>
+    public bool HasSavedRows { get; init; }
+
     /// <summary>The reasons why there is no plan, each with a remedy.</summary>
     public IEnumerable<Refusal> Refusals => ((Status?.Proposal as PlanResult.Refused)?.Refusals ?? []).Take(LinesMax);
 

@@ -20,12 +20,18 @@ internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Sta
     /// <summary>The incident of the verdict; null if there is none.</summary>
     public Incident? Incident => Snapshot.Incidents.FirstOrDefault(one => one.Code == Verdict.Code);
 
+    /// <summary>The way to rejoin a fenced loser if its plan does not do that; otherwise null.</summary>
+    public string? ManualRejoin =>
+        Status is { Action: NextAction.Plan, IsContained: true, Detail: null }
+            ? Plan?.Status?.Plan?.ManualRejoin
+            : null;
+
     /// <summary>The stages of a repair, each with its state: done, begun, failed or waiting.</summary>
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [
             ("detected", RepairStepState.Done),
             ("fenced", StateOfFence()),
-            ("data saved", StateOf("complete-branch")),
+            ("data saved", Plan is { HasSavedRows: true } ? RepairStepState.Done : StateOf("complete-branch")),
             ("rejoined", Run?.State is RepairRunState.Verified ? RepairStepState.Done : StateOf("rejoin")),
             ("verified", StateOf("verify")),
         ];
