@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Repair;
 using Primacy.Topology;
@@ -24,6 +25,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
 
     /// <summary>The system of a deleted cluster that had this name. It does not have to be persisted.</summary>
     public SystemIdentifier? DeletedSystem { get; init; }
+
+    /// <summary>The newest <see cref="ProtectionTracker.Warning"/>, which no view shows. It is not persisted.</summary>
+    public Detection ProtectionWarning { get; init; } = ProtectionTracker.NotChecked;
 
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

@@ -80,11 +80,20 @@ internal static class ClusterStateMachine
         return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view));
     }
 
+    /// <summary>Adds the finding about protection if it can open or continue an incident.</summary>
+    static Assessment WithProtection(Assessment assessment, ClusterState state) =>
+        state.ProtectionWarning is Detection.Present || state.Incidents.Count > 0
+            ? assessment with
+            {
+                Findings = [.. assessment.Findings, new(VerdictCode.ProtectionReduced, state.ProtectionWarning)],
+            }
+            : assessment;
+
     static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)
     {
         var now = step.View.At;
         var assessment = RoutineChanges.Apply(
-            step.Assessment,
+            WithProtection(step.Assessment, step.State),
             step.State.Incidents,
             step.View,
             policy.Incidents,

@@ -144,6 +144,13 @@ internal sealed class PatroniCluster : IManagedCluster
     public Task ThawManagerAsync(int number, CancellationToken cancellation) =>
         _environment.SignalAsync("CONT", _managers[number - 1], cancellation);
 
+    /// <summary>Kills the Patroni process of a member, and starts a new one beside its running server.</summary>
+    public async Task ReplaceManagerAsync(int number, CancellationToken cancellation)
+    {
+        await _environment.StopProcessAsync("KILL", _managers[number - 1], cancellation);
+        StartManager(number, _etcd.Port);
+    }
+
     /// <summary>Disconnects the Patroni of the last member from etcd, so that it continues with stale data.</summary>
     public void DisconnectLastFromEtcd() => _etcdProxy.Route(_etcd.Port, isCutOff: true);
 

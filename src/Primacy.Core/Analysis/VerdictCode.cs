@@ -26,6 +26,9 @@ internal enum VerdictCode
 
     /// <summary>Commits that a failover or a split has left behind. The cluster may be healthy meanwhile.</summary>
     LostCommits,
+
+    /// <summary>A requirement of protection is no longer met. The cluster may be healthy meanwhile.</summary>
+    ProtectionReduced,
 }
 
 /// <summary>Urgency of a verdict.</summary>
@@ -47,6 +50,14 @@ internal static class VerdictCodes
     };
 
     static readonly VerdictDescriptor LostCommits = VerdictDescriptor.OfState("lost-commits", Severity.Critical, null);
+
+    static readonly VerdictDescriptor ProtectionReduced = new("protection-reduced", Severity.Warning, null)
+    {
+        // ProtectionTracker has already waited for a second check.
+        FiresAfter = TimeSpan.Zero,
+        Title = VerdictTitles.Fixed("protection is reduced"),
+        NextStep = _ => "Correct it as described; until then, a failover or a split may lose commits for good.",
+    };
 
     /// <summary>The codes that are notified by default.</summary>
     public static IEnumerable<VerdictCode> Alerting =>
@@ -80,6 +91,7 @@ internal static class VerdictCodes
             VerdictCode.Healthy => (140, Healthy.Descriptor),
             VerdictCode.Failover => (150, Failover),
             VerdictCode.LostCommits => (160, LostCommits),
+            VerdictCode.ProtectionReduced => (170, ProtectionReduced),
         };
 
     // Stryker restore all

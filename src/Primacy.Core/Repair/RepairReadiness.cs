@@ -16,6 +16,11 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
 {
     public bool IsReady => Requirements.All(one => one.IsMet || one.IsOptional);
 
+    /// <summary>False if the member was in no state to try its requirements.</summary>
+    public bool WasChecked { get; init; } = true;
+
+    public bool RejectsLogin => Requirements.Any(one => one is { Name: RepairRequirement.Login, IsMet: false });
+
     /// <summary>Judges the actions as a plan in this mode would select them.</summary>
     public static IEnumerable<RepairRequirement> Judge(
         AvailableActions actions,
@@ -60,6 +65,9 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
 /// <param name="Detail">The finding and, if it is not met, the remedy.</param>
 internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
 {
+    /// <summary>The name of the requirement that a member admits new sessions of both roles.</summary>
+    public const string Login = "login";
+
     /// <summary>True if a repair works without it, but takes longer or leaves work to the operator.</summary>
     public bool IsOptional { get; init; }
 

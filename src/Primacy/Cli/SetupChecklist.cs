@@ -1,8 +1,8 @@
+using System.Net;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Monitoring;
 using Primacy.Notifications;
-using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Repair.Readiness;
 using Primacy.Topology;
@@ -16,8 +16,6 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
 
     /// <summary>The points that are always listed. Most others are only listed if they are open.</summary>
     static readonly string[] Points = ["rows", "fence", "rejoin"];
-
-    static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(10);
 
     bool _isReady;
     bool _hasAlerted;
@@ -43,6 +41,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 }
             );
         _hasAlerted |= _isReady;
+        CheckLinks();
         await using var services = RepairServices.CreateForChecks(options, time);
         foreach (var cluster in options.Clusters)
             await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
@@ -52,13 +51,15 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     async Task CheckAsync(ClusterOptions cluster, RepairReadinessCheck check, CancellationToken cancellation)
     {
         var refusals = await Task.WhenAll(
-            cluster.Instances.Select(one => LogInAsync(cluster, one.Connection, cancellation))
+            cluster.Instances.Select(one => LoginCheck.RunAsync(cluster, one.Connection, cancellation))
         );
-        var view = (await new SingleCheck().RunAsync(cluster, time, cancellation)).View;
+        var view = await ObserveAsync(cluster, cancellation);
         var answering = view.Members.Count(member => member.State is not null);
         screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers answer");
         var refused = cluster.Instances.Select(one => one.Instance.Id).Zip(refusals).ToDictionary();
-        var logins = view.Members.Select(one => refused[one.Id] ?? (one.State is null ? one.NoAnswerReason : null));
+        var logins = view.Members.Select(one =>
+            refused[one.Id]?.Detail ?? (one.State is null ? one.NoAnswerReason : null)
+        );
         var readiness = await check.RunAsync(view, cluster.Repair is not RepairMode.Observe, cancellation);
         var found = readiness
             .Members.Zip(logins)
@@ -98,44 +99,36 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     IEnumerable<RepairRequirement> Select(ClusterOptions cluster, MemberRepairReadiness member) =>
         from one in member.Requirements
         let isOff = cluster.Repair is RepairMode.Observe
-        where !isOff || one.Name is "rows" or "record"
+        where !isOff || one.Name is "rows" or "record" or "members"
         where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
         where one is not { Name: "host", IsOptional: true }
-        let isNeeded = one.HasFailed || (one.Name is "rows" && options.Splits.ExportsRows is true)
+        let isNeeded = one.HasFailed
+            || one.Name is "members"
+            || (one.Name is "rows" && options.Splits.ExportsRows is true)
         select one with
         {
             Name = one.Name is RejoinDryRun.Name ? "rejoin" : one.Name,
             IsOptional = (one.IsOptional || isOff) && !isNeeded,
         };
 
-    /// <summary>Returns why a member does not admit all roles, with the remedy; null if it does.</summary>
-    static async Task<string?> LogInAsync(
-        ClusterOptions cluster,
-        ConnectionSettings own,
-        CancellationToken cancellation
-    )
+    /// <summary>A Patroni that is only late once is not reported.</summary>
+    async Task<ClusterView> ObserveAsync(ClusterOptions cluster, CancellationToken cancellation)
     {
-        ConnectionSettings[] logins = cluster is { RepairLogin: { } repair, Repair: not RepairMode.Observe }
-            ? [own, repair.ApplyTo(own)]
-            : [own];
-        var patroni = cluster.Managers.Patroni is null ? "" : " Patroni writes that file from postgresql.pg_hba.";
-        foreach (var login in logins)
-        {
-            try
-            {
-                await using var session = await PostgresConnection.OpenAsync(login, LoginTimeout, cancellation);
-            }
-            catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-            {
-                if (HbaLine.For(fault, login, string.Join(',', logins.Select(one => one.QuotedUser))) is { } line)
-                    return $"Add this first in pg_hba.conf, and run SELECT pg_reload_conf();{patroni}\n{line}";
-                var remedy = fault is ServerErrorException { SqlState: ['2', '8', ..] }
-                    ? $"\nRun the SQL of 'primacy init'. If the role exists, put its password in {login.PasswordFile ?? "'passwordFile'"}."
-                    : "";
-                return $"{ConnectionErrors.Describe(fault)}.{remedy}";
-            }
-        }
-        return null;
+        var view = (await new SingleCheck().RunAsync(cluster, time, cancellation)).View;
+        return view.Members.Any(member => view.IsPatroniSilent(member.Id))
+            ? (await new SingleCheck().RunAsync(cluster, time, cancellation)).View
+            : view;
+    }
+
+    void CheckLinks()
+    {
+        if (
+            options is { Notifications.ExternalUrl: { IsLoopback: true } page, Listen.Address: var address }
+            && !IPAddress.IsLoopback(address)
+        )
+            Write(
+                Advice("links", $"Links in alerts lead to {page}. Set 'externalUrl' to the address that people use.")
+            );
     }
 
     void Write(RepairRequirement point)

@@ -37,7 +37,8 @@ internal static class StatusCommand
         if (clusters.Count == 0)
             screen.Line("The service has not probed any cluster yet.");
         else
-            screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "STATE"], clusters.Select(Row));
+            screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
+        screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
         foreach (var state in clusters.Select(one => one.State).Where(state => state?.Command is not null))
         {
             screen.Section("Details", state!.Detail is { } detail ? [detail] : []);
@@ -45,12 +46,20 @@ internal static class StatusCommand
         }
     }
 
+    /// <summary>Clusters with the same advice share a line. An emergency has a next step of its own.</summary>
+    static IEnumerable<string> DescribeGaps(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        where cluster is { Protection.Level: "partly", Severity: not "critical" }
+        group cluster.Cluster by cluster.Protection!.Advice into same
+        select $"{string.Join(", ", same)}: {same.Key}";
+
     static string[] Row(ClusterReport cluster) =>
         [
             cluster.Cluster,
             cluster.Verdict,
             cluster.Primaries.Count == 0 ? "none" : string.Join(", ", cluster.Primaries),
             $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}",
+            cluster.Protection?.Level ?? "unknown",
             cluster.State?.Headline ?? cluster.Summary,
         ];
 }

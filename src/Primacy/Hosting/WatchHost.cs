@@ -18,6 +18,7 @@ using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Repair.Readiness;
 using Primacy.Storage;
 using Primacy.Web;
 using Primacy.Web.Access;
@@ -334,6 +335,9 @@ internal sealed partial class WatchHost : IAsyncDisposable
             return ActivatorUtilities.CreateInstance<RepairService>(provider);
         });
         services.AddLoop<RepairService>((repairs, stop) => repairs.RunAsync(stop));
+        services.AddSingleton<IProtectionStore>(new SqliteProtection(journal.File));
+        services.AddSingleton<ProtectionMonitor>();
+        services.AddLoop<ProtectionMonitor>((monitor, stop) => monitor.RunAsync(stop));
     }
 
     static ClusterWatcher CreateWatcher(IServiceProvider provider, ClusterOptions cluster) =>
@@ -344,7 +348,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
             provider.GetRequiredService<AdmissionControl>(),
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<ClusterWatcher>>(),
-            provider.GetService<HealthyInterval>()
+            provider.GetService<HealthyInterval>(),
+            provider.GetRequiredService<ProtectionMonitor>().Find
         );
 
     /// <summary>

@@ -16,7 +16,8 @@ internal sealed partial class ClusterWatcher(
     AdmissionControl admission,
     TimeProvider time,
     ILogger<ClusterWatcher> logger,
-    HealthyInterval? healthyInterval = null
+    HealthyInterval? healthyInterval = null,
+    ProtectionLookup? findProtection = null
 )
 {
     /// <summary>Held while the cluster is checked more often than usual.</summary>
@@ -45,6 +46,8 @@ internal sealed partial class ClusterWatcher(
         for (var cycle = 1L; ; cycle++)
         {
             var started = time.GetTimestamp();
+            var protection = findProtection?.Invoke(cluster.Name);
+            state = state with { ProtectionWarning = protection?.Warning ?? ProtectionTracker.NotChecked };
             var step = await observer.ObserveAsync(state, interval, cancellation);
             state = step.State;
             var isFast = UpdateFastPolling(isNeeded: step.FastInterval is not null);
@@ -66,6 +69,7 @@ internal sealed partial class ClusterWatcher(
                     AttentionInterval = isFast ? step.FastInterval : null,
                     JournalError = journal.Error,
                     Succession = journal.Succession,
+                    Protection = protection?.State,
                 }
             );
             Log(step.Events);
@@ -160,6 +164,9 @@ internal sealed partial class ClusterWatcher(
     [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: {Code} ended before it fired ({Key})")]
     partial void LogWithdrawn(string cluster, string code, string key);
 }
+
+/// <summary>Returns the protection of a cluster; null until its members have been probed.</summary>
+internal delegate ProtectionTracker? ProtectionLookup(string cluster);
 
 /// <summary>Returns the interval for a healthy cluster, which is longer if it is assigned to other replicas.</summary>
 internal delegate TimeSpan HealthyInterval(ClusterOptions cluster);

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Primacy.Analysis;
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -106,6 +107,9 @@ internal sealed record ClusterSnapshot
 
     /// <summary>The last undisputed primary, and the number of failovers.</summary>
     public PrimarySuccession Succession { get; init; } = PrimarySuccession.None;
+
+    /// <summary>The protection; null in the first second of a service, and without a service.</summary>
+    public ProtectionState? Protection { get; init; }
 
     /// <summary>Returns the firing incident of multiple primaries; null if there is none.</summary>
     public Incident? FindSplit() => Incidents.Count == 0 ? null : Incidents.FirstOrDefault(one => one.IsFiringSplit);

@@ -235,6 +235,13 @@ internal static class JournalSchema
                 order_by TEXT
             ) STRICT, WITHOUT ROWID;
             """,
+        """
+            CREATE TABLE protection (
+                cluster TEXT NOT NULL,
+                met TEXT NOT NULL,
+                PRIMARY KEY (cluster, met)
+            ) STRICT, WITHOUT ROWID;
+            """,
     ];
 
     public static int Newest => FirstReleased + Migrations.Length;

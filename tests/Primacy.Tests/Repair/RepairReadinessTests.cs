@@ -69,6 +69,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
 
         service.Configure("mode: protect");
         await service.PlanShowsAsync("The service records commits", "--readiness");
+        Assert.DoesNotMatch("ok +rescue", (await service.PlanAsync("--readiness")).Out);
 
         await _lab.ExecuteAsync(1, "CREATE TABLE notes (); ALTER TABLE notes ENABLE ROW LEVEL SECURITY", Cancellation);
         await _lab.ExecuteAsync(1, $"ALTER ROLE {LabCluster.MonitorRole} NOBYPASSRLS", Cancellation);

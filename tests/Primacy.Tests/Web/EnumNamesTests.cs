@@ -28,6 +28,7 @@ public sealed class EnumNamesTests
         AssertWords<ExplanationMark>("plain good doubtful grave");
         AssertWords<MutePhase>("pending active expired");
         AssertWords<ReadinessStatus>("ready at-risk not-ready unknown");
+        AssertWords<ProtectionLevel>("protected partly watched");
         AssertWords<RepairMode>("observe propose protect fence rejoin");
         AssertWords<RepairRunState>("running verified not-verified stopped interrupted");
         AssertWords<RepairStepState>("waiting begun done failed");

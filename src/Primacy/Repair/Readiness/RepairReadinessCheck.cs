@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Analysis.Detectors;
 using Primacy.Losses.Exporting;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
@@ -50,6 +51,33 @@ internal sealed class RepairReadinessCheck(
         };
     }
 
+    /// <summary>Checks whether the service may export the rows of a cluster.</summary>
+    public bool SavesRows(string cluster) => exports?.IsEnabled(cluster) is true;
+
+    /// <summary>Tries only the logins, and returns whether they or the members differ from a complete check.</summary>
+    public async Task<bool> HasChangedAsync(ClusterView view, RepairReadiness last, CancellationToken cancellation)
+    {
+        foreach (var member in view.Members)
+        {
+            if (RepairCaseFinder.Target(view, member) is not { } target)
+                continue;
+            if (last.Members.FirstOrDefault(one => one.Instance == member.Id) is not { WasChecked: true } before)
+                return true;
+            var rejectsLogin = (await CheckLoginAsync(target, cancellation)).Length > 0;
+            if (rejectsLogin != before.RejectsLogin)
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>The other requirements report a server that is busy or down.</summary>
+    async Task<RepairRequirement[]> CheckLoginAsync(RepairTarget member, CancellationToken cancellation) =>
+        lookup.FindCluster(member.Cluster) is { } cluster
+        && lookup.FindConnection(member) is { } own
+        && await LoginCheck.RunAsync(cluster, own, cancellation) is { IsRejected: true } failure
+            ? [new(RepairRequirement.Login, false, $"A new login fails: {failure.Detail.Replace('\n', ' ')}")]
+            : [];
+
     async Task<MemberRepairReadiness> CheckAsync(
         ClusterView view,
         Member member,
@@ -66,12 +94,13 @@ internal sealed class RepairReadinessCheck(
                 { IsReplicationHidden: true } => "hides its replication from Primacy's role, which lacks pg_monitor",
                 _ => "does not stream",
             };
-            return new(member.Id, [new("server", false, $"{member.Id} {reason}.")]);
+            return new(member.Id, [new("server", false, $"{member.Id} {reason}.")]) { WasChecked = false };
         }
         var others = view.Primaries.Concat(view.Standbys).Where(one => one.Id != member.Id);
         var keep =
             others.Select(one => RepairCaseFinder.Target(view, one)).FirstOrDefault(one => one is not null) ?? target;
         var mode = lookup.ModeOf(view.Cluster);
+        var login = await CheckLoginAsync(target, cancellation);
         var available = actions.CheckAllAsync(target, keep, fork: null, cancellation);
         var gaps = fence.FindGapsAsync(target, cancellation);
         var settings = CheckSettingsAsync(target, cancellation);
@@ -85,17 +114,19 @@ internal sealed class RepairReadinessCheck(
         return new(
             member.Id,
             [
+                .. login,
                 .. ways,
                 .. await gaps,
                 .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
                 .. await routing,
-                .. CheckManager(view, mode),
+                .. CheckManager(view, member, mode),
                 .. await settings,
                 .. CheckRescue(view, target, [.. ways, .. await rows, .. await settings]),
                 .. host,
                 .. CheckSpace(),
                 .. CheckMembers(view, mode),
+                .. CheckDeclaration(view, member),
             ]
         );
 
@@ -119,7 +150,7 @@ internal sealed class RepairReadinessCheck(
             return [];
         var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
         var isPod = lookup.FindPod(member) is not null;
-        return [new RescueOutlook(exports.IsEnabled(view.Cluster), managers, isPod).Judge(others)];
+        return [new RescueOutlook(SavesRows(view.Cluster), managers, isPod).Judge(others)];
     }
 
     RepairRequirement[] CheckSpace() =>
@@ -130,10 +161,18 @@ internal sealed class RepairReadinessCheck(
             ? [new("members", false, $"Automatic repair needs {least} members.")]
             : [];
 
-    RepairRequirement[] CheckManager(ClusterView view, RepairMode mode) =>
-        mode >= RepairMode.Fence && lookup.ManagersOf(view.Cluster).Check(view, mode) is { } objection
-            ? [new("manager", false, objection.Reason)]
-            : [];
+    IEnumerable<RepairRequirement> CheckDeclaration(ClusterView view, Member member) =>
+        from fault in ConfigurationFaults.Find(view, lookup.FindCluster(view.Cluster)?.Policy.Analysis ?? new())
+        where fault.Instance == member.Id
+        select new RepairRequirement("members", false, fault.Text);
+
+    RepairRequirement[] CheckManager(ClusterView view, Member member, RepairMode mode)
+    {
+        var obstacle =
+            lookup.ManagersOf(view.Cluster).Check(view, mode)?.Reason
+            ?? ProtectionGaps.DescribeSilentPatroni(view, member);
+        return mode >= RepairMode.Fence && obstacle is not null ? [new("manager", false, obstacle)] : [];
+    }
 
     async Task<RepairRequirement[]> CheckRouterAsync(ClusterView view, CancellationToken cancellation)
     {

@@ -19,11 +19,12 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
             : null;
         var service = obstacle ?? "The service records commits that no standby receives, while it reaches the server.";
         var detail = IsPod ? service : $"{service} {DescribeHost(isRewound: !open.Contains("rewind"))}";
-        return new("rescue", obstacle is null, detail) { IsOptional = true };
+        // Primacy cannot verify the part on the member's host, so that is never reported as met.
+        return new("rescue", obstacle is null && IsPod, detail) { IsOptional = true };
     }
 
     string DescribeHost(bool isRewound) =>
         (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && isRewound
-            ? "To save all of them, the manager has to call the stand-in for pg_rewind; Primacy cannot see if it does."
+            ? "To save all of them, the manager has to call the wrapper for pg_rewind; Primacy cannot see if it does."
             : "To save all of them, run 'primacy rescue' or 'primacy rejoin' before its data is replaced.";
 }

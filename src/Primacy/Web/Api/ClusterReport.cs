@@ -70,6 +70,9 @@ internal sealed record ClusterReport
     /// <summary>The state and the next action; null in the response of an older service.</summary>
     public StateReport? State { get; init; }
 
+    /// <summary>The protection; null without a service, in its first second, and from an older one.</summary>
+    public ProtectionReport? Protection { get; init; }
+
     public static ClusterReport From(ClusterSnapshot snapshot, IncidentStatus? status = null)
     {
         var headline = snapshot.Assessment.Headline;
@@ -107,9 +110,15 @@ internal sealed record ClusterReport
             ],
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
+            Protection = snapshot.Protection is { } protection ? new(protection.Level.Word, protection.Advice) : null,
         };
     }
 }
+
+/// <summary>The extent to which Primacy would fence a losing primary and save its commits.</summary>
+/// <param name="Level">protected, partly or watched.</param>
+/// <param name="Advice">The one thing to do; null if the cluster is protected.</param>
+internal sealed record ProtectionReport(string Level, string? Advice);
 
 /// <summary>The state of a cluster and the next action, for people.</summary>
 /// <param name="Headline">"Two primaries. Keep db1."</param>

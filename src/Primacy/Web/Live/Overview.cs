@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.Web.Pages;
 
 namespace Primacy.Web.Live;
@@ -62,9 +63,17 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         void Add(string name, ClusterOptions? known, Severity severity, bool isOld, DateTimeOffset? awaitedSince)
         {
             var before = _entries.GetValueOrDefault(name);
-            var isStill = before?.IsUnchanged(known, severity, isOld, awaitedSince is not null) == true;
+            var protection = newest.GetValueOrDefault(name)?.Protection?.Level;
+            var isStill =
+                before?.IsUnchanged(known, severity, isOld, awaitedSince is not null) == true
+                && before.Protection == protection;
             isSame &= isStill;
-            entries.Add(name, isStill ? before! : new OverviewEntry(name, known, severity, isOld, awaitedSince));
+            entries.Add(
+                name,
+                isStill
+                    ? before!
+                    : new OverviewEntry(name, known, severity, isOld, awaitedSince) { Protection = protection }
+            );
         }
     }
 
@@ -80,6 +89,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
                 .. entries
                     .Where(entry => !entry.IsUnhealthy)
                     .OrderBy(entry => entry.PendingSince is null)
+                    .ThenBy(entry => entry.Protection is not ProtectionLevel.Partly)
                     .ThenBy(entry => entry.Name, StringComparer.Ordinal),
             ],
             new HealthCount(entries.Length, entries.Count(entry => entry.EffectiveSeverity is not Severity.None))
@@ -88,7 +98,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
 
 /// <summary>All clusters in the order of the overview. The object stays the same until one changes its place.</summary>
 /// <param name="Unhealthy">Clusters that need attention, most severe first.</param>
-/// <param name="Healthy">All others: first those that wait for their first check, then by name.</param>
+/// <param name="Healthy">All others: those without a first check, the partly protected ones, and the rest.</param>
 internal sealed record OverviewState(
     IReadOnlyList<OverviewEntry> Unhealthy,
     IReadOnlyList<OverviewEntry> Healthy,

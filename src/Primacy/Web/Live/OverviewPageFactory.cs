@@ -146,6 +146,9 @@ internal sealed record OverviewSelection(
             query.Words.Length == 0 ? [.. entries] : [.. entries.Where(entry => entry.Matches(query.Words))];
     }
 
+    static int SizeOf(OverviewEntry tile) =>
+        TileBytes + 3 * tile.Name.Length + (tile.Protection is null ? 0 : " class=\"protected\"".Length);
+
     /// <summary>Splits by size rather than by number, since names may be long.</summary>
     static List<Range> PagesOf(OverviewEntry[] healthy)
     {
@@ -153,11 +156,11 @@ internal sealed record OverviewSelection(
         var (start, bytes) = (0, 0);
         for (var i = 0; i < healthy.Length; i++)
         {
-            bytes += TileBytes + 3 * healthy[i].Name.Length;
+            bytes += SizeOf(healthy[i]);
             if (bytes > TileBytesMax && i > start)
             {
                 pages.Add(start..i);
-                (start, bytes) = (i, TileBytes + 3 * healthy[i].Name.Length);
+                (start, bytes) = (i, SizeOf(healthy[i]));
             }
         }
         if (start < healthy.Length)

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Monitoring;
+using Primacy.Repair;
 
 namespace Primacy.Web.Pages;
 
@@ -18,6 +19,9 @@ internal sealed class OverviewEntry(
 
     public ClusterOptions? Options => options;
 
+    /// <summary>The protection; null if it is not known yet.</summary>
+    public ProtectionLevel? Protection { get; init; }
+
     public Severity Severity => severity;
 
     /// <summary>True if the newest check is too old to describe the current state.</summary>
@@ -33,7 +37,10 @@ internal sealed class OverviewEntry(
     public Severity EffectiveSeverity => isOld && severity < Severity.Warning ? Severity.Warning : severity;
 
     public PageFragment Tile =>
-        _tile ??= new PageFragment(name, () => Templates.Of(new ClusterTile(name, awaitedSince is not null)));
+        _tile ??= new PageFragment(
+            name,
+            () => Templates.Of(new ClusterTile(name, awaitedSince is not null, Protection))
+        );
 
     public bool IsUnchanged(ClusterOptions? newOptions, Severity newSeverity, bool newIsOld, bool isAwaited) =>
         (severity, isOld, awaitedSince is not null) == (newSeverity, newIsOld, isAwaited)

@@ -1,3 +1,6 @@
+using Primacy.Repair;
+using Primacy.Web.Api;
+
 namespace Primacy.Web.Pages;
 
 /// <summary>The overview of all clusters, unhealthy ones first.</summary>
@@ -61,7 +64,11 @@ internal sealed record OverviewNotes(
 }
 
 /// <summary>A healthy cluster on the overview.</summary>
-internal sealed record ClusterTile(string Name, bool IsPending);
+internal sealed record ClusterTile(string Name, bool IsPending, ProtectionLevel? Protection)
+{
+    /// <summary>The class from which the style sheet takes the tile's colour and caption.</summary>
+    public string? Tone => IsPending ? "awaited" : Protection?.Word;
+}
 
 /// <summary>The range of healthy clusters that is shown, with links to the others.</summary>
 /// <param name="Pending">The number of clusters that wait for their first check, and so may not be healthy.</param>

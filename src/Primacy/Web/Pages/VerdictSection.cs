@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Repair;
 using Primacy.Web.Api;
 
 namespace Primacy.Web.Pages;
@@ -41,6 +42,9 @@ internal sealed record VerdictSection(
     public bool IsStale => Now - State?.Snapshot.At > StaleAfter;
 
     public string? JournalFault => State?.Snapshot.JournalError is { } fault ? PageText.Sentence(fault) : null;
+
+    /// <summary>The protection; null if it is unknown, and in an emergency, which has a next step of its own.</summary>
+    public ProtectionState? Protection => IsStale || Severity is Severity.Critical ? null : State?.Snapshot.Protection;
 
     Severity Severity => State?.Verdict.Severity ?? SeverityOfUnknown;
 }

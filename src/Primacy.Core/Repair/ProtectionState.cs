@@ -1,0 +1,196 @@
+using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>The extent to which Primacy would fence a losing primary and save its commits without a person.</summary>
+/// <param name="Gaps">The reasons why the cluster is not protected. The first one is the thing to do.</param>
+internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<ProtectionGap> Gaps)
+{
+    /// <summary>The first gap with its remedy; null if there is none.</summary>
+    public string? Advice => Gaps.Count > 0 ? Gaps[0].Detail : null;
+
+    public string Title =>
+        Level switch
+        {
+            ProtectionLevel.Protected => "Protected",
+            ProtectionLevel.Partly => "Partly protected",
+            _ => "Only watched",
+        };
+
+    public static ProtectionState Of(ProtectionFacts facts)
+    {
+        if (facts.Context.IsDisabled)
+            return Watched("Repairs are disabled. Remove 'repair: off' from the top of the configuration.");
+        if (facts.Context.Mode is RepairMode.Observe)
+            return Watched("Primacy alerts, but fences no server. For that, set 'repair: protect'.");
+        EquatableArray<ProtectionGap> gaps = [.. new ProtectionGaps(facts).Find()];
+        return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps);
+    }
+
+    static ProtectionState Watched(string advice) => new(ProtectionLevel.Watched, [new("mode", advice)]);
+}
+
+/// <summary>The levels of protection, lowest first.</summary>
+internal enum ProtectionLevel
+{
+    Watched,
+    Partly,
+    Protected,
+}
+
+/// <summary>A reason why a cluster is not protected.</summary>
+/// <param name="Name">The requirement that is not met: "fence".</param>
+/// <param name="Detail">The finding and the remedy.</param>
+/// <param name="WarnsAfter">
+/// The time for which it has to be observed before a warning. Null if the operator has chosen it, or if another alert
+/// reports it.
+/// </param>
+/// <param name="ObservedAt">The time of the check or poll that found it.</param>
+internal sealed record ProtectionGap(
+    string Name,
+    string Detail,
+    TimeSpan? WarnsAfter = null,
+    DateTimeOffset ObservedAt = default
+);
+
+/// <summary>The facts that decide the protection of a cluster.</summary>
+/// <param name="Readiness">The last check with new logins; null if there was none.</param>
+/// <param name="SavesRows">True if the configuration lets the service export rows.</param>
+internal sealed record ProtectionFacts(
+    ClusterView View,
+    Verdict Headline,
+    RepairContext Context,
+    RepairReadiness? Readiness,
+    bool SavesRows
+)
+{
+    public AnalysisPolicy Policy { get; init; } = new();
+
+    /// <summary>Checks that all declared members answer and replicate.</summary>
+    public static bool IsWhole(Verdict headline) =>
+        headline.Code is VerdictCode.Healthy or VerdictCode.ConfigurationFault;
+
+    /// <summary>Checks that one primary is in service, although other members may be down.</summary>
+    public static bool IsInService(ClusterView view, Verdict headline) =>
+        IsWhole(headline) || (view.Primaries.Count == 1 && headline.Severity is Severity.Warning);
+}
+
+/// <summary>Finds the gaps in the protection of a cluster, the most basic one first.</summary>
+internal sealed class ProtectionGaps(ProtectionFacts facts)
+{
+    /// <summary>The name of a gap in what Primacy was able to check.</summary>
+    public const string Unverified = "unverified";
+
+    /// <summary>A new password reaches the roles and the files at slightly different times.</summary>
+    static readonly TimeSpan LoginDelay = TimeSpan.FromSeconds(10);
+
+    /// <summary>One check may fail because a server is busy or restarts.</summary>
+    static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(45);
+
+    /// <summary>Longer than the restart of a manager, and than the failover that follows its end.</summary>
+    static readonly TimeSpan ManagerDelay = TimeSpan.FromMinutes(2);
+
+    /// <summary>Operators pause a manager for maintenance, and may forget to resume it.</summary>
+    static readonly TimeSpan PauseDelay = TimeSpan.FromHours(1);
+
+    static readonly TimeSpan CheckAgeMax = TimeSpan.FromMinutes(30);
+
+    ClusterView View => facts.View;
+
+    public IEnumerable<ProtectionGap> Find() =>
+        [.. OfCheck(), .. OfMembers(), .. OfPatroni(), .. OfAutomation(), .. OfRows(), .. OfMissingCheck()];
+
+    /// <summary>Describes a member whose promotion Patroni could not confirm; null if it could.</summary>
+    public static string? DescribeSilentPatroni(ClusterView view, Member member)
+    {
+        var isManaged =
+            member.State?.Managers.HasFlag(HaManagers.Patroni) is true
+            || view.ReportsOn(member).Any(one => one.Report.CanHaveQuorum);
+        return isManaged && view.IsPatroniSilent(member.Id)
+            ? $"Patroni on {member.Id} does not answer, so no old primary would be fenced in favour of {member.Id}. "
+                + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
+            : null;
+    }
+
+    /// <summary>Members with the same finding share a gap. A rejected login explains all other findings.</summary>
+    IEnumerable<ProtectionGap> OfCheck() =>
+        from member in facts.Readiness?.Members ?? []
+        where member.WasChecked && View[member.Instance]?.State is not null
+        from requirement in member.Requirements
+        where !requirement.IsMet && IsNeeded(requirement)
+        group member.Instance by requirement into same
+        let isLogin = same.Key.Name is RepairRequirement.Login
+        orderby isLogin descending
+        select new ProtectionGap(
+            same.Key.Name,
+            $"{string.Join(", ", same)}: {same.Key.Detail}",
+            isLogin ? LoginDelay : CheckDelay,
+            facts.Readiness!.At
+        );
+
+    bool IsNeeded(RepairRequirement requirement) =>
+        requirement.Name switch
+        {
+            // Every poll has a newer answer for these.
+            "manager" or "members" => false,
+            "rows" => facts.SavesRows || !requirement.IsOptional,
+            _ => !requirement.IsOptional || requirement.HasFailed,
+        };
+
+    /// <summary>Undeclared members and those that do not answer have alerts of their own.</summary>
+    IEnumerable<ProtectionGap> OfMembers()
+    {
+        foreach (var fault in ConfigurationFaults.Find(View, facts.Policy))
+            yield return new("members", fault.Text);
+        foreach (var member in View.Members.Where(one => one.State is null))
+            yield return new(Unverified, $"{member.Id} cannot be checked, because it {member.NoAnswerReason}.");
+    }
+
+    IEnumerable<ProtectionGap> OfPatroni() =>
+        from member in View.Members
+        where facts.Context.Rules.IsAutomatic && member.State is not null
+        let silence = DescribeSilentPatroni(View, member)
+        where silence is not null
+        select new ProtectionGap("manager", silence, ManagerDelay, View.At);
+
+    /// <summary>Asks the gate that would allow the fence.</summary>
+    IEnumerable<ProtectionGap> OfAutomation()
+    {
+        if (!facts.Context.Rules.IsAutomatic)
+            return [new("mode", "A fence waits for an approval. To fence at once, set 'repair: protect'.")];
+        var fence = facts.Context.Rules.FenceFor(SplitKind.PassedOver) ?? RepairAction.Fence;
+        return RepairGate.Check(fence, RepairAuthority.Automation, facts.Context, View).Select(ToGap);
+    }
+
+    ProtectionGap ToGap(Objection objection) =>
+        objection.Code switch
+        {
+            _ when objection.IsTransient => new(Unverified, objection.Reason),
+            ObjectionCodes.ManagerPaused => new("manager", $"{objection.Reason} Resume it.", PauseDelay, View.At),
+            ObjectionCodes.ManagerSilent or ObjectionCodes.ManagerUnlisted or ObjectionCodes.ManagerUnstated => new(
+                "manager",
+                objection.Reason,
+                ManagerDelay,
+                View.At
+            ),
+            ObjectionCodes.TooFewMembers => new(objection.Code, objection.Reason, CheckDelay, View.At),
+            _ => new(objection.Code, objection.Reason),
+        };
+
+    IEnumerable<ProtectionGap> OfRows() =>
+        facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
+
+    IEnumerable<ProtectionGap> OfMissingCheck()
+    {
+        var recent = facts.Readiness is { } last && (View.At - last.At).Duration() <= CheckAgeMax ? last.Members : [];
+        var verified = recent.Where(one => one.WasChecked).Select(one => one.Instance);
+        if (View.Members.Select(one => one.Id).Except(verified).ToArray() is [_, ..] others)
+            yield return new(
+                Unverified,
+                $"There is no recent check of {HumanReadable.List(others)}. "
+                    + $"Run: primacy plan {View.Cluster} --readiness"
+            );
+    }
+}

@@ -1,0 +1,54 @@
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.Repair.Readiness;
+
+/// <summary>Tries new logins of both roles. Open sessions outlast a changed password, and so prove nothing.</summary>
+internal static class LoginCheck
+{
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Returns why a member does not admit all roles; null if it does.</summary>
+    public static async Task<LoginFailure?> RunAsync(
+        ClusterOptions cluster,
+        ConnectionSettings own,
+        CancellationToken cancellation
+    )
+    {
+        ConnectionSettings[] logins = cluster is { RepairLogin: { } repair, Repair: not RepairMode.Observe }
+            ? [own, repair.ApplyTo(own)]
+            : [own];
+        var patroni = cluster.Managers.Patroni is null ? "" : " Patroni writes that file from postgresql.pg_hba.";
+        foreach (var login in logins)
+        {
+            try
+            {
+                await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
+            }
+            catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+            {
+                return HbaLine.For(fault, login, string.Join(',', logins.Select(one => one.QuotedUser))) is { } line
+                    ? new($"Add this first in pg_hba.conf, and run SELECT pg_reload_conf();{patroni}\n{line}", true)
+                    : Describe(fault, login);
+            }
+        }
+        return null;
+    }
+
+    static LoginFailure Describe(Exception fault, ConnectionSettings login)
+    {
+        var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not answer in time");
+        var remedy = fault is ServerErrorException { SqlState: ['2', '8', ..] }
+            ? $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. "
+                + "If the role does not exist, run the SQL of 'primacy init'."
+            : "";
+        var isRejected = failure is ProbeFailure.Authentication or ProbeFailure.Tls or ProbeFailure.Configuration;
+        return new($"{detail}.{remedy}", isRejected);
+    }
+}
+
+/// <summary>A login that has failed.</summary>
+/// <param name="Detail">The error and, on a line of its own, the remedy.</param>
+/// <param name="IsRejected">True if credentials or rules are at fault, and not a server that is busy or down.</param>
+internal sealed record LoginFailure(string Detail, bool IsRejected);

@@ -1,0 +1,183 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+using Xunit;
+using static Primacy.Repair.ProtectedSplits;
+using static Primacy.Repair.SplitCluster;
+
+namespace Primacy.Repair;
+
+/// <summary>The state of protection and its warning, for a primary b with its standby c.</summary>
+public sealed class ProtectionTrackerTests
+{
+    SplitCluster _cluster = new() { Members = [Primary("b", 4, 0x5100), Standby("c", "b")], Comparisons = [] };
+    RepairContext _context = Protect;
+    VerdictCode _verdict = VerdictCode.Healthy;
+    bool _savesRows = true;
+    RepairReadiness? _readiness;
+    ProtectionTracker _tracker = new(MetBefore: []);
+
+    [Fact]
+    public void State_WithoutRecentCheck_IsNotProtected()
+    {
+        Assert.Equal("Partly Undetermined", Poll(0));
+        Assert.Equal("Protected Absent", Check(1));
+        Assert.Equal("Partly Undetermined", Poll(3600));
+    }
+
+    [Theory]
+    [InlineData("observe", "Watched", "set 'repair: protect'")]
+    [InlineData("off", "Watched", "Remove 'repair: off'")]
+    [InlineData("propose", "Partly", "set 'repair: protect'")]
+    [InlineData("shadow", "Partly", "only records")]
+    [InlineData("maintenance", "Partly", "maintenance window")]
+    [InlineData("no rows", "Partly", "'exportRows: true'")]
+    public void ChoiceOfOperator_LowersTheStateWithoutWarning(string choice, string level, string advice)
+    {
+        Check(0);
+        _savesRows = choice is not "no rows";
+        _context = Protect with
+        {
+            Mode = Enum.TryParse<RepairMode>(choice, ignoreCase: true, out var mode) ? mode : RepairMode.Protect,
+            IsDisabled = choice is "off",
+            IsInMaintenance = choice is "maintenance",
+            Options = new() { IsShadow = choice is "shadow" },
+        };
+
+        Check(1);
+
+        Assert.Equal($"{level} Absent", Check(7200));
+        Assert.Contains(advice, _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("login", 10)]
+    [InlineData("fence", 45)]
+    [InlineData("router", 45)]
+    public void Requirement_NoLongerMet_WarnsAfterItsDelayAndResolves(string name, int delay)
+    {
+        Check(0);
+
+        Assert.Equal("Partly Undetermined", Check(100, name));
+        Assert.Equal("Partly Undetermined", Check(99 + delay, name));
+        Assert.Equal("Partly Present", Check(100 + delay, name));
+        Assert.Equal($"b, c: No {name}.", _tracker.State!.Advice);
+        Assert.Equal("Protected Absent", Check(200));
+    }
+
+    [Fact]
+    public void SingleFailedChecks_NeverWarn()
+    {
+        Check(0);
+        Check(1, "login");
+
+        Assert.Equal("Partly Undetermined", Poll(600));
+        Check(601);
+        Assert.Equal("Partly Undetermined", Check(602, "login"));
+    }
+
+    [Fact]
+    public void Requirement_NeverMet_NeitherWarnsNorHidesAnother()
+    {
+        Check(0, "fence");
+        Assert.Equal("Partly Absent", Check(600, "fence"));
+
+        Check(601, "fence", "record");
+
+        Assert.Equal("Partly Present", Check(700, "fence", "record"));
+        Assert.EndsWith("No record.", ((Detection.Present)_tracker.Warning).Verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Worsening_WhileTheServiceIsStopped_Warns()
+    {
+        _context = Protect with { Mode = RepairMode.Propose };
+        Check(0);
+        (_tracker, _readiness) = (new(_tracker.MetBefore), null);
+
+        Assert.Equal("Partly Undetermined", Poll(100));
+        Check(101, "login");
+        Assert.Equal("Partly Present", Check(120, "login"));
+    }
+
+    [Fact]
+    public void MemberDown_AddsNoWarning_ButHidesNoRejectedLogin()
+    {
+        Check(0);
+        (_cluster, _verdict) = (_cluster.With(Silent("c")), VerdictCode.ReplicationBroken);
+
+        Check(1, "router");
+        Assert.Equal("Partly Undetermined", Check(600, "router"));
+        Check(601, "login");
+        Assert.Equal("Partly Present", Check(620, "login"));
+        Assert.Equal("Partly Undetermined", Check(640));
+    }
+
+    [Theory]
+    [InlineData("multiple-primaries")]
+    [InlineData("no-primary")]
+    [InlineData("switchover-in-progress")]
+    public void Gap_DuringAChangeOfThePrimary_CountsOnlyFromItsEnd(string verdict)
+    {
+        Check(0);
+        _verdict = VerdictCodes.FromSlug(verdict)!.Value;
+        Check(1, "login", "fence");
+        Assert.Equal("Partly Undetermined", Check(600, "login", "fence"));
+
+        _verdict = VerdictCode.Healthy;
+
+        Assert.Equal("Partly Undetermined", Check(601, "login", "fence"));
+        Assert.Equal("Partly Present", Check(611, "login", "fence"));
+    }
+
+    [Fact]
+    public void UndeclaredStandby_LowersTheState_AndLeavesTheWarningToItsOwnAlert()
+    {
+        Check(0);
+        StandbyLink[] links =
+        [
+            new("c", "c", "streaming", "async", new(0x5100)),
+            new("d", "d", "streaming", "async", new(0x5100)),
+        ];
+        _cluster = _cluster.With(Change(_cluster.Members[0], state => state with { Standbys = [.. links] }));
+
+        Assert.Equal("Partly Absent", Poll(1));
+        Assert.StartsWith("A standby that is not declared", _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false, 120, "Patroni on b does not answer")]
+    [InlineData(true, 3600, "is paused")]
+    public void Patroni_SilentOrPaused_WarnsIfThatLasts(bool isPaused, int delay, string advice)
+    {
+        Check(0);
+        var report = isPaused ? Quorum with { IsPaused = true } : Quorum with { SilentMembers = [new("b")] };
+        _cluster = _cluster with { Claims = [report] };
+        Poll(1);
+
+        Assert.Equal("Partly Undetermined", Check(delay));
+        Assert.Equal("Partly Present", Poll(delay + 1));
+        Assert.Contains(advice, _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
+    /// <summary>Completes a check in which these requirements fail on every member that answers.</summary>
+    string Check(int second, params string[] failing)
+    {
+        var requirements = failing
+            .Union(["fence", "record"])
+            .Select(name => new RepairRequirement(name, !failing.Contains(name), $"No {name}."));
+        var members = _cluster.Members.Select(one => new MemberRepairReadiness(one.Id, [.. requirements])
+        {
+            WasChecked = one.State is not null,
+        });
+        _readiness = new("orders", Noon.AddSeconds(second), [.. members]);
+        return Poll(second);
+    }
+
+    /// <summary>Returns the level and the finding for the warning.</summary>
+    string Poll(int second)
+    {
+        var view = _cluster.PolledAt(Noon.AddSeconds(second)).View;
+        _tracker = _tracker.Step(new(view, new() { Code = _verdict, Summary = "" }, _context, _readiness, _savesRows));
+        return $"{_tracker.State!.Level} {_tracker.Warning.GetType().Name}";
+    }
+}
