@@ -46,7 +46,8 @@ BEGIN
                  format('%s a row of %s %s', verb, t.name, why))
        FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
             (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
-                    (differences, 'that this server has updated')) AS w (condition, why);
+                    (differences, 'that this server has updated')) AS w (condition, why)
+      WHERE change::"char" = ANY (t.modifications);
     EXECUTE format('INSERT INTO merge_conflicts SELECT %1$L, v.col, b."#row", b."#group", b."#transaction", '
                    '(v.number = ANY (o."#unknown")) IS NOT TRUE, v.fork, v.loser, v.kept FROM %2$s '
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '

@@ -21,10 +21,11 @@ CREATE TEMP TABLE merge_increments (
 CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 -- Tables of which the loser has written rows that are not merged.
 CREATE TEMP TABLE merge_incomplete (name text, why text DEFAULT 'was not exported', root regclass);
--- "columns" are those of the loser, and "matched" identify a row there.
+-- "columns" are those of the loser, and "matched" identify a row there. "modifications" are the values of #change
+-- in the export, except i.
 CREATE TEMP TABLE merge_tables (
     staged text, name text, rel regclass, root regclass, ancestors regclass[], columns name[], matched name[],
-    inserted int8, updated int8, deleted int8, merged int8, renumbered int8);
+    inserted int8, updated int8, deleted int8, merged int8, renumbered int8, modifications "char"[]);
 -- The columns that these tables have on this server:
 --   number     the place in the loser's columns; null if it lacks the column
 --   type       the type without domains

@@ -70,6 +70,7 @@ CREATE FUNCTION row_entries(t merge_tables) RETURNS SETOF text LANGUAGE sql AS $
                'change', 'coalesce(l."#change", ''d'')', 'rel', 'b."#partition"', 'numbers', 'o."#columns"',
                'fork', as_record(t, 'o'), 'loser', as_record(t, 'l'),
                'before', as_record(t, 'k'), 'after', as_record(t, 'b'), 'facts', 'x.ruled')
+     WHERE t.modifications <> '{}'
 $$;
 
 -- The view reads a function, which returns the query once and the view's own rows from then on. So the view does not
@@ -150,6 +151,7 @@ CREATE FUNCTION numbers_of(columns name[], names text[]) RETURNS int[] IMMUTABLE
     SELECT array_agg(number) FROM generate_subscripts(columns, 1) AS number WHERE columns[number] = ANY (names)
 $$;
 
+-- The owner of a table has reported the partitions of its rows, so only those of the same table are believed.
 CREATE PROCEDURE load_journal(journal regclass) LANGUAGE plpgsql AS $$
 DECLARE
     t merge_saved_tables;
@@ -161,7 +163,8 @@ BEGIN
         EXECUTE format('CREATE TYPE saved_row AS (%s)', list('%I text', t.saved));
         EXECUTE $query$
             INSERT INTO merge_saved_rows
-            SELECT $2, coalesce(rel, $2), r, g, transaction, change, names_at($3, numbers),
+            SELECT $2, CASE WHEN root_of(rel) = root_of($2) THEN rel ELSE $2 END,
+                   r, g, transaction, change, names_at($3, numbers),
                    ARRAY(SELECT jsonb_array_elements_text(facts)), to_jsonb(fork::saved_row),
                    to_jsonb(coalesce(loser, after)::saved_row), to_jsonb(before::saved_row), to_jsonb(after::saved_row)
               FROM merge_journal WHERE entry = 'row' AND name = $1

@@ -1,8 +1,7 @@
 -- Finds this server's version of each row that the loser has updated or removed.
 
 -- The tables that have such rows.
-CREATE TEMP VIEW merge_modified AS
-SELECT t FROM merge_writable WHERE has_rows(format('SELECT FROM %I WHERE "#change" <> ''i''', (t).staged));
+CREATE TEMP VIEW merge_modified AS SELECT t FROM merge_writable WHERE (t).modifications <> '{}';
 
 -- Returns the index that identifies a row on both sides, if there is one.
 CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE sql AS $$
@@ -42,7 +41,7 @@ BEGIN
                  format('%s a row of %s that this server has %s', verb, t.name,
                         CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END))
        FROM (VALUES ('o', 'updated'), ('m', 'moved'), ('d', 'deleted')) AS v (change, verb)
-      WHERE change <> 'd' OR keys IS NULL;
+      WHERE change::"char" = ANY (t.modifications) AND (change <> 'd' OR keys IS NULL);
     IF t.rel <> t.root AND lasting <> '{}' THEN
         PERFORM hold_as_owner(t.rel,
             format('SELECT "#group" FROM %s AS b WHERE %s AND EXISTS (SELECT FROM %s AS a WHERE %s)',

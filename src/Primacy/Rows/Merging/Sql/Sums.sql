@@ -11,7 +11,9 @@ CREATE TEMP TABLE merge_shares (
 
 -- The increments, and whether each can be carried without the others of its row.
 CREATE TEMP VIEW merge_judged_increments AS
-WITH rules AS MATERIALIZED (SELECT staged, number, name, rule_of(c) AS rule FROM merge_columns AS c)
+WITH rules AS MATERIALIZED (
+    SELECT staged, number, name, rule_of(c) AS rule FROM merge_columns AS c
+     WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add'))
 SELECT i.*, name, rule, CASE rule WHEN 'add' THEN difference IS NOT NULL WHEN 'greatest' THEN true ELSE is_stamp END
                         AS is_separable
   FROM merge_increments AS i LEFT JOIN rules USING (staged, number);
@@ -21,6 +23,7 @@ CREATE TEMP TABLE merge_shared_rows (r int, g int);
 
 CREATE FUNCTION find_shared_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
+    EXECUTE format('ANALYZE %I ("#row", "#change")', t.staged);
     EXECUTE format($query$
         INSERT INTO merge_shared_rows
         SELECT i.r, carried_group() - i.r

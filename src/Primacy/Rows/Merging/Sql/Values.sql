@@ -37,6 +37,9 @@ BEGIN
      WHERE attrelid = t.staged::regclass AND attnum > 0 AND NOT attisdropped;
     EXECUTE format('ALTER TABLE %1$I RENAME TO %2$I; CREATE TEMP TABLE %1$I (%3$s); '
                    'INSERT INTO %1$I SELECT %4$s FROM %2$I', t.staged, original_of(t), definitions, converted);
+    EXECUTE format('UPDATE merge_tables SET modifications = '
+                   'ARRAY(SELECT DISTINCT "#change" FROM %I WHERE "#change" <> ''i'') WHERE staged = $1', t.staged)
+      USING t.staged;
 END $$;
 
 CREATE FUNCTION convert_values(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
@@ -50,5 +53,7 @@ END $$;
 CREATE PROCEDURE convert_all_values() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM convert_values(t) FROM merge_tables AS t;
-    EXECUTE concat('ANALYZE merge_transactions', (SELECT string_agg(format(', %I', staged), '') FROM merge_tables));
+    EXECUTE concat('ANALYZE merge_transactions', (
+        SELECT string_agg(format(', %I, %I ("#row", "#group", "#change")', staged, original_of(t)), '')
+          FROM merge_tables AS t));
 END $$;
