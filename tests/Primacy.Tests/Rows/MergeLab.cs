@@ -3,10 +3,12 @@ using Npgsql;
 using Primacy.Evidence;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
+using Primacy.Peers;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
 using Primacy.Rows.Reading;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -49,6 +51,27 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             database,
             $"SELECT string_agg(q::text, ' ' ORDER BY q::text COLLATE \"C\") FROM ({query}) AS q"
         );
+
+    /// <summary>Creates databases, and runs their transactions (separated by "|") before and after a split.</summary>
+    public async Task SplitDatabasesAsync(Dictionary<string, (string Fork, string Lost, string Kept)> cases)
+    {
+        // A transaction is prepared many segments before the fork.
+        await servers.Lab.KeepWalAsync();
+        await DivergenceReaderTests.ConfigureAsync(servers, [], Kept, Lost);
+        // Its files are copied, so that the WAL stays small.
+        var strategy = servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
+        foreach (var (database, (fork, _, _)) in cases)
+        {
+            await servers.RunAsync(Lost, $"CREATE DATABASE {database} {strategy}");
+            await RunAsync(Lost, database, fork.Split([" | ", " |\n"], StringSplitOptions.None));
+        }
+        await servers.SplitAsync(Kept);
+        foreach (var (database, (_, lost, kept)) in cases)
+        {
+            await RunAsync(Lost, database, lost.Split(" |"));
+            await RunAsync(Kept, database, kept.Split(" |"));
+        }
+    }
 
     public Task<DataDivergence> ExportAsync(string export = "rows", params string[] added)
     {
@@ -131,6 +154,49 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         Assert.True(result is { IsSuccess: true, StandardError: "" }, result.StandardError);
         return result.StandardOutput;
     }
+
+    public Task<string> UndoAsync(string database, bool isDryRun = false)
+    {
+        var options = new MergeOptions { IsDryRun = isDryRun };
+        return SendAsync(database, MergeStatements.ForUndo(options), options);
+    }
+
+    /// <summary>Runs the statements for clients other than psql. Returns counts and reasons, or the error.</summary>
+    public async Task<string> SendAsync(string database, IEnumerable<MergeStatement> statements, MergeOptions options)
+    {
+        var path = _directory[$"{database}.sql"];
+        var lines = statements
+            .SelectMany(one => one.Data?.Prepend(one.Sql).Append(MergeScript.EndOfData) ?? [one.Sql, ";"])
+            .Append("SELECT format('%s done, %s held', carried, held) FROM merge_summary;")
+            .Append("SELECT DISTINCT reason FROM merge_held_report ORDER BY 1;")
+            .Append(MergeStatements.End(options));
+        await File.WriteAllLinesAsync(path, lines, Cancellation);
+        var result = await LabPsql.RunAsync(
+            servers.Lab,
+            Kept,
+            database,
+            path,
+            ["-qAt", "--set=ON_ERROR_STOP=1"],
+            Cancellation
+        );
+        return (result.StandardError + result.StandardOutput).Trim();
+    }
+
+    /// <summary>Returns all rows of the application's tables on the kept server; long ones as a hash.</summary>
+    public Task<string> DumpAsync(string database) =>
+        RunAsync(
+            Kept,
+            database,
+            """
+            CREATE FUNCTION pg_temp.rows_of(rel regclass) RETURNS SETOF text LANGUAGE plpgsql AS $$
+            BEGIN RETURN QUERY EXECUTE format('SELECT ROW(t.*)::text FROM ONLY %s AS t', rel); END $$
+            """,
+            """
+            SELECT string_agg(relname || CASE WHEN length(r) > 200 THEN md5(r) ELSE r END, ' ' ORDER BY oid, r)
+              FROM pg_class, pg_temp.rows_of(oid) AS r
+             WHERE relkind = 'r' AND oid >= 16384 AND relnamespace::regnamespace::text <> 'primacy_merge'
+            """
+        );
 
     public async ValueTask DisposeAsync()
     {

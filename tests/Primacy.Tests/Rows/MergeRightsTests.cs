@@ -81,6 +81,8 @@ public sealed class MergeRightsTests
                 "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,tenant}'::name[]) r"
             )
         );
+        Assert.Equal("1 done, 0 held", await lab.UndoAsync(Database));
+        Assert.Equal(roles, await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles"));
     }
 
     [Fact]
@@ -163,6 +165,24 @@ public sealed class MergeRightsTests
         await lab.MergeAsync(Database);
 
         Assert.Equal("(1)", await lab.ListAsync(Kept, Database, "TABLE own"));
+    }
+
+    [Fact]
+    public async Task Undo_ReadsAJournalThatOtherRolesCannotRead()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(
+            lab,
+            $"ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO PUBLIC; {Owner}; {Checked}",
+            ["INSERT INTO own VALUES (1)"],
+            "SELECT"
+        );
+
+        await lab.MergeAsync(Database);
+
+        const string MayRead = "SELECT has_table_privilege('app', 'primacy_merge.run_000001', 'SELECT')";
+        Assert.Equal("f", await lab.RunAsync(Kept, Database, MayRead));
+        Assert.Equal("1 done, 0 held", await lab.UndoAsync(Database));
     }
 
     [Fact]

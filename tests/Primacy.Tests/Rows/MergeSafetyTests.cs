@@ -62,6 +62,8 @@ public sealed partial class MergeSafetyTests
         Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1, "dropped", Database));
         Assert.Empty(await ReadAsync(fork, 2));
         Assert.Empty(await ReadAsync(new(fork.Value + 8), 1));
+        await lab.UndoAsync(Database);
+        Assert.Equal(["shop: 1 and 1 of 2"], await ReadAsync(fork, 1));
         await lab.RunAsync(Kept, Database, "CREATE ROLE app; ALTER SCHEMA primacy_merge OWNER TO app");
         Assert.Empty(await ReadAsync(fork, 1));
 
@@ -91,6 +93,30 @@ public sealed partial class MergeSafetyTests
         await merge;
 
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+    }
+
+    [Fact]
+    public async Task Merge_ClientStallsBeforeTheCommit_IsRolledBackAndLetsWritersPass()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await SplitAsync(lab, Shop, [Ann], "SELECT");
+        await using var stalled = await lab.Servers.ConnectAsync(Kept, Database);
+        foreach (var statement in MergeStatements.ForMerge(lab.FindFile(Database, "merge.node-1.sql"), new()))
+        {
+            if (statement.Data is null)
+            {
+                await WalEvidenceLab.RunAsync(stalled, statement.Sql);
+                continue;
+            }
+            await using var copy = await stalled.BeginTextImportAsync(statement.Sql, Cancellation);
+            await copy.WriteAsync(string.Concat(statement.Data.Select(line => $"{line}\n")));
+        }
+
+        var writer = lab.RunAsync(Kept, Database, Bob);
+        await WaitForLockAsync(lab);
+        await writer;
+
+        Assert.Equal("(bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
     [Fact]

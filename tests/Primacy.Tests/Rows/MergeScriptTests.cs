@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Primacy.Lab;
-using Primacy.Peers;
 using Primacy.RowComparison;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -20,9 +19,10 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public async Task Merge_LeavesTheExpectedRows(string database)
+    public async Task Merge_LeavesTheExpectedRows_AndItsUndoTheFormerOnes(string database)
     {
         var given = MergeCases.All[database];
+        var before = await Lab.DumpAsync(database);
 
         var output = await Lab.MergeAsync(
             database,
@@ -35,6 +35,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         );
         Assert.True(output.Contains(given.Printed, StringComparison.Ordinal), output);
         Assert.DoesNotContain("MARKER", output, StringComparison.Ordinal);
+        Assert.Matches("^[0-9]+ done, 0 held$|has no merge", await Lab.UndoAsync(database));
+        Assert.Equal(before, await Lab.DumpAsync(database));
     }
 
     [Fact]
@@ -247,26 +249,11 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         public async ValueTask InitializeAsync()
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
-            // A transaction is prepared many segments before the fork.
-            await Lab.Servers.Lab.KeepWalAsync();
-            await DivergenceReaderTests.ConfigureAsync(Lab.Servers, [], Kept, Lost);
             var cases = MergeCases
                 .All.Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))
                 .Concat(MergeCases.Others)
-                .ToArray();
-            // Its files are copied, so that the WAL stays small.
-            var strategy = Lab.Servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
-            foreach (var (database, (fork, _, _)) in cases)
-            {
-                await Lab.Servers.RunAsync(Lost, $"CREATE DATABASE {database} {strategy}");
-                await Lab.RunAsync(Lost, database, fork.Split(" | "));
-            }
-            await Lab.Servers.SplitAsync(Kept);
-            foreach (var (database, (_, lost, kept)) in cases)
-            {
-                await Lab.RunAsync(Lost, database, lost.Split(" |"));
-                await Lab.RunAsync(Kept, database, kept.Split(" |"));
-            }
+                .ToDictionary();
+            await Lab.SplitDatabasesAsync(cases);
             Result = await Lab.ExportAsync();
         }
 

@@ -113,6 +113,7 @@ public sealed class RandomMergeTests
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
         var (lost, kept) = (await ReadAsync(Lost), await ReadAsync(Kept));
         var (keptRows, before) = (await ListAsync(KeptRows), await ListAsync(Everything));
+        var tables = await lab.DumpAsync(Database);
 
         var rehearsal = await lab.MergeAsync(Database, $"dry_run=1 {variables}");
         Assert.Equal(before, await ListAsync(Everything));
@@ -134,6 +135,9 @@ public sealed class RandomMergeTests
             StringComparison.Ordinal
         );
         Assert.Equal(after, await ListAsync(Everything));
+        Assert.Matches("^[0-9]+ done, 0 held$", await lab.UndoAsync(Database));
+        Assert.Equal(tables, await lab.DumpAsync(Database));
+        Assert.Contains(" 0 held back, 0", await lab.MergeAsync(Database, variables), StringComparison.Ordinal);
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
 
         Task RunAsync(int number, params string[] statements) => lab.RunAsync(number, Database, statements);
