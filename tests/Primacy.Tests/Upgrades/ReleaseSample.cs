@@ -13,6 +13,14 @@ sealed class ReleaseSample(string release)
     public static TheoryData<string> All =>
         [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
 
+    /// <summary>The second samples of releases, which have an open loss.</summary>
+    public static TheoryData<string> Losses =>
+        [
+            .. Directory
+                .GetDirectories(Folder, "loss", SearchOption.AllDirectories)
+                .Select(path => Path.GetRelativePath(Folder, path)),
+        ];
+
     public string this[string file] => Path.Combine(Folder, release, file);
 
     /// <summary>The key of the incident that was open when the sample was made.</summary>

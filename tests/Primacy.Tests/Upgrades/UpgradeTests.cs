@@ -42,6 +42,8 @@ public sealed partial class UpgradeTests
         );
         await using var server = await WebServer.StartFrom(state["primacy.db"], time);
         server.Deliveries = server.Journal.Deliveries.Records(null, limit: 100);
+        // Silences match the labels of the cluster.
+        server.Watched.AddRange(LoadConfiguration(sample).Clusters);
         server.Acts.Load();
         server.Access = WebServer.Tokens;
 
@@ -59,13 +61,8 @@ public sealed partial class UpgradeTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public void Configuration_OfEarlierRelease_IsValid(string release)
     {
-        var file = new ReleaseSample(release)["config/primacy.yaml"];
-        var loaded = new ConfigurationSource(
-            new CommandLineSettings { ConfigFile = file },
-            TestEnvironment.Nothing
-        ).Load();
+        var options = LoadConfiguration(new(release));
 
-        var options = Assert.IsType<LoadedConfiguration.Valid>(loaded).Options;
         Assert.NotEmpty(options.Clusters);
         Assert.NotEmpty(options.Notifications.Receivers);
         Assert.NotEmpty(options.Access.Tokens);
@@ -109,6 +106,13 @@ public sealed partial class UpgradeTests
         var current = Fields(JsonElement.Parse(text)).ToHashSet();
 
         Repository.AssertNone(Fields(released).Where(field => !current.Contains(field)));
+    }
+
+    static WatchOptions LoadConfiguration(ReleaseSample sample)
+    {
+        var settings = new CommandLineSettings { ConfigFile = sample["config/primacy.yaml"] };
+        var loaded = new ConfigurationSource(settings, TestEnvironment.Nothing).Load();
+        return Assert.IsType<LoadedConfiguration.Valid>(loaded).Options;
     }
 
     /// <summary>Returns the options of a command, including those that it inherits.</summary>
