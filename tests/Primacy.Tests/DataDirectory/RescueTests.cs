@@ -248,6 +248,9 @@ public sealed class RescueTests
         var refusal = await failover.RewindAsync($"{Hurried} PRIMACY_RESCUE_REQUIRED=true");
         Assert.EndsWith("exit code 1\n", refusal, StringComparison.Ordinal);
         Assert.False(File.Exists($"{data}/backup_label"));
+        // Managers may delete the data directory after a refusal.
+        Assert.True(RejoinedServer.Keeps($"{data}.rescue", "only in the WAL"));
+        Directory.Delete($"{data}.rescue", recursive: true);
 
         var output = await failover.RewindAsync(Hurried);
         Assert.Matches("(?s)took longer.*the WAL is kept in.*Done!\nexit code 0", output);
