@@ -22,6 +22,9 @@ internal sealed record DataDivergence
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public EquatableArray<string> Gaps { get; init; }
 
+    /// <summary>In the export of one side, the number of gaps that are unlogged tables with rows.</summary>
+    public int UnloggedTables { get; init; }
+
     public bool IsComplete => Gaps.Count == 0;
 
     /// <summary>Adds the members that could not be compared. They may have rows that no other one has.</summary>

@@ -70,6 +70,7 @@ internal static class GuardCommand
                 SharedOptions.Timeout,
                 RejoinCommand.Programs,
                 RejoinCommand.ConfigFile,
+                RescueReport.Options,
             },
             Validators = { Validate },
             Action = new CommandAction(RunAsync, services),

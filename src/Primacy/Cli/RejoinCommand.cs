@@ -114,6 +114,7 @@ internal static class RejoinCommand
                 ConfigFile,
                 Stop,
                 Start,
+                RescueReport.Options,
             },
             Validators = { Validate },
             Action = new CommandAction(RunAsync, services),
@@ -132,7 +133,7 @@ internal static class RejoinCommand
     public static async Task<int> RunAsync(CommandCall call, RejoinOptions options, ConnectionSettings? primary)
     {
         using var output = new StepOutput(call.Output, call.Time);
-        await using var rejoin = new ServerRejoin(options, output.Write, call.Time);
+        await using var rejoin = new ServerRejoin(options, output.Write, new RescueReport(call), call.Time);
         try
         {
             await (primary is null ? rejoin.UndoAsync(call.Cancellation) : rejoin.RunAsync(primary, call.Cancellation));

@@ -67,9 +67,12 @@ internal static class RescueCommand
             LocalServer.RefuseRoot();
             var programs = call.GetValue(RejoinCommand.Programs);
             var local = LocalServer.Open(data, programs, call.GetValue(RejoinCommand.ConfigFile));
-            // A running or rewound server is a mistake of the caller, and no sign of a loss.
+            // A running, rewound or shared directory is a mistake of the caller, and no sign of a loss.
             if (local is { IsRunning: false, IsNewCopy: false })
+            {
+                await RefuseSharedFilesAsync(call, local);
                 report.Server = await local.ReadControlDataAsync(call.Cancellation);
+            }
             var fork = await PrimaryFork.FindAsync(local, primary, call.Cancellation);
             report.Fork = fork?.At;
             var result = await new RowRescue(local, output.Write, call.Time).RunAsync(
@@ -92,5 +95,15 @@ internal static class RescueCommand
             await report.SendFailureAsync(error, Path.GetDirectoryName(path));
             return code;
         }
+    }
+
+    static async Task RefuseSharedFilesAsync(CommandCall call, LocalServer local)
+    {
+        // The private server of a rescue that was killed has links to all files, and may not have ended yet.
+        await local.IsUnusedAsync(call.Time, call.Cancellation);
+        var files = await SharedFiles.ReadAsync(local, call.Cancellation);
+        files.RefuseKnownUsers();
+        if (await local.ReadControlDataAsync(call.Cancellation) is { IsShutDown: false } or { IsInRecovery: true })
+            files.RefuseUnknownUsers();
     }
 }

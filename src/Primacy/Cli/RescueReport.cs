@@ -7,7 +7,7 @@ using Primacy.Web.Api;
 namespace Primacy.Cli;
 
 /// <summary>Reports the result of a rescue to a service. A rewind waits for it, so errors are only warnings.</summary>
-internal sealed class RescueReport(CommandCall call)
+internal sealed class RescueReport(CommandCall call) : IRescueReport
 {
     const int TablesMax = 100;
     const int GapsMax = 20;
@@ -24,10 +24,8 @@ internal sealed class RescueReport(CommandCall call)
     public static IReadOnlyList<Option> Options { get; } =
     [Url, .. ServiceConnection.Options.Except([SharedOptions.Url])];
 
-    /// <summary>The control data by which the service finds the cluster. Nothing is sent without it.</summary>
     public ControlData? Server { get; set; }
 
-    /// <summary>The fork according to the timeline histories; null if they do not show it.</summary>
     public Lsn? Fork { get; set; }
 
     public Task SendAsync(RescueResult result, string path)
@@ -44,7 +42,6 @@ internal sealed class RescueReport(CommandCall call)
         );
     }
 
-    /// <param name="directory">The directory in which the stand-in for pg_rewind keeps its log and the WAL.</param>
     public Task SendFailureAsync(string error, string? directory) => SendAsync(new(Path: directory, Error: error));
 
     async Task SendAsync(RescueRequest result)

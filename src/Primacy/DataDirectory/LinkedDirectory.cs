@@ -6,7 +6,16 @@ namespace Primacy.DataDirectory;
 /// </summary>
 internal static class LinkedDirectory
 {
-    public const string Statistics = "pg_stat_tmp";
+    const string Statistics = "pg_stat_tmp";
+
+    /// <summary>Returns the settings that keep a server in its links. Its configuration may be another's.</summary>
+    public static List<string> ListSettings(string links, int major)
+    {
+        List<string> settings = [$"data_directory={links}", $"wal_keep_size={StandbyConfiguration.AllWal}"];
+        if (major < 15)
+            settings.Add($"stats_temp_directory={Statistics}");
+        return settings;
+    }
 
     /// <summary>Links the directories, so that a server changes the real data.</summary>
     public static void CreateShared(string data, string target) => LinkEntries(data, target, _ => true);

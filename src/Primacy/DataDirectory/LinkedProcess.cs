@@ -59,7 +59,7 @@ internal sealed class LinkedProcess : IAsyncDisposable
     {
         var links = Path.Combine(directory, "data");
         LinkedDirectory.CreateShared(local.DataDirectory, links);
-        string[] own = [$"--data_directory={links}", $"--wal_keep_size={StandbyConfiguration.AllWal}"];
+        var own = LinkedDirectory.ListSettings(links, local.Major).Select(setting => $"--{setting}");
         string[] arguments = ["--single", "-D", local.DataDirectory, .. local.Settings, .. own, "template1"];
         await using var process = new LinkedProcess(local, directory, "0", arguments);
         return await process.WaitAsync(cancellation);

@@ -47,12 +47,22 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     public bool IsNewCopy => File.Exists(Path.Combine(DataDirectory, "backup_label"));
 
     /// <summary>
-    /// Whether any process of PostgreSQL works in a directory. Sessions may outlive a postmaster that was killed.
+    /// Returns the directories in which processes of PostgreSQL work. Sessions may outlive a killed postmaster.
     /// </summary>
-    static bool HasProcessesIn(string directory) =>
+    public static IEnumerable<string> ListUsedDirectories() =>
         Directory
             .EnumerateDirectories("/proc")
-            .Any(process => IsPostgres(process) && new FileInfo($"{process}/cwd").LinkTarget == directory);
+            .Where(IsPostgres)
+            .Select(process => new FileInfo($"{process}/cwd").LinkTarget)
+            .OfType<string>();
+
+    /// <summary>Returns where the server last ran, according to its options and to the lock file of a crash.</summary>
+    public List<string> ListStartDirectories()
+    {
+        var named = ReadLastCommand(DataDirectory).SkipWhile(word => word != "-D").ElementAtOrDefault(1);
+        string?[] directories = [named, LockFile.ElementAtOrDefault(1)];
+        return [.. directories.OfType<string>().Where(path => Path.IsPathRooted(path))];
+    }
 
     /// <summary>Returns whether a lock file is that of a server which accepts connections.</summary>
     public static bool IsReady(string lockFile) => ReadLines(lockFile) is [.., "ready", ""];
@@ -68,7 +78,7 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     public async Task<bool> IsUnusedAsync(TimeProvider time, CancellationToken cancellation)
     {
         var started = time.GetTimestamp();
-        while (HasProcessesIn(DataDirectory) || IsRunning || IsLockedBySingleUser)
+        while (ListUsedDirectories().Contains(DataDirectory) || IsRunning || IsLockedBySingleUser)
         {
             if (time.GetElapsedTime(started) > ServerStop.ProcessTimeout)
                 return false;
@@ -180,10 +190,7 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     public static LocalServer Open(string dataDirectory, string? programs, string? configFile)
     {
         var version = ReadVersion(dataDirectory);
-        var optionsFile = Path.Combine(dataDirectory, "postmaster.opts");
-        string[] words = File.Exists(optionsFile)
-            ? [.. Word().Matches(File.ReadAllText(optionsFile)).Select(match => match.Value.Trim('"'))]
-            : [];
+        var words = ReadLastCommand(dataDirectory);
         string?[] candidates =
         [
             programs,
@@ -283,6 +290,13 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
         var data = new byte[count];
         return RandomAccess.Read(handle, data, offset) == count ? data : null;
     }
+
+    static string[] ReadLastCommand(string dataDirectory) =>
+        [
+            .. Word()
+                .Matches(ReadText(Path.Combine(dataDirectory, "postmaster.opts")))
+                .Select(word => word.Value.Trim('"')),
+        ];
 
     /// <summary>Removes the data directory from the options, which changes while the server is rebuilt.</summary>
     static IEnumerable<string> WithoutDirectory(string[] words) =>

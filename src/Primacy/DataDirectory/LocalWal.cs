@@ -1,3 +1,4 @@
+using System.Text;
 using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Losses.Copies;
@@ -30,6 +31,33 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
                 last = Lsn.Max(last, reader.Current.Lsn);
         }
         return last;
+    }
+
+    /// <summary>Returns the links to tablespaces that a recovery would create, with their targets.</summary>
+    public List<(string Path, string Target)> FindNewTablespaces(CancellationToken cancellation)
+    {
+        // The record has an OID and a path. See commands/tablespace.h of PostgreSQL.
+        const int Create = 0;
+        var links = new List<(string, string)>();
+        var reader = new WalReader(SegmentOf(control.Redo));
+        var files = ListFrom(reader.Start);
+        while (reader.Error is null && files.TryReadInto(reader, NoEnd))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            while (reader.Read() is WalReadResult.Record)
+            {
+                var record = reader.Current;
+                if (
+                    record is not { ResourceManager: ResourceManager.Tablespace, Operation: Create }
+                    || record.Lsn < control.Redo
+                )
+                    continue;
+                var main = WalRecordContent.Of(record).Main;
+                if (Encoding.UTF8.GetString(main[sizeof(uint)..]).TrimEnd('\0') is [_, ..] target)
+                    links.Add(($"pg_tblspc/{BitConverter.ToUInt32(main)}", target));
+            }
+        }
+        return links;
     }
 
     /// <summary>Counts the transactions after a fork; null if a part of that WAL does not exist any more.</summary>

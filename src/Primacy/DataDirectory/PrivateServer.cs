@@ -31,7 +31,6 @@ internal sealed class PrivateServer(LocalServer local, ControlData control, Time
         "archive_cleanup_command=",
         "archive_mode=off",
         "recovery_target_timeline=current",
-        $"wal_keep_size={StandbyConfiguration.AllWal}",
         // With it, a standby does not write pages for their hint bits.
         "wal_log_hints=on",
         "shared_buffers=128MB",
@@ -105,15 +104,13 @@ internal sealed class PrivateServer(LocalServer local, ControlData control, Time
         List<string> settings =
         [
             .. CommonSettings,
-            $"data_directory={links}",
+            .. LinkedDirectory.ListSettings(links, local.Major),
             $"hba_file={access}",
             $"unix_socket_directories=\"{directory}\"",
             $"external_pid_file={directory}/pid",
         ];
         if (local.Major < 16)
             settings.Add("promote_trigger_file=");
-        if (local.Major < 15)
-            settings.Add($"stats_temp_directory={LinkedDirectory.Statistics}");
         if (hasReplay)
             LinkedDirectory.CreateShared(local.DataDirectory, links);
         else

@@ -7,7 +7,6 @@ using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;
@@ -35,6 +34,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
             Databases = [.. saved.Databases ?? []],
+            LacksOnlyUnloggedTables = read.Gaps.Count == read.UnloggedTables,
         };
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
@@ -131,6 +131,21 @@ internal sealed record RescueResult(
 
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 
-    public bool LacksOnlyUnloggedTables =>
-        Gaps.All(gap => gap.EndsWith(DatabaseReader.UnloggedGap, StringComparison.Ordinal));
+    /// <summary>True if each gap is an unlogged table, whose files a rejoin keeps.</summary>
+    public bool LacksOnlyUnloggedTables { get; init; }
+}
+
+/// <summary>Receives the outcome of a rescue.</summary>
+internal interface IRescueReport
+{
+    /// <summary>The control data by which a service finds the cluster. Nothing is sent without it.</summary>
+    ControlData? Server { get; set; }
+
+    /// <summary>The fork according to the timeline histories; null if they do not show it.</summary>
+    Lsn? Fork { get; set; }
+
+    Task SendAsync(RescueResult result, string path);
+
+    /// <param name="directory">The directory in which the WAL is kept.</param>
+    Task SendFailureAsync(string error, string? directory);
 }

@@ -5,7 +5,12 @@ using Primacy.Topology;
 namespace Primacy.DataDirectory;
 
 /// <summary>Makes a former primary a standby of the kept one, in place and on its own host.</summary>
-internal sealed class ServerRejoin(RejoinOptions options, Action<string> report, TimeProvider time) : IAsyncDisposable
+internal sealed class ServerRejoin(
+    RejoinOptions options,
+    Action<string> report,
+    IRescueReport service,
+    TimeProvider time
+) : IAsyncDisposable
 {
     const string DefaultApplicationName = "primacy";
 
@@ -151,6 +156,8 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     {
         if (await _local.ReadConfiguredDirectoryAsync(cancellation) is var configured && configured != Data)
             throw new RejoinException($"the server's configuration has the data_directory {configured}, not {Data}");
+        if (!_local.IsRunning)
+            (await SharedFiles.ReadAsync(_local, cancellation)).RefuseKnownUsers();
         var control = await _local.ReadControlDataAsync(cancellation);
         primary = primary with { ApplicationName = await FindApplicationNameAsync(primary, cancellation) };
         var forLibpq = _local.Major >= 16 ? primary : primary with { RequireAuth = AuthenticationMethods.All };
@@ -315,20 +322,32 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
     /// <summary>Exports the rows that only the stopped server has, and returns how many are not saved.</summary>
     async Task<RowLoss> RescueAsync(RejoinMethod method, CancellationToken cancellation)
     {
-        var wal = new LocalWal(_local, await _local.ReadControlDataAsync(cancellation));
+        var control = await _local.ReadControlDataAsync(cancellation);
+        var wal = new LocalWal(_local, control);
         // Twins may have diverged before their histories did.
         var fork = method is { IsTwin: true, Fork.Value: 0 }
             ? null
             : wal.FindFork(_primary.Timeline, _primary.Switches);
         var hasOwnRows =
             method.IsTwin || (fork is { At: var at } && wal.Count(at, null, cancellation)?.ClientCommits != 0);
-        if (!hasOwnRows || _local.IsNewCopy)
+        if (_local.IsNewCopy)
             return RowLoss.None;
+        service.Server = control;
+        service.Fork = fork?.At;
+        var path = _work.NameRows(time.GetUtcNow());
+        if (!hasOwnRows)
+        {
+            // The WAL of a standby does not prove that its primary had no further commits.
+            if (fork is { At: var start } && !control.IsInRecovery)
+                await service.SendAsync(new(start, 0, [], []), path);
+            return RowLoss.None;
+        }
         try
         {
             await _stop.RecoverAsync(_work, cancellation);
             var rescue = new RowRescue(_local, report, time);
-            var result = await rescue.RunAsync(_primary.Login, fork, _work.NameRows(time.GetUtcNow()), cancellation);
+            var result = await rescue.RunAsync(_primary.Login, fork, path, cancellation);
+            await service.SendAsync(result, path);
             return result.Gaps.Count == 0 ? RowLoss.None
                 : result.LacksOnlyUnloggedTables ? RowLoss.Unlogged
                 : RowLoss.Any;
@@ -337,6 +356,7 @@ internal sealed class ServerRejoin(RejoinOptions options, Action<string> report,
         {
             cancellation.ThrowIfCancellationRequested();
             report($"The rows are not exported: {fault.Message.TrimEnd('.')}.");
+            await service.SendFailureAsync(fault.Message, _work.Root);
             return RowLoss.Any;
         }
     }

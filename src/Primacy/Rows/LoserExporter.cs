@@ -55,6 +55,7 @@ internal sealed class LoserExporter(
             Tables = [.. _tables.OrderBy(table => (table.Database, table.Schema, table.Name))],
             Definitions = DefinitionChange.Sort(_definitions),
             Gaps = [.. loser.FindGaps(), .. reader.Gaps.Distinct()],
+            UnloggedTables = reader.UnloggedTables,
         };
     }
 

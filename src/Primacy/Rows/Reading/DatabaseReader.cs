@@ -11,9 +11,6 @@ namespace Primacy.Rows.Reading;
 /// <param name="reserved">Sessions in databases that a fence has closed; null if there are none.</param>
 internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, ReservedSessions? reserved)
 {
-    /// <summary>The end of the gap for an unlogged table.</summary>
-    public const string UnloggedGap = "is unlogged: WAL does not have its changes.";
-
     const int DatabasesMax = 200;
 
     const string DatabasesSql = """
@@ -25,6 +22,9 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
 
     /// <summary>Everything that was not read, one sentence each.</summary>
     public List<string> Gaps { get; } = [];
+
+    /// <summary>The number of gaps that are unlogged tables.</summary>
+    public int UnloggedTables { get; private set; }
 
     /// <summary>Returns as many databases as are read, those with changes first.</summary>
     public IEnumerable<(uint Oid, string Name)> Limit(
@@ -91,8 +91,12 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
                 $"Commits in database {session.Name} of {side.Instance} wait for a synchronous standby. Their rows and "
                     + "keys cannot be read until it answers or their sessions are ended."
             );
-        foreach (var table in await session.ReadUnloggedTablesAsync())
-            Gaps.Add($"{table} in database {session.Name} of {side.Instance} {UnloggedGap}");
+        var unlogged = await session.ReadUnloggedTablesAsync();
+        UnloggedTables += unlogged.Count;
+        foreach (var table in unlogged)
+            Gaps.Add(
+                $"{table} in database {session.Name} of {side.Instance} is unlogged: WAL does not have its changes."
+            );
     }
 
     public async Task<CatalogDatabase> ReadRelationsAsync(DatabaseSession session)
