@@ -20,7 +20,7 @@ internal enum SubKind
     /// </summary>
     SameTimelineFork,
 
-    /// <summary>foreign-primary: the database system was just initialised.</summary>
+    /// <summary>foreign-primary, outdated-primary: the database system was just initialised.</summary>
     Empty,
 }
 

@@ -42,6 +42,7 @@ internal static class ForeignPrimary
     {
         var names = foreignPrimaries.Select(m => m.Id).ToEquatableArray();
         var primaries = view.Members.Where(m => m.State is { Role: ServerRole.Primary }).Select(m => m.Id);
+        var best = view.Primaries.Count == 0 ? BetterCopy.Find(view, foreignPrimaries) : null;
         return new Verdict
         {
             Code = VerdictCode.ForeignPrimary,
@@ -49,6 +50,7 @@ internal static class ForeignPrimary
             Summary = view.System is { } own
                 ? $"{HumanReadable.List(names)} {(names.Count == 1 ? "answers as the primary" : "answer as primaries")} of another "
                     + $"database system than this cluster's ({own}): clients that connect there write to the wrong database."
+                    + (best is null ? "" : $" {BetterCopy.Advise(best)}")
                 : $"{HumanReadable.List(names)} belong to different database systems, and it is unknown which one is the cluster's.",
             Primaries = primaries.ToEquatableArray(),
             Subjects = names,

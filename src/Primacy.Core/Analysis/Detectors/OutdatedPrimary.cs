@@ -2,7 +2,7 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>The only primary was superseded, and has returned while its successor is down or a standby.</summary>
+/// <summary>The server that clients use lacks the work of the last primary, which is down or a standby.</summary>
 internal static class OutdatedPrimary
 {
     /// <summary>Servers that fail together do not answer their last probes at the same time.</summary>
@@ -13,24 +13,72 @@ internal static class OutdatedPrimary
         new("outdated-primary", Severity.Critical, Detect)
         {
             FiresAfter = TimeSpan.Zero,
-            Title = VerdictTitles.OfSubjects("serves outdated data", "serve outdated data"),
+            Title = (verdict, name) =>
+                verdict.SubKind is SubKind.Empty
+                    ? VerdictTitles.OfSubjects("may be empty", "may be empty")(verdict, name)
+                    : VerdictTitles.OfSubjects("serves outdated data", "serve outdated data")(verdict, name),
             NextStep = verdict =>
-                $"Stop {HumanReadable.List(verdict.Subjects)}, and start its successor as the primary. "
-                + "Do not rewind or clone the successor.",
+                $"Pause the HA manager, {(verdict.SubKind is SubKind.Empty ? "check" : "stop")} "
+                + $"{HumanReadable.List(verdict.Subjects)}, and make the member with the better copy the primary.",
             IsCausedBySplit = (_, _) => true,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
+        if (view.Primaries.Count == 0)
+            return DetectEmpty(view, policy);
         if (view.Primaries is not [{ State.IsFenced: false } primary])
             return Detection.None;
+        Member? best = null;
         foreach (var member in view.Members)
         {
-            if (HasSuperseded(view, member, primary))
-                return Describe(view, primary, member);
+            if (HasSuperseded(view, member, primary) && (best is null || LedUntil(member) > LedUntil(best)))
+                best = member;
         }
-        return Detection.None;
+        return best is null ? Detection.None : Describe(view, primary, best);
     }
+
+    /// <summary>
+    /// A server that was initialized again lacks Primacy's role, so its state cannot be read. A changed password looks
+    /// the same, but then the standbys still stream, or all members reject the login.
+    /// </summary>
+    static Detection DetectEmpty(ClusterView view, AnalysisPolicy policy)
+    {
+        Member[] rejecting =
+        [
+            .. view.Members.Where(member =>
+                member
+                    is {
+                        LastKnown: not null,
+                        Newest.Failure: ProbeFailure.Authentication or ProbeFailure.DatabaseMissing
+                    }
+            ),
+        ];
+        var isWithoutPrimary =
+            view.At - view.Members.Max(LedUntil) > policy.SwitchoverTolerance
+            && !view.Standbys.Any(one => one.State is { Upstream.IsStreaming: true } or { IsReplicationHidden: true })
+            && !StandbyClusters.IsDeclared(view, policy);
+        if (rejecting is [] || !isWithoutPrimary || BetterCopy.Find(view, rejecting) is not { } best)
+            return Detection.None;
+        // A standby that is down says nothing about a primary whose password was changed.
+        if (best.State is null && LedUntil(best) != view.Members.Max(LedUntil))
+            return Detection.None;
+        var names = rejecting.Select(member => member.Id).ToEquatableArray();
+        return new Verdict
+        {
+            Code = VerdictCode.OutdatedPrimary,
+            SubKind = SubKind.Empty,
+            Summary =
+                $"{HumanReadable.List(names)} may serve a new, empty database: Primacy's login no longer works there, "
+                + $"and no primary answers. {BetterCopy.Advise(best)}",
+            Subjects = names,
+            LazyEvidence = () => [.. view.Members.Where(one => one.State is null).Select(MemberEvidence.Unanswered)],
+        };
+    }
+
+    /// <summary>Returns when a member last answered as a primary; null if it never did.</summary>
+    static DateTimeOffset? LedUntil(Member member) =>
+        member.LastKnown is { Role: ServerRole.Primary } known ? known.SeenAt : member.LastKnown?.OtherRoleSeenAt;
 
     /// <summary>
     /// A promotion beside a running primary is a split or a drill, and stopping the promoted server settles that. So
@@ -38,22 +86,55 @@ internal static class OutdatedPrimary
     /// </summary>
     static bool HasSuperseded(ClusterView view, Member member, Member primary)
     {
-        if (member.LastKnown is not { } known || !(known.Timeline > primary.KnownTimeline))
+        if (member.Id == primary.Id || LedUntil(member) is not { } ledUntil)
             return false;
-        var ledUntil = known.Role is ServerRole.Primary ? known.SeenAt : known.OtherRoleSeenAt;
-        return known.System == primary.State?.System
+        if (member.LastKnown is not { } known || primary.LastKnown is not { } own || known.System != own.System)
+            return false;
+        var hasReturned = own.ReachableSince > ledUntil || own.StartObservedAt > ledUntil;
+        var lacksTimeline =
+            known.Timeline > primary.KnownTimeline
+                ? hasReturned
+                    && (known.Role is ServerRole.Primary || view.HistoryOf(member)?.Timeline > primary.KnownTimeline)
+                : (hasReturned || own.RoleSince > ledUntil) && HasBypassed(view, primary, member);
+        return lacksTimeline
             && !ReplicationStatus.OfAll(view).Any(one => one.Member.Id == member.Id && one.Status.IsFollowing)
-            && primary.LastKnown is { } own
-            && (own.ReachableSince > ledUntil || own.StartObservedAt > ledUntil)
-            && !view.DivergedMembers.Any(one =>
-                one.Instance == member.Id && one.OtherPrimary == primary.Id && !WasAway(own, ledUntil)
-            )
-            && (known.Role is ServerRole.Primary || view.HistoryOf(member)?.Timeline > primary.KnownTimeline);
+            && (
+                WasAway(own, known, ledUntil)
+                || !view.DivergedMembers.Any(one => one.Instance == member.Id && one.OtherPrimary == primary.Id)
+            );
     }
 
-    /// <summary>Checks that the other side of a split has outlasted this one.</summary>
-    static bool WasAway(LastKnownState primary, DateTimeOffset? ledUntil) =>
-        ledUntil - new[] { primary.PreviouslyReachableUntil, primary.PreviousPostmasterSeenAt }.Max() > OutlastedAfter;
+    /// <summary>
+    /// Checks whether a server was promoted without having followed the last primary. It then takes the same timeline
+    /// number, or a higher one if it finds the history file in an archive. Both histories are equal if the promotions
+    /// were at the same position.
+    /// </summary>
+    static bool HasBypassed(ClusterView view, Member primary, Member former)
+    {
+        if (view.Members.Any(other => other.Id != primary.Id && LedUntil(other) > LedUntil(former)))
+            return false;
+        if (
+            view.HistoryOf(primary) is { } ownHistory
+            && view.HistoryOf(former) is { } formerHistory
+            && TimelineHistories.FindFork(ownHistory, formerHistory) is { } fork
+        )
+            return !fork.IsNested;
+        var (own, known) = (primary.LastKnown!, former.LastKnown!);
+        if (known is not { Role: ServerRole.Primary, Timeline.Value: > 1 } || known.Timeline != own.Timeline)
+            return false;
+        var wasPromoted = own.OtherRoleSeenAt >= own.StartObservedAt;
+        var beganBehind = (primary.State?.RecoveryEnd ?? own.Lsn) < known.Lsn;
+        return own.StandbyTimeline != known.Timeline && (wasPromoted || beganBehind);
+    }
+
+    /// <summary>Checks that the other one has outlasted the primary in a split, or that they never led together.</summary>
+    static bool WasAway(LastKnownState primary, LastKnownState other, DateTimeOffset ledUntil)
+    {
+        var leftAt = new[] { primary.PreviouslyReachableUntil, primary.PreviousPostmasterSeenAt }.Max();
+        var hadLeftBefore = other.Role is ServerRole.Primary && leftAt < other.RoleSince;
+        var wasStandby = primary.StartObservedAt <= ledUntil && primary.RoleSince > ledUntil;
+        return ledUntil - leftAt > OutlastedAfter || hadLeftBefore || wasStandby;
+    }
 
     static Verdict Describe(ClusterView view, Member primary, Member successor) =>
         new()
@@ -61,8 +142,9 @@ internal static class OutdatedPrimary
             Code = VerdictCode.OutdatedPrimary,
             Summary =
                 $"{primary.Id} accepts writes on {HumanReadable.Timeline(primary.KnownTimeline)}, but {successor.Id} had "
-                + $"taken over on {HumanReadable.Timeline(successor.KnownTimeline)}: {primary.Id} lacks all commits of "
-                + $"{successor.Id}.",
+                + $"taken over on {(successor.KnownTimeline == primary.KnownTimeline ? "another " : "")}"
+                + $"{HumanReadable.Timeline(successor.KnownTimeline)}: {primary.Id} lacks all commits of "
+                + $"{successor.Id}. {BetterCopy.Advise(successor)}",
             Primaries = [primary.Id],
             Subjects = [primary.Id],
             LazyEvidence = () =>
