@@ -2,6 +2,7 @@ using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
+using Primacy.Rows.Sides;
 
 namespace Primacy.Rows;
 

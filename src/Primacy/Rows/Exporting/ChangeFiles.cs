@@ -107,3 +107,9 @@ internal sealed class ChangeFiles : IDisposable
     void WriteJson(RowHistory? history, string change, ForkRow? old, string?[]? row) =>
         _json.WriteLine(RowJson.Change(change, _source, old, row, _from.FindTransaction(history)));
 }
+
+/// <summary>The rows of one side that are in the file of a table's conflicts.</summary>
+/// <param name="Name">The name of the table in the names of files.</param>
+/// <param name="Rows">The positions at the fork of rows that both sides have changed.</param>
+/// <param name="Clashes">The present positions of this side's rows with a clashing key.</param>
+internal sealed record TableConflicts(string Name, HashSet<RowPosition> Rows, HashSet<RowPosition> Clashes);

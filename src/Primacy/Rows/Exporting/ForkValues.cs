@@ -1,6 +1,5 @@
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
-using Primacy.Rows.Decoding;
 using Primacy.Rows.Reading;
 using Primacy.Wal;
 

@@ -17,7 +17,7 @@ internal static class RowJson
     [ThreadStatic]
     static (long At, JsonEncodedText Text)? s_committed;
 
-    public static JsonEncodedText Encode(string text) => JsonEncodedText.Encode(text, Options.Encoder);
+    static JsonEncodedText Encode(string text) => JsonEncodedText.Encode(text, Options.Encoder);
 
     /// <summary>Returns the properties of a line of the changes of one side.</summary>
     public static Action<Utf8JsonWriter> Change(

@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Rows.Reading;
 
@@ -217,7 +217,8 @@ internal sealed record RowColumn(
     int Stored
 )
 {
-    public JsonEncodedText JsonName { get; } = RowJson.Encode(Name);
+    public JsonEncodedText JsonName { get; } =
+        JsonEncodedText.Encode(Name, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
 
     /// <summary>int8, int2, int4, float4, float8 and numeric.</summary>
     public bool IsNumber => Type is 20 or 21 or 23 or 700 or 701 or 1700;

@@ -1,8 +1,9 @@
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Rows.Reading;
 
-namespace Primacy.Rows.Exporting;
+namespace Primacy.Rows.Sides;
 
 /// <summary>The settings of the export of a database, and what its sides share.</summary>
 /// <param name="Added">The columns that scripts merge by their difference.</param>

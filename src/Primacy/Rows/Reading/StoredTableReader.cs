@@ -2,7 +2,7 @@ using Primacy.Postgres;
 using Primacy.RowDecoding;
 using Primacy.Wal;
 
-namespace Primacy.Rows.Decoding;
+namespace Primacy.Rows.Reading;
 
 /// <summary>Reads the names and layouts of the relations that WAL names by their files.</summary>
 internal static class StoredTableReader

@@ -1,4 +1,4 @@
-namespace Primacy.Rows.Decoding;
+namespace Primacy.Rows.Reading;
 
 /// <summary>Decompresses page images for the core, which has no libraries.</summary>
 internal static class Zstd

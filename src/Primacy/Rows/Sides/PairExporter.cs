@@ -1,13 +1,8 @@
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
 
-namespace Primacy.Rows.Exporting;
-
-/// <summary>The rows of one side that are in the file of a table's conflicts.</summary>
-/// <param name="Name">The name of the table in the names of files.</param>
-/// <param name="Rows">The positions at the fork of rows that both sides have changed.</param>
-/// <param name="Clashes">The present positions of this side's rows with a clashing key.</param>
-internal sealed record TableConflicts(string Name, HashSet<RowPosition> Rows, HashSet<RowPosition> Clashes);
+namespace Primacy.Rows.Sides;
 
 /// <summary>
 /// Exports both sides of a database. Rows that both have changed, and rows with clashing keys, get a file of their own.

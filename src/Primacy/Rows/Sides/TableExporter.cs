@@ -1,9 +1,10 @@
 using Primacy.Analysis;
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Rows.Reading;
 
-namespace Primacy.Rows.Exporting;
+namespace Primacy.Rows.Sides;
 
 /// <summary>Exports the changes of one side to a table. An incomplete row holds back its own transactions.</summary>
 /// <param name="name">The schema and name of the table.</param>
