@@ -42,7 +42,7 @@ internal static class ForeignPrimary
     {
         var names = foreignPrimaries.Select(m => m.Id).ToEquatableArray();
         var primaries = view.Members.Where(m => m.State is { Role: ServerRole.Primary }).Select(m => m.Id);
-        var best = view.Primaries.Count == 0 ? BetterCopy.Find(view, foreignPrimaries) : null;
+        var best = FindBetterCopy(view, foreignPrimaries);
         return new Verdict
         {
             Code = VerdictCode.ForeignPrimary,
@@ -62,6 +62,14 @@ internal static class ForeignPrimary
                 ],
         };
     }
+
+    /// <summary>A primary that is ahead of all members may have their data, as after pg_upgrade.</summary>
+    static Member? FindBetterCopy(ClusterView view, Member[] foreignPrimaries) =>
+        view.Primaries.Count == 0
+        && BetterCopy.Find(view, foreignPrimaries) is { LastKnown: { } known } best
+        && foreignPrimaries.All(m => m.State!.IsNewlyInitialised || m.State.Lsn < known.Lsn)
+            ? best
+            : null;
 
     static EvidenceItem Identity(Member member)
     {

@@ -127,7 +127,7 @@ internal static class OutdatedPrimary
         return own.StandbyTimeline != known.Timeline && (wasPromoted || beganBehind);
     }
 
-    /// <summary>Checks that the other one has outlasted the primary in a split, or that they never led together.</summary>
+    /// <summary>Checks that the other one has outlasted the primary in a split, or never led beside it.</summary>
     static bool WasAway(LastKnownState primary, LastKnownState other, DateTimeOffset ledUntil)
     {
         var leftAt = new[] { primary.PreviouslyReachableUntil, primary.PreviousPostmasterSeenAt }.Max();
