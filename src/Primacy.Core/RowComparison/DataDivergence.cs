@@ -19,6 +19,9 @@ internal sealed record DataDivergence
     /// <summary>The objects that each side has created, altered or dropped, by side and name.</summary>
     public EquatableArray<DefinitionChange> Definitions { get; init; }
 
+    /// <summary>The changes that no merge applies. Only an export lists them.</summary>
+    public EquatableArray<UnappliedChange> Unapplied { get; init; }
+
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public EquatableArray<string> Gaps { get; init; }
 
@@ -64,8 +67,18 @@ internal sealed record DataDivergence
                         .Select(DivergedSequence.Combine),
                 ],
                 Definitions = DefinitionChange.Sort(pairs.SelectMany(pair => pair.Definitions).Distinct()),
+                Unapplied = [.. pairs.SelectMany(pair => pair.Unapplied).Distinct()],
                 Gaps = [.. pairs.SelectMany(pair => pair.Gaps).Distinct()],
             };
+}
+
+/// <summary>A change of a definition, a role or a large object, or a truncation. A person has to repeat it.</summary>
+/// <param name="Database">Null if the object belongs to all databases, as a role does.</param>
+/// <param name="Text">What was done, such as "truncated table public.orders".</param>
+internal sealed record UnappliedChange(InstanceId Instance, string? Database, string Text)
+{
+    public override string ToString() =>
+        Database is null ? $"{Instance}: {Text}" : $"{Instance}, database {Database}: {Text}";
 }
 
 /// <summary>One side of a split.</summary>

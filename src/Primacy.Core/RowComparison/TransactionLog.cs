@@ -70,8 +70,7 @@ internal sealed class TransactionLog(int countMax)
                 _files[change.File.Id] = file = new FileHistory();
             if (file.Transactions is not [.., var last] || last != number)
                 file.Transactions.Add(number);
-            // Catalog rows would join all transactions that use temporary tables.
-            if (change.To != RowChange.Truncated && !CatalogFiles.IsInitial(change.File.Id.Number))
+            if (change.To != RowChange.Truncated)
                 Add(file, change, number);
         }
     }
@@ -115,7 +114,9 @@ internal sealed class TransactionLog(int countMax)
         var row = new RowHistory(number, change.From, change.RecordEnd, change.RecordEnd, IsMoved: false);
         if (change.From != default && file.Remove(change.From) is { } former)
         {
-            Join(file, former, change.From, number);
+            // Catalog rows would join all transactions that use temporary tables.
+            if (!CatalogFiles.IsInitial(change.File.Id.Number))
+                Join(file, former, change.From, number);
             row = row with { Origin = former.Origin, First = former.First };
         }
         if (change.To != default)

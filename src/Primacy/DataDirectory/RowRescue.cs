@@ -47,6 +47,11 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         );
         foreach (var gap in result.Gaps)
             report($"Not covered: {gap}");
+        if (read.Unapplied is [var first, ..])
+            report(
+                $"{Path.Combine(path, ExportDirectory.UnappliedFile)} lists "
+                    + $"{HumanReadable.Count(read.Unapplied.Count, "change")} to repeat by hand, such as: {first.Text}."
+            );
         await RequestFlushAsync(primary, cancellation);
         return result;
     }

@@ -22,6 +22,7 @@ internal sealed class DivergenceBuilder(
     readonly List<DivergedTable> _tables = [];
     readonly List<DivergedSequence> _sequences = [];
     readonly List<DefinitionChange> _definitions = [];
+    readonly List<UnappliedChange> _unapplied = [];
 
     /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
     bool _needsSharedCatalogs;
@@ -45,6 +46,7 @@ internal sealed class DivergenceBuilder(
             Tables = [.. _tables.OrderBy(table => (table.Database, table.Schema, table.Name))],
             Sequences = [.. _sequences.OrderBy(sequence => (sequence.Database, sequence.Schema, sequence.Name))],
             Definitions = DefinitionChange.Sort(_definitions),
+            Unapplied = [.. _unapplied.Distinct()],
             Gaps = [.. one.FindGaps(), .. other.FindGaps(), .. _gaps.Distinct()],
         };
     }
@@ -123,6 +125,7 @@ internal sealed class DivergenceBuilder(
             : new DatabaseExport(directory.Enter(any.Session.Name), Added, Fork.IsKnown, _gaps)
             {
                 IsCompared = isProven,
+                Unapplied = _unapplied,
             };
         if (first is null || second is null)
         {

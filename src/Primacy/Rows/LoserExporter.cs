@@ -19,6 +19,7 @@ internal sealed class LoserExporter(
 {
     readonly List<DivergedTable> _tables = [];
     readonly List<DefinitionChange> _definitions = [];
+    readonly List<UnappliedChange> _unapplied = [];
 
     /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
     bool _needsSharedCatalogs;
@@ -55,6 +56,7 @@ internal sealed class LoserExporter(
             Sides = [DivergenceBuilder.Describe(loser)],
             Tables = [.. _tables.OrderBy(table => (table.Database, table.Schema, table.Name))],
             Definitions = DefinitionChange.Sort(_definitions),
+            Unapplied = [.. _unapplied.Distinct()],
             Gaps = [.. loser.FindGaps(), .. reader.Gaps.Distinct()],
             UnloggedTables = reader.UnloggedTables,
         };
@@ -86,7 +88,10 @@ internal sealed class LoserExporter(
             ? await OpenKeptAsync(session.Oid, cancellation)
             : null;
         await using var keptSession = other?.Session;
-        var export = new DatabaseExport(directory.Enter(session.Name), Added, IsForkKnown, reader.Gaps);
+        var export = new DatabaseExport(directory.Enter(session.Name), Added, IsForkKnown, reader.Gaps)
+        {
+            Unapplied = _unapplied,
+        };
         await new RowExporter(export, side, other).ExportAsync(definitions.HasChanges, cancellation);
     }
 

@@ -109,16 +109,20 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             .Where(segment => segment.Start.Value + size > fork.Value)
             .ToDictionary();
         var recorded = new RecordedServer(instance, loser.Info, [], new(segments, size), segments.Keys.Min());
-        var result = await new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
-            (
-                WalEvidenceLab.Id(Kept),
-                WalEvidenceLab.Settings(servers.Lab, Kept) with
-                {
-                    User = LabCluster.SuperuserRole,
-                }
-            ),
-            ExportDirectory.Create(_directory["rows"]),
-            Cancellation
+        var result = await ExportDirectory.WriteAsync(
+            _directory["rows"],
+            directory =>
+                new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
+                    (
+                        WalEvidenceLab.Id(Kept),
+                        WalEvidenceLab.Settings(servers.Lab, Kept) with
+                        {
+                            User = LabCluster.SuperuserRole,
+                        }
+                    ),
+                    directory,
+                    Cancellation
+                )
         );
         return result.Gaps;
     }

@@ -76,12 +76,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         else if (await ReadBranchAsync(kept, fork, survey.End, cancellation) is { } branch)
         {
             result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
-            foreach (var (file, table) in tables.DistinctBy(table => table.Key.Database))
+            foreach (var (oid, name) in await ListDatabasesAsync(branch, tables, cancellation))
             {
                 await using var session = await DatabaseSession.OpenAsync(
                     primary.Settings,
-                    file.Database,
-                    table.Database,
+                    oid,
+                    name,
                     Timeout,
                     time,
                     null,
@@ -96,11 +96,32 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 var side = new ExportedSide(branch, session, old);
                 using var script = new MergeScript(directory.Enter(session.Name), side, []);
                 var database = new RecordedDatabase(side, script, printer, Gaps);
-                await database.ExportAsync(all.Relations, table.Values, survey, cancellation);
-                result = result with { Tables = [.. result.Tables, .. database.CountRows()] };
+                // The printer of a changed table has seen the new labels of enums.
+                var values =
+                    tables.Values.FirstOrDefault(table => table.Database == name)?.Values
+                    ?? await StoredTableReader.ReadTypesAsync(session.ReadAsync, cancellation);
+                await database.ExportAsync(all.Relations, values, survey, cancellation);
+                result = result with
+                {
+                    Tables = [.. result.Tables, .. database.CountRows()],
+                    Unapplied = [.. result.Unapplied.Union(database.Unapplied)],
+                };
             }
         }
         return result with { Gaps = [.. Gaps] };
+    }
+
+    /// <summary>Returns the changed databases. If only roles were changed, any database shows that.</summary>
+    async Task<IEnumerable<(uint Oid, string Name)>> ListDatabasesAsync(
+        BranchReader branch,
+        Dictionary<RelationFile, StoredTable> tables,
+        CancellationToken cancellation
+    )
+    {
+        if (tables.Count > 0 || !branch.Changes.Databases.Contains(0u))
+            return tables.Select(table => (table.Key.Database, table.Value.Database)).Distinct();
+        var all = await _databases.ReadDatabasesAsync(branch, cancellation);
+        return all.Where(database => database.Name == branch.Settings.Database);
     }
 
     /// <summary>Returns the fork of the timeline histories; null if there is none, or WAL differs earlier.</summary>
@@ -135,7 +156,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             return null;
         }
         var exported = CountExported(fork);
-        return log.Files.Any(file => file.Key.Database != 0 && file.Value.Transactions[^1] >= exported) ? branch : null;
+        return log.Files.Any(file => file.Value.Transactions[^1] >= exported) ? branch : null;
     }
 
     void WriteChanges(

@@ -19,6 +19,9 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
     readonly BranchChanges _changes = side.Wal.Changes;
     readonly ForkValues _values = new();
 
+    /// <summary>The changes that the script does not apply.</summary>
+    public IReadOnlyList<UnappliedChange> Unapplied { get; private set; } = [];
+
     /// <param name="relations">All relations of the kept primary.</param>
     public async Task ExportAsync(
         IReadOnlyList<CatalogRelation> relations,
@@ -48,7 +51,8 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
         var hasDefinitions = relations.Any(relation =>
             relation is { Schema: "pg_catalog", IsTable: false, IsShared: false } && FindRows(relation) is { }
         );
-        script.Finish(side.Database, sequences, hasDefinitions);
+        Unapplied = await UnappliedReader.ReadAsync(side, cancellation);
+        script.Finish(side.Database, sequences, hasDefinitions, Unapplied);
     }
 
     /// <summary>Returns the changed tables, including those whose rows are held back.</summary>

@@ -11,6 +11,10 @@ internal sealed class ExportDirectory
 {
     public const string GapsFile = $"{GapsName}.txt";
 
+    /// <summary>Lists the changes that no merge applies.</summary>
+    public const string UnappliedFile = $"{UnappliedName}.txt";
+
+    const string UnappliedName = "not-applied";
     const string GapsName = "not-covered";
     const int NameBytesMax = 180;
 
@@ -44,7 +48,8 @@ internal sealed class ExportDirectory
         try
         {
             var result = await export(directory);
-            directory.WriteGaps(result);
+            directory.WriteList(GapsName, result.Gaps);
+            directory.WriteList(UnappliedName, result.Unapplied.Select(change => change.ToString()));
             Directory.Move(partial, target);
             return result;
         }
@@ -64,12 +69,12 @@ internal sealed class ExportDirectory
                 .FirstOrDefault()
             : null;
 
-    /// <summary>Lists what an export lacks, if anything.</summary>
-    void WriteGaps(DataDivergence result)
+    /// <summary>Writes a text file, unless there are no lines.</summary>
+    void WriteList(string name, IEnumerable<string> lines)
     {
-        using var file = new ExportFile(this, GapsName, "txt");
-        foreach (var gap in result.Gaps)
-            file.WriteLine(HiddenCharacters.ReplaceWithSpaces(gap));
+        using var file = new ExportFile(this, name, "txt");
+        foreach (var line in lines)
+            file.WriteLine(HiddenCharacters.ReplaceWithSpaces(line));
     }
 
     /// <summary>

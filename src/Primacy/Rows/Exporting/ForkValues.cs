@@ -169,7 +169,7 @@ internal sealed class ForkValues
         position is { } at && table.History?.Find(at) is { } row ? new RowVersion(table.File, at, row.Last) : null;
 
     /// <summary>If the pages do not fit into memory together, the missing versions are read in parts.</summary>
-    static async Task ReplayAsync(
+    public static async Task ReplayAsync(
         ExportedSide side,
         HashSet<RowVersion> wanted,
         Action<RowVersion, StoredRow> add,

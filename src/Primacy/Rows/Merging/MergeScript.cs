@@ -74,10 +74,15 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>Writes a line of the data of a COPY that has begun.</summary>
     public void WriteData(StringBuilder line) => _file.WriteLine(line);
 
-    /// <summary>Writes the end, unless the side has changed no rows.</summary>
+    /// <summary>Writes the end, unless the side has changed nothing in the database.</summary>
     /// <param name="database">The relations of this side.</param>
     /// <param name="hasDefinitions">False if its changes of catalogs concern only temporary objects.</param>
-    public void Finish(CatalogDatabase database, IEnumerable<SequenceState> sequences, bool hasDefinitions)
+    public void Finish(
+        CatalogDatabase database,
+        IEnumerable<SequenceState> sequences,
+        bool hasDefinitions,
+        IReadOnlyList<UnappliedChange> unapplied
+    )
     {
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
@@ -88,7 +93,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 _held[from.Log.FindGroup(number)] =
                     $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
         }
-        if (!_isStarted && _held.Count == 0)
+        // Every script lists the changes of roles. They get one of their own only if there is no other.
+        var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
+        if (!_isStarted && _held.Count == 0 && !unapplied.Any(change => change.Database is not null || hasOnlyShared))
             return;
         var defining = database
             .Relations.Where(relation => hasDefinitions && relation is { Schema: "pg_catalog", IsTable: false })
@@ -112,6 +119,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_branch_end", [Line(from.Wal.Changes.To)]);
         Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
+        Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
             "merge_sequences (name, value)",

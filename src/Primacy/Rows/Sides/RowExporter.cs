@@ -16,6 +16,9 @@ internal sealed record DatabaseExport(
     List<string> Gaps
 )
 {
+    /// <summary>Gets the changes that no merge applies.</summary>
+    public required List<UnappliedChange> Unapplied { get; init; }
+
     public ForkValues Fork { get; } = new();
 
     /// <summary>True if all changes of both sides are known.</summary>
@@ -59,7 +62,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)
             await ExportAsync(script, relation, table);
-        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions);
+        var unapplied = await UnappliedReader.ReadAsync(side, cancellation);
+        export.Unapplied.AddRange(unapplied);
+        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, unapplied);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";

@@ -19,6 +19,8 @@ CREATE TEMP TABLE merge_increments (
     staged text, r int, transaction int8, number int, difference numeric, is_stamp bool);
 -- The groups that the transactions would have without these rows. Empty if there are no increments.
 CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
+-- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
+CREATE TEMP TABLE merge_unapplied (change text);
 -- Tables of which the loser has written rows that are not merged.
 CREATE TEMP TABLE merge_incomplete (name text, why text DEFAULT 'was not exported', root regclass);
 -- "columns" are those of the loser, and "matched" identify a row there. "modifications" are the values of #change

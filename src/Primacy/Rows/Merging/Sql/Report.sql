@@ -1,7 +1,7 @@
 -- Prints the result and writes the lists. That precedes the commit, so that no merge lacks its list of new keys.
 SELECT carried, held, earlier, omitted, held > 0 AS has_held, EXISTS (SELECT FROM merge_table_report) AS has_rows,
        EXISTS (SELECT FROM merge_rule_report) AS has_rules, keys, keys > 0 AND NOT dry_run AS has_keys,
-       contested, contested > 0 AS has_overlaps,
+       contested, contested > 0 AS has_overlaps, EXISTS (SELECT FROM merge_unapplied) AS has_unapplied,
        EXISTS (SELECT FROM merge_inferences) AS has_inferences,
        EXISTS (SELECT FROM merge_questions) AS has_questions
   FROM merge_summary, merge_options, (SELECT count(*) FROM merge_key_report) AS k (keys),
@@ -22,6 +22,9 @@ SELECT count(*) AS "held back", reason, min(committed) AS "first commit", max(co
        array_to_string((array_agg(transaction ORDER BY committed))[1:3], ', ')
            || CASE WHEN count(*) > 3 THEN ', ...' ELSE '' END AS transactions
   FROM merge_held_report GROUP BY reason ORDER BY 3;
+\endif
+\if :has_unapplied
+SELECT change AS "not applied, repeat by hand" FROM merge_unapplied;
 \endif
 \if :{?omitted}
 \echo Omitted: :omitted

@@ -1,0 +1,166 @@
+using Primacy.RowComparison;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>The net change of a row of a system catalog since the fork.</summary>
+/// <param name="Old">Null if the row is new, or if the WAL does not have it.</param>
+/// <param name="New">Null if the row is deleted, or if the WAL does not have it.</param>
+internal sealed record CatalogChange(
+    CatalogRelation Table,
+    RowOperation Operation,
+    StoredCatalogRow? Old,
+    StoredCatalogRow? New
+)
+{
+    public StoredCatalog Catalog { get; } = StoredCatalog.Find(Table.Name)!;
+
+    /// <summary>A dropped column keeps its row, but not its name.</summary>
+    public bool IsDrop => Operation is RowOperation.Delete || New?.IsTrue("attisdropped") is true;
+
+    public StoredCatalogRow? Row => IsDrop ? Old : New ?? Old;
+
+    public uint Oid => Row?.Oid ?? 0;
+
+    public uint Schema => Row?.GetNumber(Catalog.SchemaColumn) ?? 0;
+
+    public uint Parent => Row?.GetNumber(Catalog.ParentColumn) ?? 0;
+}
+
+/// <summary>
+/// Describes the changed rows of a database's catalogs in words. It leaves out temporary objects, maintenance, and what
+/// comes and goes with another object, such as the columns of a new table and the functions of an extension.
+/// </summary>
+internal sealed class CatalogChanges
+{
+    readonly IReadOnlyList<CatalogChange> _changes;
+    readonly Dictionary<uint, string> _names;
+    readonly HashSet<uint> _createdOrDropped = [];
+    readonly HashSet<uint> _internal = [];
+    readonly HashSet<uint> _emptiedFiles;
+
+    /// <param name="names">The names of schemas and parents on a server. Those in the WAL replace them.</param>
+    /// <param name="emptiedFiles">The numbers of the files that tables got in place of their rows.</param>
+    public CatalogChanges(
+        IReadOnlyList<CatalogChange> changes,
+        Dictionary<uint, string> names,
+        HashSet<uint> emptiedFiles
+    )
+    {
+        _changes = changes;
+        _names = new(names);
+        _emptiedFiles = emptiedFiles;
+        // Schemas come first, because they are a part of other names.
+        foreach (var change in changes.OrderBy(one => one.Schema != 0))
+        {
+            if (change.Row is not { } row)
+                continue;
+            if (row.GetText("deptype") is "i" or "e" && row.GetNumber("objsubid") == 0)
+                _internal.Add(row.GetNumber("objid"));
+            if (row.Oid == 0 || change.Table.Name is StoredCatalog.LargeObjects)
+                continue;
+            if (change.Operation is not RowOperation.Update)
+                _createdOrDropped.Add(row.Oid);
+            if (change.Catalog.NameColumn is not null)
+                _names[row.Oid] = QualifiedName(change, row);
+        }
+    }
+
+    /// <summary>Returns texts such as "created column paid of public.orders", in alphabetical order.</summary>
+    public IEnumerable<(bool IsShared, string Text)> Describe() =>
+        _changes
+            .Where(change => change.Table.Name is not StoredCatalog.Dependencies && !IsImplied(change))
+            .SelectMany(Describe, (change, text) => (change.Table.IsShared, Text: text))
+            .Distinct()
+            .OrderBy(line => line.Text, StringComparer.Ordinal);
+
+    IEnumerable<string> Describe(CatalogChange change)
+    {
+        if (change.Row is not { } row)
+        {
+            yield return $"changed an object in {change.Table.Name} whose name is not in the remaining WAL";
+            yield break;
+        }
+        var subject = Subject(change, row);
+        if (change.Table.Name is StoredCatalog.LargeObjects)
+            yield return $"wrote {subject}";
+        else if (change.IsDrop)
+            yield return $"dropped {subject}";
+        else if (change.Operation is RowOperation.Insert)
+            yield return $"created {subject}";
+        else if (change is not { Old: { } old, New: not null })
+            yield return $"altered {subject}";
+        else if (QualifiedName(change, old) != QualifiedName(change, row))
+            yield return $"renamed {Subject(change, old)} to {QualifiedName(change, row)}";
+        else if (row.Columns.Any(column => IsDefining(change, column) && row.Differs(old, column)))
+            yield return $"altered {subject}";
+
+        var isOldTable = change.Operation is RowOperation.Update && row.GetText("relkind") is "r";
+        if (isOldTable && _emptiedFiles.Contains(row.GetNumber("relfilenode")))
+            yield return $"truncated {subject}";
+    }
+
+    bool IsImplied(CatalogChange change)
+    {
+        if (change.Row is not { } row)
+            // A column was added and dropped again.
+            return change is { Operation: RowOperation.Insert, IsDrop: true };
+        if (change.Table.Name is StoredCatalog.LargeObjects)
+            return _createdOrDropped.Contains(change.Oid);
+        var isTypeOfTableOrArray = row.GetNumber("typrelid") != 0 || row.GetNumber("typelem") != 0;
+        // A composite type is listed by its row in pg_class, and a replaced view by its rule.
+        var isInternal =
+            _internal.Contains(change.Oid)
+            && row.GetText("relkind") is not "c"
+            && change.Table.Name is not "pg_rewrite";
+        return isTypeOfTableOrArray
+            || isInternal
+            || _createdOrDropped.Contains(change.Parent)
+            || IsTemporaryOrToast(change.Oid)
+            || IsTemporaryOrToast(change.Parent);
+    }
+
+    bool IsTemporaryOrToast(uint oid) =>
+        _names.TryGetValue(oid, out var name)
+        && (
+            name.StartsWith("pg_temp_", StringComparison.Ordinal)
+            || name.StartsWith("pg_toast", StringComparison.Ordinal)
+        );
+
+    /// <summary>Maintenance changes the other columns of pg_class.</summary>
+    static bool IsDefining(CatalogChange change, string column) =>
+        change.Table.Name is not StoredCatalog.Relations
+        || column
+            is "relowner"
+                or "relacl"
+                or "reloptions"
+                or "reltablespace"
+                or "relpersistence"
+                or "relreplident"
+                or "relrowsecurity"
+                or "relforcerowsecurity";
+
+    string Subject(CatalogChange change, StoredCatalogRow row)
+    {
+        var type = row.GetText("relkind") switch
+        {
+            "i" or "I" => "index",
+            "S" => "sequence",
+            "v" => "view",
+            "m" => "materialized view",
+            "c" => "type",
+            _ => change.Catalog.Type,
+        };
+        var parent = change.Parent == 0 ? "" : $" of {NameOf(change.Parent)}";
+        if (change.Catalog.NameColumn is not null)
+            return $"{type} {QualifiedName(change, row)}{parent}";
+        return change.Parent == 0 ? $"{type} {row.Oid}" : $"{type}{parent}";
+    }
+
+    string QualifiedName(CatalogChange change, StoredCatalogRow row)
+    {
+        var name = row.GetText(change.Catalog.NameColumn);
+        return row.GetNumber(change.Catalog.SchemaColumn) is not 0 and var schema ? $"{NameOf(schema)}.{name}" : name;
+    }
+
+    string NameOf(uint oid) => _names.GetValueOrDefault(oid) ?? $"OID {oid}";
+}

@@ -1,0 +1,112 @@
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+
+namespace Primacy.Rows.Exporting;
+
+/// <summary>
+/// Lists what a side has done in a database that no merge applies. The rows of the catalogs come from its WAL, which
+/// also has the names of dropped objects, and needs neither that server nor privileges on the catalogs.
+/// </summary>
+internal static class UnappliedReader
+{
+    /// <summary>The content of large objects is left out.</summary>
+    const string ColumnsSql = """
+        SELECT attname::text, attlen::int4, CASE attalign WHEN 'd' THEN 8 WHEN 'i' THEN 4 WHEN 's' THEN 2 ELSE 1 END
+          FROM pg_attribute WHERE attnum > 0 AND (attnum = 1 OR attrelid <> 'pg_largeobject'::regclass) AND attrelid =
+        """;
+
+    const string NamesSql = """
+        SELECT DISTINCT ON (o.oid) o.oid::int8, concat(n.nspname || '.', o.name)
+          FROM (SELECT oid, relname, relnamespace FROM pg_class
+                UNION ALL SELECT oid, typname, typnamespace FROM pg_type
+                UNION ALL SELECT oid, proname, pronamespace FROM pg_proc
+                UNION ALL SELECT oid, cfgname, cfgnamespace FROM pg_ts_config
+                UNION ALL SELECT oid, nspname, 0::oid FROM pg_namespace
+                UNION ALL SELECT oid, rolname, 0::oid FROM pg_roles) AS o (oid, name, schema)
+          LEFT JOIN pg_namespace AS n ON n.oid = o.schema
+         WHERE o.oid = ANY
+        """;
+
+    public static async Task<List<UnappliedChange>> ReadAsync(ExportedSide side, CancellationToken cancellation)
+    {
+        var changes = await ReadChangesAsync(side, cancellation);
+        if (changes is [])
+            return [];
+        var oids = changes.SelectMany(one =>
+            (uint[])[one.Parent, one.Schema, one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0]
+        );
+        var names = await side
+            .Session.ReadAsync($"{NamesSql} ('{{{string.Join(',', oids.Distinct())}}}'::oid[])")
+            .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1), null, cancellation);
+        var emptied =
+            from file in side.Wal.Changes.Files.Values
+            where
+                file.Id.Database == side.Database.Oid && file is { Content: FileContent.Emptied, HasCopiedPages: false }
+            select file.Id.Number;
+        return
+        [
+            .. new CatalogChanges(changes, names, [.. emptied])
+                .Describe()
+                .Select(line => new UnappliedChange(
+                    side.Wal.Instance,
+                    line.IsShared ? null : side.Database.Name,
+                    HiddenCharacters.ReplaceWithSpaces(line.Text)
+                )),
+        ];
+    }
+
+    static async Task<List<CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
+    {
+        var changed = side
+            .Database.Relations.Where(table =>
+                table.Schema == "pg_catalog" && StoredCatalog.Find(table.Name) is not null
+            )
+            .SelectMany(table => ListVersions(side, table))
+            .ToList();
+        var columns = new Dictionary<Wal.RelationFile, List<StoredColumn>>();
+        foreach (var table in changed.Select(row => row.Table).Distinct())
+            columns[table.File] = await side
+                .Session.ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
+                .Select(row => new StoredColumn(row.GetString(0), new("", row.GetInt32(1), row.GetInt32(2)), false))
+                .ToListAsync(cancellation);
+        var found = new Dictionary<RowVersion, StoredCatalogRow?>();
+        var largeObjects = new Dictionary<uint, StoredCatalogRow>();
+        var wanted = changed.Select(row => row.Old).Concat(changed.Select(row => row.New)).OfType<RowVersion>();
+        await ForkValues.ReplayAsync(side, [.. wanted], Add, cancellation);
+        return
+        [
+            .. changed
+                .Select(row => new CatalogChange(row.Table, row.Operation, Find(row.Old), Find(row.New)))
+                .Distinct(),
+        ];
+
+        void Add(RowVersion version, StoredRow stored)
+        {
+            var row = StoredCatalogRow.Split(stored.Bytes, columns[version.File]);
+            // A large object has a row for every 2 kB, of which one is kept in memory.
+            if (row is not null && row.GetNumber("loid") != 0 && !largeObjects.TryAdd(row.Oid, row))
+                row = largeObjects[row.Oid];
+            found[version] = row;
+        }
+
+        StoredCatalogRow? Find(RowVersion? version) => version is { } known ? found.GetValueOrDefault(known) : null;
+    }
+
+    static IEnumerable<ChangedVersions> ListVersions(ExportedSide side, CatalogRelation table)
+    {
+        if (!side.Log.Files.TryGetValue(table.File, out var history))
+            yield break;
+        foreach (var (origin, row) in history.Deleted)
+            yield return new(table, RowOperation.Delete, new RowVersion(table.File, origin, row.First), null);
+        foreach (var (at, row) in history.Present)
+        {
+            var present = new RowVersion(table.File, at, row.Last);
+            yield return row.Origin == default
+                ? new(table, RowOperation.Insert, null, present)
+                : new(table, RowOperation.Update, new RowVersion(table.File, row.Origin, row.First), present);
+        }
+    }
+
+    /// <summary>Where the WAL has a changed row as it was at the fork, and as it is now.</summary>
+    sealed record ChangedVersions(CatalogRelation Table, RowOperation Operation, RowVersion? Old, RowVersion? New);
+}
