@@ -15,6 +15,7 @@ public sealed class PlannedRestartsTests
     [InlineData(5, Switchover, Switchover)]
     [InlineData(1, Switchover, Healthy, Waiting, Healthy)]
     [InlineData(5, "Upgrading cluster", Waiting)]
+    [InlineData(5, "Upgrading Postgres major version", Waiting)]
     [InlineData(7, "Upgrading cluster", Waiting, "Primary instance is being restarted without a switchover")]
     [InlineData(null, Switchover, "Failing over", Healthy)]
     [InlineData(null, Healthy, Waiting)]

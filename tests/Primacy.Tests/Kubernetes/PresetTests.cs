@@ -195,17 +195,23 @@ public sealed class PresetTests
         Assert.Equal("pg-2", claim.Members.Single(m => m.Role is ServerRole.Primary).Name);
     }
 
-    [Fact]
-    public void Patroni_HasOneLock_WhichShowsAPause()
+    [Theory]
+    [InlineData("true", true)]
+    [InlineData("\"On\"", true)]
+    [InlineData("1", true)]
+    [InlineData("\"off\"", false)]
+    [InlineData("null", false)]
+    [InlineData("\"\\ud800\"", false)]
+    public void Patroni_HasOneLock_WhichShowsAPause(string pause, bool isPaused)
     {
         const string Labels = "application=patroni,cluster-name=demo";
         var example = OperatorClusters.Patroni;
-        var config = Manifest.Endpoints("demo-config", Labels, "", """config={"pause":true}""");
+        var config = Manifest.Endpoints("demo-config", Labels, "", $$"""config={"pause":{{pause}}}""");
         var sync = Manifest.Endpoints("demo-sync", Labels, "", "leader=demo-0");
 
         var reports = Cluster(example, [.. example.Manifests, config, sync]).Reports;
 
-        Assert.True(Assert.Single(reports, one => one.Report.IsLock).Report.IsPaused);
+        Assert.Equal(isPaused, Assert.Single(reports, one => one.Report.IsLock).Report.IsPaused);
     }
 
     /// <summary>Endpoints are outdated here, to show that they are not used.</summary>
@@ -272,6 +278,8 @@ public sealed class PresetTests
     [Theory]
     [InlineData("""{"ttl":30}""")]
     [InlineData("""{"standby_cluster":null}""")]
+    [InlineData("""{"standby_cluster":{"create_replica_methods":["basebackup"]}}""")]
+    [InlineData("""{"standby_cluster":{"host":"","port":0,"restore_command":null}}""")]
     [InlineData("[]")]
     [InlineData("standby_cluster")]
     public void Other_configurations_of_Patroni_declare_no_standby_cluster(string configuration)

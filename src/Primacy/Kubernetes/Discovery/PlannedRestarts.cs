@@ -21,6 +21,7 @@ internal readonly record struct PlannedRestarts(string? Phase, DateTimeOffset? U
             _ when phase == Phase => this,
             "Switchover in progress"
             or "Upgrading cluster"
+            or "Upgrading Postgres major version"
             or "Primary instance is being restarted in-place"
             or "Primary instance is being restarted without a switchover" => new(
                 phase,

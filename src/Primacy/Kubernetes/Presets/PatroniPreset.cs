@@ -79,11 +79,22 @@ internal interface IPatroniPreset : IPreset
             : null;
 
     /// <summary>See https://patroni.readthedocs.io/en/latest/standby_cluster.html.</summary>
-    bool IPreset.IsStandbyCluster(KubernetesObject item) => HasSetting(item, "standby_cluster", JsonValueKind.Object);
+    bool IPreset.IsStandbyCluster(KubernetesObject item) => HasSetting(item, "standby_cluster", NamesSource);
 
-    bool IPreset.IsPaused(KubernetesObject item) => HasSetting(item, "pause", JsonValueKind.True);
+    bool IPreset.IsPaused(KubernetesObject item) => HasSetting(item, "pause", IsTrue);
 
-    private static bool HasSetting(KubernetesObject item, string name, JsonValueKind kind)
+    /// <summary>Patroni ignores the section unless it says where the WAL comes from.</summary>
+    private static bool NamesSource(JsonElement section) =>
+        section.ValueKind is JsonValueKind.Object
+        && section.EnumerateObject().Any(key => key.Name is "host" or "port" or "restore_command" && IsSet(key.Value));
+
+    private static bool IsSet(JsonElement value) => value.GetRawText() is not ("null" or "false" or "0" or "\"\"");
+
+    /// <summary>Patroni also accepts texts and numbers as Booleans.</summary>
+    private static bool IsTrue(JsonElement value) =>
+        value.ToString().ToUpperInvariant() is "TRUE" or "ON" or "YES" or "1";
+
+    private static bool HasSetting(KubernetesObject item, string name, Func<JsonElement, bool> isEnabled)
     {
         if (item.Meta.Annotation(ConfigAnnotation) is not { } text)
             return false;
@@ -92,11 +103,11 @@ internal interface IPatroniPreset : IPreset
             using var configuration = JsonDocument.Parse(text);
             return configuration.RootElement.ValueKind is JsonValueKind.Object
                 && configuration.RootElement.TryGetProperty(name, out var value)
-                && value.ValueKind == kind;
+                && isEnabled(value);
         }
-        catch (JsonException)
+        catch (Exception e) when (e is JsonException or InvalidOperationException)
         {
-            // Other objects may have an annotation with the same name.
+            // Other objects may have an annotation with the same name. Invalid escapes fail only when read.
             return false;
         }
     }
