@@ -21,6 +21,9 @@ internal static class StoryBench
             ["--kills"] = 20,
             ["--partitions"] = 10,
             ["--returns"] = 0,
+            ["--lasting"] = 3,
+            ["--lost-fences"] = 3,
+            ["--late-routers"] = 3,
         };
         foreach (var pair in arguments.Chunk(2))
         {
@@ -53,6 +56,17 @@ internal static class StoryBench
                 async _ => await release.PartitionAsync(isSilent: true)
             );
             lost += await RunAsync("return", counts["--returns"], async _ => await release.ReturnAsync());
+            lost += await RunAsync(
+                "lasting partition",
+                counts["--lasting"],
+                async _ => await release.LastingPartitionAsync()
+            );
+            lost += await RunAsync("lost fence", counts["--lost-fences"], async _ => await release.LoseFenceAsync());
+            lost += await RunAsync(
+                "late router",
+                counts["--late-routers"],
+                async _ => await release.DelayRouterAsync()
+            );
             return lost == 0 ? 0 : 1;
         }
         // An unhandled exception would leave the directory of the node behind.

@@ -39,7 +39,10 @@ items:
       template:
         metadata: { labels: *database }
         spec:
-          securityContext: { fsGroup: 1001 }
+          securityContext:
+            fsGroup: 1001
+            # A lasting partition recognizes connections between members by these ports, also those of new pods.
+            sysctls: [{ name: net.ipv4.ip_local_port_range, value: 20000 29999 }]
           containers:
             - name: postgresql
               image: localhost/postgresql-ha:local

@@ -15,8 +15,13 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     const string Split = "multiple-primaries is firing";
     const string Write = "INSERT INTO orders SELECT min(id) - 1000 FROM orders";
 
+    /// <summary>The ports from which the pods of the database connect, as set in release.yaml.</summary>
+    const string MemberPorts = "20000-29999";
+
     static readonly string[] Pods = [.. Enumerable.Range(0, 3).Select(n => $"orders-postgresql-ha-postgresql-{n}")];
     static readonly TimeSpan Deadline = TimeSpan.FromMinutes(6);
+    static readonly TimeSpan PartitionTime = TimeSpan.FromSeconds(150);
+    static readonly TimeSpan RouterSilence = TimeSpan.FromSeconds(4);
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
     readonly HashSet<long> _exported = [];
@@ -88,6 +93,54 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         return round;
     }
 
+    /// <summary>Cuts the primary off for 150 s, also from the pods that replace its standbys.</summary>
+    public async Task<ReleaseRound> LastingPartitionAsync()
+    {
+        var start = await BeginAsync();
+        var primary = await KubectlAsync("get", "pod", await FindPrimaryAsync(), "--output=jsonpath={..podIP}");
+        await AddRulesAsync(
+            "split",
+            $"ip saddr {primary} tcp sport {MemberPorts} drop",
+            $"ip saddr {primary} tcp dport {MemberPorts} drop",
+            $"ip daddr {primary} tcp sport {MemberPorts} drop"
+        );
+        await Task.Delay(PartitionTime, TimeProvider.System);
+        await node.RunAsync("nft", "delete table ip split");
+        var reconnected = Now;
+        await WaitUntilWholeAsync();
+        return await MeasureAsync(start, reconnected);
+    }
+
+    /// <summary>Causes a lasting partition in which a primary that is restarted comes back without its fence.</summary>
+    public async Task<ReleaseRound> LoseFenceAsync()
+    {
+        foreach (var marker in InAllVolumes("reset-settings"))
+            await File.WriteAllTextAsync(marker, "");
+        var round = await LastingPartitionAsync();
+        Array.ForEach(InAllVolumes("reset-settings"), File.Delete);
+        return round;
+    }
+
+    /// <summary>
+    /// Causes a lasting partition, during which Primacy gets pgpool's answers late half of the time. The application
+    /// is not delayed.
+    /// </summary>
+    public async Task<ReleaseRound> DelayRouterAsync()
+    {
+        const string Addresses = "--output=jsonpath={..podIP}";
+        var primacy = await node.RunAsync("kubectl", "--namespace", "primacy", "get", "pod", "primacy-0", Addresses);
+        var pgpool = await KubectlAsync("get", "pod", "--selector", "app.kubernetes.io/component=pgpool", Addresses);
+        var round = LastingPartitionAsync();
+        using var timer = new PeriodicTimer(RouterSilence, TimeProvider.System);
+        for (var end = Now + PartitionTime; Now < end; await timer.WaitForNextTickAsync())
+        {
+            await AddRulesAsync("late", $"ip saddr {{ {pgpool.Replace(' ', ',')} }} ip daddr {primacy} drop");
+            await timer.WaitForNextTickAsync();
+            await node.RunAsync("nft", "delete table ip late");
+        }
+        return await round;
+    }
+
     /// <summary>
     /// Lets the primary acknowledge rows that no standby gets, and return after its successor has served a client.
     /// pgpool has not failed over yet.
@@ -154,19 +207,25 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     async Task<ReleaseRound> JudgeAsync(DateTimeOffset start)
     {
         await UntilAsync(() => Find("repair.end", start) is not null, "the end of a repair");
-        var (split, ended) = (Find(Split, start)!.Value, Find("repair.end", start)!.Value);
+        var ended = Find("repair.end", start)!.Value;
         if (Find("verify, is done", start) is null)
             throw Failure("The repair was not verified.");
         await UntilAsync(() => Commits().Any(one => one.At > ended && one.Standbys == 2), "a commit after the repair");
+        return await MeasureAsync(start, Find("fence (pod), is done", start)!.Value);
+    }
+
+    /// <param name="brokenAt">A time at which the cluster was not whole yet.</param>
+    async Task<ReleaseRound> MeasureAsync(DateTimeOffset start, DateTimeOffset brokenAt)
+    {
+        var split = Find(Split, start) ?? throw Failure("No split was reported.");
         var commits = Commits();
-        var stopped = Find("fence (pod), is done", start);
         var rows = (await SqlAsync(await FindPrimaryAsync(), "TABLE orders")).Split('\n').Select(Number);
         long[] missing = [.. commits.Select(one => one.Id).Except(rows).Except(_exported)];
         if (missing.Length > 0)
             await FetchExportAsync();
         DateTimeOffset[] times = [start, .. commits.Select(one => one.At).Where(at => at > start)];
         return new(
-            commits.First(one => one.At > stopped && one.Standbys == 2).At - split,
+            commits.First(one => one.At > brokenAt && one.Standbys == 2).At - split,
             times.Zip(times.Skip(1), (before, after) => after - before).Max(),
             missing.Length,
             missing.Except(_exported).Count()
@@ -204,13 +263,20 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         var own = addresses[Array.IndexOf(Pods, primary)];
         var others = $"{{ {string.Join(", ", addresses.Except([own]))} }}";
         var action = isSilent ? "drop" : "meta l4proto tcp reject with tcp reset";
-        await node.RunAsync(
-            "nft",
-            "add table ip split; add chain ip split cut { type filter hook forward priority -10; }; "
-                + $"add rule ip split cut ip saddr {own} ip daddr {others} {action}; "
-                + $"add rule ip split cut ip daddr {own} ip saddr {others} {action}"
+        await AddRulesAsync(
+            "split",
+            $"ip saddr {own} ip daddr {others} {action}",
+            $"ip daddr {own} ip saddr {others} {action}"
         );
     }
+
+    /// <summary>Filters the packets between pods, until the table is deleted.</summary>
+    Task<string> AddRulesAsync(string table, params string[] rules) =>
+        node.RunAsync(
+            "nft",
+            $"add table ip {table}; add chain ip {table} cut {{ type filter hook forward priority -10; }}; "
+                + string.Join("; ", rules.Select(rule => $"add rule ip {table} cut {rule}"))
+        );
 
     async Task KillAndHoldAsync(string pod)
     {
@@ -219,11 +285,14 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         await node.TryRunAsync("kubectl", "--namespace", "shop", "exec", pod, "--", "kill", "-INT", "1");
     }
 
-    void ReleaseHold()
-    {
-        foreach (var volume in Directory.GetDirectories(Path.Combine(node.Directory, "state/volumes")))
-            File.Delete(Path.Combine(volume, "hold"));
-    }
+    void ReleaseHold() => Array.ForEach(InAllVolumes("hold"), File.Delete);
+
+    string[] InAllVolumes(string file) =>
+        [
+            .. Directory
+                .GetDirectories(Path.Combine(node.Directory, "state/volumes"))
+                .Select(volume => Path.Combine(volume, file)),
+        ];
 
     (long Id, long Standbys, DateTimeOffset At)[] Commits() =>
         [
