@@ -218,6 +218,16 @@ groups:
             connect to the wrong server, so check where they connect.
           runbook_url: http://primacy:9432/docs/paged#manager-disagrees
 
+      - alert: RouterUnavailable
+        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="router-unavailable"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A pgpool of {{ $labels.cluster }} accepts no clients.'
+          description: The cluster has a primary, but new sessions through this pgpool fail. Read its log.
+          runbook_url: http://primacy:9432/docs/paged#router-unavailable
+
       - alert: ReplicationBroken
         expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="replication-broken"} == 1
         for: 2m

@@ -305,3 +305,20 @@ tests:
               summary: orders has not been confirmed healthy for 15 minutes.
               description: Part of what is declared for orders has been missing for all this time.
               runbook_url: http://primacy:9432/docs/paged#notprovenhealthy
+
+  - name: A pgpool accepts no clients for two minutes
+    interval: 15s
+    input_series:
+      - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="router-unavailable"}
+        values: 0x3 1x7 0x28
+    alert_rule_test:
+      - { eval_time: 1m45s, alertname: RouterUnavailable, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: RouterUnavailable
+        exp_alerts:
+          - exp_labels: { severity: warning, job: primacy, cluster: orders, verdict: router-unavailable }
+            exp_annotations:
+              summary: A pgpool of orders accepts no clients.
+              description: The cluster has a primary, but new sessions through this pgpool fail. Read its log.
+              runbook_url: http://primacy:9432/docs/paged#router-unavailable
+      - { eval_time: 9m, alertname: RouterUnavailable, exp_alerts: [] }

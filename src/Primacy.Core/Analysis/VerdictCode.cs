@@ -20,6 +20,7 @@ internal enum VerdictCode
     ConfigurationFault,
     UnexpectedPrimary,
     OutdatedPrimary,
+    RouterUnavailable,
 
     /// <summary>The record of a completed change of the primary. No cluster is ever in this state.</summary>
     Failover,
@@ -87,6 +88,7 @@ internal static class VerdictCodes
             VerdictCode.Blind => (100, Blind.Descriptor),
             VerdictCode.ReplicationBroken => (110, ReplicationBroken.Descriptor),
             VerdictCode.ManagerDisagrees => (120, ManagerDisagrees.Descriptor),
+            VerdictCode.RouterUnavailable => (125, RouterUnavailable.Descriptor),
             VerdictCode.ConfigurationFault => (130, ConfigurationFault.Descriptor),
             VerdictCode.Healthy => (140, Healthy.Descriptor),
             VerdictCode.Failover => (150, Failover),

@@ -56,6 +56,11 @@ internal sealed record ManagerReport
     /// <summary>True if this router cannot reach a backend that it has not detached. This is not stored.</summary>
     public bool MissesBackend { get; init; }
 
+    /// <summary>
+    /// True if a login at this router has failed for a reason that applies to every client. This is not stored.
+    /// </summary>
+    public bool AcceptsNoClients { get; init; }
+
     /// <summary>True if this router rejects new sessions until it is restarted. This is not stored.</summary>
     public bool IsStuck { get; init; }
 

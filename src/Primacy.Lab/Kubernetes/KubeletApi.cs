@@ -74,7 +74,7 @@ internal sealed class KubeletApi(LabApiClient client, TimeProvider time)
     }
 }
 
-internal sealed record PodStatus(string Address, DateTimeOffset Since, int Restarts)
+internal sealed record PodStatus(string? Address, DateTimeOffset Since, int Restarts)
 {
     /// <summary>Whether the container runs; otherwise it is starting.</summary>
     public bool IsRunning { get; init; }
@@ -91,7 +91,7 @@ internal sealed record PodStatus(string Address, DateTimeOffset Since, int Resta
             {
                 ["phase"] = IsRunning || Restarts > 0 ? "Running" : "Pending",
                 ["podIP"] = Address,
-                ["podIPs"] = new JsonArray(new JsonObject { ["ip"] = Address }),
+                ["podIPs"] = Address is null ? null : new JsonArray(new JsonObject { ["ip"] = Address }),
                 ["hostIP"] = "127.0.0.1",
                 ["startTime"] = Time,
                 ["conditions"] = new JsonArray(

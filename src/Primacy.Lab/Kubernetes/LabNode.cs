@@ -48,12 +48,16 @@ internal sealed class LabNode(
         return new PodPlacement(addresses.Of(space, name), Path.Combine(volumes, $"{space}.{claim ?? name}"), isAlone);
     }
 
+    /// <summary>Returns the only container that the lab runs; null if the pod has none.</summary>
+    public static LabPod.Container? FindDatabase(LabPod pod) =>
+        pod.Spec.Containers.FirstOrDefault(c =>
+            c.Image?.Contains("postgresql-repmgr", StringComparison.Ordinal) is true
+        );
+
     /// <summary>Creates the container of a pod; null for other images than Bitnami's postgresql-repmgr.</summary>
     public async Task<RepmgrContainer?> ContainerOfAsync(LabPod pod, PodPlacement place, CancellationToken cancellation)
     {
-        var container = pod.Spec.Containers.FirstOrDefault(c =>
-            c.Image?.Contains("postgresql-repmgr", StringComparison.Ordinal) is true
-        );
+        var container = FindDatabase(pod);
         if (container is null)
             return null;
         var environment = await new PodEnvironment(pod, place.Address, Api).ReadAsync(container, cancellation);

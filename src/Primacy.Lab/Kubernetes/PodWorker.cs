@@ -98,7 +98,9 @@ internal sealed class PodWorker(LabPod pod, LabNode node) : IDisposable
     /// <summary>Runs the container once, from its start to its end.</summary>
     async Task RunContainerAsync(PodPlacement place, int restarts, CancellationToken ending, CancellationToken lab)
     {
-        var status = new PodStatus(place.Address, Since: node.Time.GetUtcNow(), restarts);
+        // A pgpool that has an address and does not run would be reported as an outage.
+        var address = LabNode.FindDatabase(_pod) is null ? null : place.Address;
+        var status = new PodStatus(address, Since: node.Time.GetUtcNow(), restarts);
         await ReportAsync(status, ending);
         RepmgrContainer? container = null;
         try

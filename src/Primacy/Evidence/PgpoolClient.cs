@@ -14,17 +14,31 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
 {
     const string Stuck = "rejects new sessions since a backend has returned, and needs a restart";
 
+    /// <summary>A session that is kept also works while all new ones fail, so it is replaced after this time.</summary>
+    static readonly TimeSpan SessionAgeMax = TimeSpan.FromSeconds(5);
+
     /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
     public bool CanBeMoved { get; init; }
 
     /// <summary>
     /// True to log in for each report. The kubelet restarts pgpool by a smart shutdown, in which it accepts no client
-    /// and waits for every session. A kept session also works while all new ones fail.
+    /// and waits for every session.
     /// </summary>
     public bool IsInPod { get; init; }
 
+    /// <summary>
+    /// In other databases than postgres, each process of pgpool would cache its connections to the servers, and so
+    /// repeated logins could use up max_connections.
+    /// </summary>
+    bool IsLoginDue =>
+        Settings.Database is "postgres"
+        && Connection.LoggedInAt is { } login
+        && Time.GetElapsedTime(login) > SessionAgeMax;
+
     public override async Task<ManagerReport> GetReportAsync(CancellationToken cancellation)
     {
+        if (IsLoginDue)
+            await Connection.DisconnectAsync();
         var report = await base.GetReportAsync(cancellation);
         if (IsInPod)
             await Connection.DisconnectAsync();
@@ -70,6 +84,25 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
             ("standby", _) => ServerRole.Standby,
             _ => null,
         };
+
+    /// <summary>
+    /// Only a failed login counts: SHOW POOL_NODES also waits for detached backends, which clients do not.
+    /// </summary>
+    protected override bool AffectsAllClients(Exception error) =>
+        Connection.LoggedInAt is null && !IsAboutOwnLogin(error);
+
+    /// <summary>pgpool reports most rejected credentials as internal errors, in messages that are not translated.</summary>
+    bool IsAboutOwnLogin(Exception error) =>
+        (
+            error is ServerErrorException rejection
+            && rejection.MessageText.Contains("authenticat", StringComparison.Ordinal)
+        )
+        || Connection.Classify(error).Failure
+            is ProbeFailure.Authentication
+                or ProbeFailure.Tls
+                or ProbeFailure.Configuration
+                or ProbeFailure.Permission
+                or ProbeFailure.DatabaseMissing;
 
     protected override string? Explain(Exception error) =>
         error switch

@@ -44,6 +44,7 @@ internal abstract class SqlManagerClient(
             {
                 Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}",
                 HasNeverAnswered = !_hasAnswered,
+                AcceptsNoClients = AffectsAllClients(e),
             };
         }
     }
@@ -55,6 +56,9 @@ internal abstract class SqlManagerClient(
 
     /// <summary>Returns the description of an error that has a remedy; null for others.</summary>
     protected abstract string? Explain(Exception error);
+
+    /// <summary>Checks whether an error shows that clients cannot connect through this manager.</summary>
+    protected virtual bool AffectsAllClients(Exception error) => false;
 
     /// <summary>Throws unless a table exists, and only trusted roles own it and the other objects of a query.</summary>
     protected async Task CheckOwnersAsync(string schema, string table, string[] others, CancellationToken cancellation)

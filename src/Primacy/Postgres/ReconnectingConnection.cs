@@ -55,6 +55,9 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
 internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
     : ReconnectingClient<PostgresConnection, (string Sql, CancellationToken End), QueryResult>
 {
+    /// <summary>The timestamp of the latest login; null if the latest attempt has not succeeded.</summary>
+    public long? LoggedInAt { get; private set; }
+
     /// <exception cref="TimeoutException">The server has not answered in time.</exception>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellation)
     {
@@ -88,7 +91,9 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
 
     protected override async Task<QueryResult> ConnectAndSendAsync((string Sql, CancellationToken End) request)
     {
+        LoggedInAt = null;
         Connection = await PostgresConnection.OpenAsync(settings, SessionKind.Queries, timeout, time, request.End);
+        LoggedInAt = time.GetTimestamp();
         return await Connection.QueryAsync(request.Sql);
     }
 

@@ -139,6 +139,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
     [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsStuck))]
+    [MapperIgnoreTarget(nameof(ManagerReport.AcceptsNoClients))]
     [MapperIgnoreTarget(nameof(ManagerReport.HasNeverAnswered))]
     [MapperIgnoreTarget(nameof(ManagerReport.Promotion))]
     private static partial ManagerReport ToReport(StoredManagerReport stored);

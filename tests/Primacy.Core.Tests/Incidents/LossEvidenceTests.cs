@@ -1,3 +1,4 @@
+using Primacy.Losses;
 using Xunit;
 
 namespace Primacy.Incidents;

@@ -160,6 +160,15 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
             ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
             ["never"] => (current.Report with { Error = "rejects the login", HasNeverAnswered = true }, current.Age),
+            ["closed"] => (
+                current.Report with
+                {
+                    Error = "refuses connections",
+                    IsRouter = true,
+                    AcceptsNoClients = true,
+                },
+                current.Age
+            ),
             ["age", var age] => (current.Report, ScenarioDuration.Parse(age)),
             [var name, var state] => (
                 current.Report with

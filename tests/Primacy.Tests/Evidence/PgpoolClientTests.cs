@@ -79,23 +79,24 @@ public sealed class PgpoolClientTests : IClassFixture<PgpoolFixture>
         Assert.Contains("PostgreSQL itself", report.Error, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Report_WrongPassword_ReturnsError()
+    [Theory]
+    [InlineData("password")]
+    [InlineData("user")]
+    [InlineData("database")]
+    public async Task Report_WrongLogin_IsAnErrorButNoOutage(string wrong)
     {
-        await using var client = new PgpoolClient(
-            Settings with
-            {
-                Password = "wrong",
-            },
-            ManagerLabs.Timeout,
-            TimeProvider.System
-        );
+        var settings = wrong switch
+        {
+            "password" => Settings with { Password = "wrong" },
+            "user" => Settings with { User = "wrong" },
+            _ => Settings with { Database = "wrong" },
+        };
+        await using var client = new PgpoolClient(settings, ManagerLabs.Timeout, TimeProvider.System);
 
-        Assert.StartsWith(
-            "cannot be queried: ",
-            (await client.GetReportAsync(Cancellation)).Error,
-            StringComparison.Ordinal
-        );
+        var report = await client.GetReportAsync(Cancellation);
+
+        Assert.StartsWith("cannot be queried: ", report.Error, StringComparison.Ordinal);
+        Assert.False(report.AcceptsNoClients, report.Error);
     }
 
     static async Task<ManagerReport> UntilAsync(PgpoolClient client, Func<ManagerReport, bool> condition)

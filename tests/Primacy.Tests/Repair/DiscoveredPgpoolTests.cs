@@ -38,7 +38,7 @@ public sealed class DiscoveredPgpoolTests
         await UntilAsync(client, report => report.MissesBackend);
         await lab.StartAsync(1, Cancellation);
 
-        await UntilAsync(client, report => report is { IsStuck: true, Error: not null });
+        await UntilAsync(client, report => report is { IsStuck: true, AcceptsNoClients: true, Error: not null });
         await pgpool.RestartDiscardingAsync(Cancellation);
         await UntilAsync(client, report => report is { Error: null, MissesBackend: false, IsStuck: false });
     }
