@@ -29,6 +29,7 @@ internal sealed record CampaignRow(int Seed, Scenario Scenario, RunResult Protec
             {Line("of them not exported", all => all.Where(one => !IsOrdinary(one)).Sum(Unsaved))}
             {Line("commits missing after failovers without a split", all => all.Where(IsOrdinary).Sum(Missing))}
             {Line("of them not exported", all => all.Where(IsOrdinary).Sum(Unsaved))}
+            {Line("commits back after the advised command", all => all.Sum(Recovered))}
             {Line("known losers", all => all.Count(one => one.LoserAt is not null))}
             {Line("of them with a later commit", all => all.Count(one => one.StopSeconds is not null))}
             {Line("their last commit: median, worst", StopTimes)}
@@ -59,11 +60,15 @@ internal sealed record CampaignRow(int Seed, Scenario Scenario, RunResult Protec
 
     static int Missing(EventResult one) => one.Missing.Count();
 
+    static int Recovered(EventResult one) =>
+        one.Missing.Count(commit => one.FollowUp?.Returned.Contains(commit.Mark) is true);
+
     static int Unsaved(EventResult one) => one.Unsaved.Count();
 
     static string Describe(EventResult one) =>
         $"{Missing(one)} missing, {Unsaved(one)} not exported, outage {one.OutageSeconds:0.0} s"
-        + (one.StopSeconds is { } seconds ? $", last commit {seconds:0.00} s" : "");
+        + (one.StopSeconds is { } seconds ? $", last commit {seconds:0.00} s" : "")
+        + (one.FollowUp is null ? "" : $", {Recovered(one)} back, {one.Alerts.Count} notifications");
 
     static string StopTimes(IEnumerable<EventResult> events) =>
         events.Select(one => one.StopSeconds).OfType<double>().Order().ToArray() is [.., var worst] times

@@ -3,11 +3,17 @@ namespace Primacy.Peers.Stacks;
 /// <summary>Causes one event, and notes in its result what the judge has to know.</summary>
 internal sealed class EventScript(StackRun run, EventResult result)
 {
+    public const int ChainLength = 2;
+
+    /// <summary>The start of the event, or of the current failover of a chain.</summary>
+    double _start = result.Start;
+
     ManagedStack Stack => run.Stack;
 
     StackHosts Hosts => run.Hosts;
 
-    string Primary => result.Primary;
+    /// <summary>The primary at that start.</summary>
+    string Primary { get; set; } = result.Primary;
 
     string[] Standbys => [.. Stack.Nodes.Except([Primary])];
 
@@ -28,6 +34,8 @@ internal sealed class EventScript(StackRun run, EventResult result)
                 EventKind.Drill => UseCopyAsync(DrillAsync),
                 EventKind.Recovery => UseCopyAsync(RecoverAsync),
                 EventKind.LossyFailover => LoseCommitsAsync(),
+                EventKind.LossyChain => LoseCommitsInChainAsync(),
+                EventKind.Crash => CrashWithoutLossAsync(),
                 EventKind.Return or EventKind.LateReturn => ReturnAsync(),
                 EventKind.FrozenHost => FreezeHostAsync(),
                 EventKind.Partition => PartitionAsync(),
@@ -82,7 +90,7 @@ internal sealed class EventScript(StackRun run, EventResult result)
         await Hosts.RunAsync(copy, "sh ctl promote");
         try
         {
-            await Stack.QueryAsync(copy, "INSERT INTO commits VALUES ('drill')", Stack.Options.Database);
+            await Stack.QueryAsync(copy, $"INSERT INTO commits VALUES ('drill-{_start:0}')", Stack.Options.Database);
         }
         catch (Npgsql.NpgsqlException refusal) when (Stack.Options.Manager is PeerKind.Patroni)
         {
@@ -111,17 +119,54 @@ internal sealed class EventScript(StackRun run, EventResult result)
         await WaitForStartAsync(StartKind.Promotion);
     }
 
+    async Task LoseCommitsInChainAsync()
+    {
+        await LoseCommitsAsync();
+        for (var failovers = 1; failovers < ChainLength; failovers++)
+        {
+            await run.Operator.SettleAsync();
+            await Stack.PrepareAsync(run.Primary);
+            await run.WaitForClientsAsync();
+            (Primary, _start) = (run.Primary, Timeline.Now);
+            await LoseCommitsAsync();
+        }
+        if (Variant is EventVariant.PrimacyAway && run.Primacy is { } primacy)
+            await primacy.LaunchAsync();
+    }
+
     async Task LoseCommitsAsync()
     {
-        result.IsOrdinaryFailover = true;
         await Hosts.CutAsync(Primary, Standbys);
-        await DelayAsync(1);
+        // The longer lag leaves Primacy time to record it, so that there are rows to recover.
+        await DelayAsync(result.Event.Kind is EventKind.LossyChain ? Stack.Options.TimeoutSeconds : 1);
         await run.CrashAsync(Primary);
         var successor = await FailOverAsync();
         await WaitForServiceAsync(successor);
         await Hosts.HealAsync(Primary, Standbys);
+        await ReturnAsStandbyAsync(successor);
+    }
+
+    async Task CrashWithoutLossAsync()
+    {
+        const string Behind = "SELECT application_name FROM pg_stat_replication WHERE flush_lsn < pg_current_wal_lsn()";
+        run.IsQuiet = true;
+        await DelayAsync(Stack.Options.TimeoutSeconds);
+        await Hosts.UntilAsync(
+            async () => !(await Stack.QueryAsync(Primary, Behind)).Intersect(Standbys).Any(),
+            "the standbys have every commit"
+        );
+        await run.CrashAsync(Primary);
+        run.IsQuiet = false;
+        var successor = await FailOverAsync();
+        await WaitForServiceAsync(successor);
+        await ReturnAsStandbyAsync(successor);
+    }
+
+    Task ReturnAsStandbyAsync(ServerStart successor)
+    {
+        result.IsOrdinaryFailover = true;
         Hosts.PowerOn(Primary);
-        await (Stack is PatroniStack ? Stack.BootAsync(Primary) : run.Operator.RebuildAsync(successor.Node));
+        return Stack is PatroniStack ? Stack.BootAsync(Primary) : run.Operator.RebuildAsync(successor.Node);
     }
 
     async Task ReturnAsync()
@@ -265,7 +310,7 @@ internal sealed class EventScript(StackRun run, EventResult result)
         await Hosts.UntilAsync(() => Stack.Starts().Any(IsWanted), $"a server is ready ({kind})");
         return Stack.Starts().First(IsWanted);
 
-        bool IsWanted(ServerStart start) => start.Kind == kind && start.At > result.Start;
+        bool IsWanted(ServerStart start) => start.Kind == kind && start.At > _start;
     }
 
     Task DelayAsync(double seconds) => Hosts.DelayUntilAsync(Timeline.Now + seconds);

@@ -25,6 +25,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             .. Preserved(),
             .. FenceHolds(),
             .. StatedLoss(),
+            .. result.FollowUp is { } followUp ? new StoryJudge(result, followUp).Violations() : [],
             .. alone is null ? [] : NeverWorse(alone),
         ];
 

@@ -247,9 +247,11 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         await CreateRoleAsync(ApplicationRole, "");
         if (options.Database != "postgres")
             await QueryAsync("db1", $"CREATE DATABASE {options.Database} OWNER {ApplicationRole}");
+        // A key would reject a doubled row before the judge could find it.
+        var key = options.FollowsUpLosses ? "" : " PRIMARY KEY";
         await QueryAsync(
             "db1",
-            $"CREATE TABLE commits (mark text PRIMARY KEY); ALTER TABLE commits OWNER TO {ApplicationRole}",
+            $"CREATE TABLE commits (mark text{key}); ALTER TABLE commits OWNER TO {ApplicationRole}",
             options.Database
         );
     }

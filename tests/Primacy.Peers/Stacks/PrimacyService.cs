@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Json;
@@ -17,11 +18,13 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(30) };
     readonly HttpListener _receiver = new();
-    Process? _process;
+    readonly List<Process> _processes = [];
 
     public string StateDirectory => Path.Combine(Home, "state");
 
     public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == NotificationSource);
+
+    public ConcurrentQueue<ReceivedAlert> Alerts { get; } = new();
 
     /// <summary>The lines of the log about actions of repairs, such as <c>repair.fence</c>.</summary>
     public IEnumerable<TimelineEvent> Actions =>
@@ -124,6 +127,28 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public Task ReopenAsync(string keep) =>
         PostAsync("repair/reopen", new { instance = keep, reason = "it is the only primary" });
 
+    /// <summary>Returns the keys of the open losses, also of those that are not notified yet.</summary>
+    public async Task<string[]> OpenLossesAsync() =>
+        [.. Items(await GetJsonAsync("api/v1/losses")).Select(one => $"{one["key"]}")];
+
+    /// <summary>Runs a command on the service's host, without a token, and returns its exit code.</summary>
+    public async Task<int> RunCommandAsync(params string[] arguments)
+    {
+        timeline.Add("OPERATOR", $"primacy {string.Join(' ', arguments)}");
+        var command = Run(
+            arguments,
+            new()
+            {
+                ["STATE_DIRECTORY"] = StateDirectory,
+                ["PGUSER"] = "postgres",
+                ["PGPASSWORD"] = ManagedStack.PasswordOf("postgres"),
+            }
+        );
+        await command.WaitForExitAsync(Hosts.Cancellation).WaitAsync(TimeSpan.FromSeconds(Hosts.DeadlineSeconds));
+        timeline.Add("OPERATOR", $"the command exits with {command.ExitCode}");
+        return command.ExitCode;
+    }
+
     /// <summary>Returns the marks of the rows in all finished exports.</summary>
     public HashSet<string> ExportedMarks() =>
         [
@@ -135,7 +160,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     public void Dispose()
     {
-        _process?.Dispose();
+        _processes.ForEach(process => process.Dispose());
         _receiver.Close();
         _http.Dispose();
     }
@@ -148,7 +173,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];
 
-    Process Run(params string[] arguments)
+    Process Run(params string[] arguments) => Run(arguments, []);
+
+    Process Run(string[] arguments, Dictionary<string, string> variables)
     {
         // As a service, it has a session of its own, and does not share processor time with the clients.
         var start = new ProcessStartInfo(
@@ -161,14 +188,16 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         };
         foreach (var name in start.Environment.Keys.Where(name => Overriding().IsMatch(name)).ToList())
             start.Environment.Remove(name);
-        _process?.Dispose();
-        _process = new Process { StartInfo = start };
-        _process.OutputDataReceived += Log;
-        _process.ErrorDataReceived += Log;
-        _process.Start();
-        _process.BeginOutputReadLine();
-        _process.BeginErrorReadLine();
-        return _process;
+        foreach (var (name, value) in variables)
+            start.Environment[name] = value;
+        var process = new Process { StartInfo = start };
+        _processes.Add(process);
+        process.OutputDataReceived += Log;
+        process.ErrorDataReceived += Log;
+        process.Start();
+        process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
+        return process;
     }
 
     async Task<bool> PostAsync(string path, object body)
@@ -220,7 +249,19 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         var sentences = ((string[])["state", "summary", "repair"]).Select(name => Text("annotations", name)).Distinct();
         timeline.Add(
             NotificationSource,
-            $"{alert.GetProperty("status")} {Text("labels", "alertname")}: {string.Join(' ', sentences)}"
+            $"{alert.GetProperty("status")} {Text("labels", "alertname")}: {string.Join(' ', sentences)} [{Text("labels", "severity")}]"
+        );
+        Alerts.Enqueue(
+            new(
+                Timeline.Now,
+                Text("labels", "alertname"),
+                Text("annotations", "incident"),
+                IsFiring: alert.GetProperty("status").ValueEquals("firing"),
+                IsCritical: Text("labels", "severity") == "critical"
+            )
+            {
+                Description = Text("annotations", "description"),
+            }
         );
 
         string Text(string group, string name) =>

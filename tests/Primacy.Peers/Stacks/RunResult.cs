@@ -67,6 +67,11 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
 
     public IReadOnlyList<string> Notifications { get; init; } = [];
 
+    public IReadOnlyList<ReceivedAlert> Alerts { get; init; } = [];
+
+    /// <summary>Null if the run does not follow up on losses.</summary>
+    public FollowUpResult? FollowUp { get; set; }
+
     public IEnumerable<Acknowledgement> Missing => Commits.Where(one => one.Fate is not CommitFate.Kept);
 
     public IEnumerable<Acknowledgement> Unsaved => Missing.Where(one => one.Fate is not CommitFate.Exported);
@@ -126,7 +131,7 @@ internal enum CommitFate
     /// <summary>It is on the final primary.</summary>
     Kept,
 
-    /// <summary>It is only in an export.</summary>
+    /// <summary>It is only in an export, or has come back from one.</summary>
     Exported,
 
     /// <summary>It is in neither.</summary>

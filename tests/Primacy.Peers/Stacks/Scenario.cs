@@ -8,15 +8,19 @@ namespace Primacy.Peers.Stacks;
 /// <summary>A stack and the events that happen to it. Each event begins and ends with a whole cluster.</summary>
 internal sealed record Scenario(StackOptions Options, params StackEvent[] Events)
 {
+    /// <summary>From this seed on, scenarios follow up on losses. Lower seeds keep their measured scenarios.</summary>
+    public const int FirstSeedWithLosses = 100_000;
+
     public static Scenario Draw(int seed)
     {
         // Neighbouring seeds of Random give similar sequences.
         var hash = SHA256.HashData(Encoding.ASCII.GetBytes($"{seed}"));
         var random = new Random(BinaryPrimitives.ReadInt32LittleEndian(hash));
-        var options = DrawOptions(random);
-        var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options.Manager)).ToArray();
+        var options = DrawOptions(random) with { FollowsUpLosses = seed >= FirstSeedWithLosses };
+        var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options)).ToArray();
         var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
-        EventKind[] kinds = [Pick(random, harmful), .. random.GetItems(possible, Pick(random, 1, 1, 2))];
+        var fault = options.FollowsUpLosses && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);
+        EventKind[] kinds = [fault, .. random.GetItems(possible, Pick(random, 1, 1, 2))];
         random.Shuffle(kinds);
         return new(options, [.. kinds.Select(kind => new StackEvent(kind, Pick(random, VariantsOf(kind, options))))]);
     }
@@ -54,14 +58,15 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
         };
     }
 
-    static bool IsPossible(EventKind kind, PeerKind manager) =>
+    static bool IsPossible(EventKind kind, StackOptions options) =>
         kind switch
         {
             // A manager's own sessions would hold the shutdown.
-            SmartRestart => manager is PeerKind.ByHand,
+            SmartRestart => options.Manager is PeerKind.ByHand,
             // repmgr would need ssh.
-            Switchover => manager is not PeerKind.Repmgr,
-            KilledManager or FrozenManager => manager is PeerKind.Patroni,
+            Switchover => options.Manager is not PeerKind.Repmgr,
+            KilledManager or FrozenManager => options.Manager is PeerKind.Patroni,
+            Crash or LossyChain => options.FollowsUpLosses,
             _ => true,
         };
 
@@ -69,6 +74,8 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     {
         if (kind is Drill or Recovery)
             return [EventVariant.Plain, EventVariant.Quiet];
+        if (kind is LossyChain && options.RoutedClient.Route is not ClientRoute.Checked)
+            return [EventVariant.Plain, EventVariant.Plain, EventVariant.PrimacyAway];
         if (kind is not (Return or LateReturn or FrozenHost or KilledManager))
             return [EventVariant.Plain];
         List<EventVariant> variants = [EventVariant.Plain, EventVariant.Plain, EventVariant.PrimacyKilled];
@@ -127,6 +134,12 @@ internal enum EventKind
 
     /// <summary>Patroni is suspended on the leader, whose server continues.</summary>
     FrozenManager,
+
+    /// <summary>The primary fails while its standbys have every commit, and returns as a standby.</summary>
+    Crash,
+
+    /// <summary>Lossy failovers in a row, before any rows are recovered. Two members fail over and back.</summary>
+    LossyChain,
 }
 
 internal enum EventVariant
@@ -139,7 +152,7 @@ internal enum EventVariant
     /// <summary>Primacy is killed and started again a second after the split has begun.</summary>
     PrimacyKilled,
 
-    /// <summary>Primacy is down from before the failover until the split has begun.</summary>
+    /// <summary>Primacy is down from before the failover until the split has begun, or the chain has ended.</summary>
     PrimacyAway,
 
     /// <summary>All other hosts fail during the split, so that the loser has to be the primary again.</summary>

@@ -77,6 +77,7 @@ internal sealed class StackClient(ClientOptions options, StackRun run)
     async Task CommitAsync(NpgsqlConnection connection)
     {
         var (mark, sentAt) = ($"commit-{options.Route}-{++_attempts:000000}", Timeline.Now);
+        run.Attempts[mark] = sentAt;
         if (options.Style is not CommitStyle.Plain)
             await QueryAsync(connection, "BEGIN READ WRITE");
         if (options.Style is CommitStyle.Asynchronous)

@@ -23,6 +23,9 @@ internal sealed record StackOptions(PeerKind Manager)
 
     public RejoinSetup Rejoin { get; init; }
 
+    /// <summary>True if each event ends with a <see cref="LossFollowUp"/>.</summary>
+    public bool FollowsUpLosses { get; init; }
+
     /// <summary>Time after which managers, routers and clients give up on a silent server.</summary>
     public int TimeoutSeconds { get; init; } = 2;
 

@@ -42,6 +42,9 @@ internal sealed class StackRun : IAsyncDisposable
 
     public ConcurrentQueue<Acknowledgement> Commits { get; } = new();
 
+    /// <summary>The time at which each mark was sent, whether or not its commit was acknowledged.</summary>
+    public ConcurrentDictionary<string, double> Attempts { get; } = new();
+
     public EventResult CurrentEvent => _events[^1];
 
     /// <summary>The primary with which the cluster last settled.</summary>
@@ -107,6 +110,20 @@ internal sealed class StackRun : IAsyncDisposable
     public bool RoutesTo(string server, double since) =>
         Commits.Any(one => one.IsRouted && one.Server == server && one.SentAt >= since);
 
+    public bool WasSentAfter(string mark, double time) => Attempts.GetValueOrDefault(mark) > time;
+
+    public Task<List<string>> ReadMarksAsync() =>
+        Stack.QueryAsync(Primary, "SELECT mark FROM commits", Stack.Options.Database);
+
+    public async Task WaitForClientsAsync()
+    {
+        var since = Timeline.Now + 1;
+        await Hosts.UntilAsync(
+            () => Commits.Where(one => one.At > since && one.Server == Primary).CountBy(one => one.Client).Count() == 2,
+            $"both clients commit on {Primary}"
+        );
+    }
+
     /// <summary>Returns the addresses that a client tries, in their order.</summary>
     public IEnumerable<(string Host, int Port)> Targets(ClientRoute route) =>
         route switch
@@ -153,11 +170,7 @@ internal sealed class StackRun : IAsyncDisposable
     {
         if (_events is not [])
             await Stack.PrepareAsync(Primary);
-        var since = Timeline.Now + 1;
-        await Hosts.UntilAsync(
-            () => Commits.Where(one => one.At > since && one.Server == Primary).CountBy(one => one.Client).Count() == 2,
-            $"both clients commit on {Primary}"
-        );
+        await WaitForClientsAsync();
         Note($"EVENT {next}, with the primary {Primary}");
         _events.Add(new(next, Primary, Timeline.Now));
         await new EventScript(this, CurrentEvent).RunAsync();
@@ -167,6 +180,8 @@ internal sealed class StackRun : IAsyncDisposable
         await Hosts.DelayUntilAsync(Timeline.Now + 1);
         (CurrentEvent.End, CurrentEvent.Survivor) = (Timeline.Now, Primary);
         CurrentEvent.TakeOver();
+        if (Primacy is not null && Stack.Options.FollowsUpLosses)
+            CurrentEvent.FollowUp = await new LossFollowUp(this, Primacy).RunAsync();
     }
 
     async Task SampleAsync(PrimacyService primacy)
@@ -192,8 +207,13 @@ internal sealed class StackRun : IAsyncDisposable
         await StopBackgroundAsync();
         await Hosts.UntilAsync(IsReplicatedAsync, "no server is fenced, and all have the same rows");
         await Hosts.KillAsync(StackHosts.Monitor);
-        var rows = (await Stack.QueryAsync(Primary, "SELECT mark FROM commits", Stack.Options.Database)).ToHashSet();
-        var exported = Primacy?.ExportedMarks() ?? [];
+        var returned = _events
+            .Select(one => one.FollowUp)
+            .OfType<FollowUpResult>()
+            .SelectMany(one => one.Returned)
+            .ToList();
+        var rows = (await ReadMarksAsync()).Except(returned).ToHashSet();
+        HashSet<string> exported = [.. Primacy?.ExportedMarks() ?? [], .. returned];
         var commits = Commits.Select(one => one with { Fate = FateOf(one) }).ToList();
         return new([.. _events.Select(Complete)]);
 
@@ -215,6 +235,7 @@ internal sealed class StackRun : IAsyncDisposable
                 Commits = commits.FindAll(one => one.At >= from && one.At < to),
                 Samples = [.. _samples.Where(one => Follows(one.At))],
                 Actions = [.. Primacy?.Actions.Where(one => Follows(one.At)) ?? []],
+                Alerts = [.. Primacy?.Alerts.Where(one => Follows(one.At)) ?? []],
                 Notifications = [.. Primacy?.Notifications.Where(one => Follows(one.At)).Select(one => one.Text) ?? []],
             };
         }

@@ -8,7 +8,11 @@ namespace Primacy.Tests.Repair;
 public sealed class CampaignTests
 {
     static readonly StackOptions Options = new(PeerKind.ByHand);
-    static readonly Scenario[] Drawn = [.. Enumerable.Range(1, 500).Select(Scenario.Draw)];
+    static readonly Scenario[] Drawn =
+    [
+        .. Enumerable.Range(1, 500).Concat(Enumerable.Range(Scenario.FirstSeedWithLosses, 100)).Select(Scenario.Draw),
+    ];
+    static readonly ReceivedAlert Loss = new(1, "LostCommits", "key", IsFiring: true, IsCritical: true);
     static readonly TimelineEvent Rejoin = new(8, "primacy", "repair.step: step 5, rejoin (command), starts: Runs");
 
     [Fact]
@@ -156,6 +160,48 @@ public sealed class CampaignTests
         AssertBreaks("never-worse", alone with { Commits = [.. alone.Commits.Take(50)] }, alone);
         AssertBreaks("never-worse", alone with { ShutdownSeconds = 5 }, alone);
     }
+
+    [Fact]
+    public void Judge_MissingCommits_MustComeBackOnceOrKeepAnAlertFiring()
+    {
+        var saved = Followed(EventKind.LossyChain, Loss) with { Commits = [Commit(1)] };
+        var gone = saved with { Commits = [Commit(1, CommitFate.Lost)] };
+        var back = new FollowUpResult { Returned = new HashSet<string> { "mark" } };
+
+        AssertHolds(saved with { FollowUp = back });
+        AssertHolds(gone with { FollowUp = new() { StaysOpen = true } });
+        AssertBreaks("silent-loss", gone);
+        AssertBreaks("silent-loss", saved with { FollowUp = back, Alerts = [Loss with { IsCritical = false }] });
+        AssertBreaks("recovery", saved with { FollowUp = new() { StaysOpen = true } });
+        AssertBreaks("doubled", saved with { FollowUp = back with { Doubled = 1 } });
+    }
+
+    [Fact]
+    public void Judge_CriticalLossWithoutAMissingCommit_Fails()
+    {
+        AssertHolds(Followed(EventKind.Crash, Loss with { IsCritical = false }));
+        AssertBreaks("false-alarm", Followed(EventKind.Crash, Loss));
+    }
+
+    [Theory]
+    [InlineData(nameof(EventKind.Switchover), "NoPrimary", 0)]
+    [InlineData(nameof(EventKind.Crash), "NoPrimary", 4)]
+    [InlineData(nameof(EventKind.Partition), "MultiplePrimaries", 6)]
+    [InlineData(nameof(EventKind.Return), "MultiplePrimaries", 6)]
+    public void Judge_OneNotificationTooMany_Fails(string kind, string name, int allowed)
+    {
+        var alerts = Enumerable.Repeat(Loss with { Name = name }, allowed + 1).ToArray();
+
+        AssertHolds(Followed(Enum.Parse<EventKind>(kind), alerts[1..]));
+        AssertBreaks("notifications", Followed(Enum.Parse<EventKind>(kind), alerts));
+    }
+
+    static EventResult Followed(EventKind kind, params ReceivedAlert[] alerts) =>
+        Result(kind) with
+        {
+            Alerts = alerts,
+            FollowUp = new(),
+        };
 
     static EventResult Result(EventKind kind = EventKind.Return) => new(new(kind), "db1", Start: 0) { End = 10 };
 

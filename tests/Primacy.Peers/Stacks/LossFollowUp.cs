@@ -1,0 +1,100 @@
+using System.Text.RegularExpressions;
+
+namespace Primacy.Peers.Stacks;
+
+/// <summary>
+/// The work of the person on call once the cluster is whole: they run the command that each alert about lost commits
+/// advises, and dismiss the losses that stay open.
+/// </summary>
+internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
+{
+    readonly HashSet<ReceivedAlert> _followed = [];
+    readonly List<int> _exitCodes = [];
+
+    ReceivedAlert[] Firing =>
+        [.. primacy.Alerts.GroupBy(one => one.Incident, (_, same) => same.Last()).Where(one => one.IsFiring)];
+
+    public async Task<FollowUpResult> RunAsync()
+    {
+        // A commit that is under way must not count as a row that has come back.
+        await run.WaitForClientsAsync();
+        var before = await run.ReadMarksAsync();
+        var acknowledged = run.Commits.Where(one => one.At < run.CurrentEvent.End).Select(one => one.Mark);
+        // A loss may be found some seconds after the cluster is whole.
+        if (acknowledged.Except(before).Any())
+            await WithinReactionTimeAsync(async () => await primacy.OpenLossesAsync() is not []);
+        await run.Hosts.WithinAsync(run.Hosts.DeadlineSeconds, AreLossesNotifiedAsync);
+        while (await WaitForAdviceAsync() is { } command)
+        {
+            _followed.UnionWith(Firing);
+            _exitCodes.Add(await primacy.RunCommandAsync([.. command.Split(' '), "--yes"]));
+        }
+        var after = await run.ReadMarksAsync();
+        var staysOpen = Firing.Any(one => one.IsLoss);
+        foreach (var key in await primacy.OpenLossesAsync())
+            await primacy.RunCommandAsync("dismiss", key, "--comment", "nothing more can be recovered");
+        await WithinReactionTimeAsync(() => Task.FromResult(Firing is []));
+        return new()
+        {
+            Returned = after.Except(before).Where(mark => !run.WasSentAfter(mark, run.CurrentEvent.End)).ToHashSet(),
+            Doubled = CountDoubled(after) - CountDoubled(before),
+            FailedCommands = _exitCodes.Count(code => code != 0),
+            StaysOpen = staysOpen,
+        };
+    }
+
+    static int CountDoubled(List<string> marks) => marks.Count - marks.Distinct().Count();
+
+    async Task<bool> AreLossesNotifiedAsync() =>
+        !(await primacy.OpenLossesAsync()).Except(Firing.Select(one => one.Incident)).Any();
+
+    /// <summary>Returns the arguments of the next advised command; null if there is none.</summary>
+    async Task<string?> WaitForAdviceAsync()
+    {
+        await run.Hosts.WithinAsync(
+            2 * run.Stack.Options.ReactionSeconds,
+            () => Task.FromResult(FindAdvice() is not null || !Firing.Any(one => one.IsLoss))
+        );
+        return FindAdvice();
+    }
+
+    string? FindAdvice() =>
+        Firing
+            .Except(_followed)
+            .Where(one => one.IsLoss)
+            .Select(one => RecoverCommand().Match(one.Description))
+            .FirstOrDefault(match => match.Success)
+            ?.Value;
+
+    Task<bool> WithinReactionTimeAsync(Func<Task<bool>> condition) =>
+        run.Hosts.WithinAsync(run.Stack.Options.ReactionSeconds, condition);
+
+    [GeneratedRegex(@"(?<=^Next: .*\bprimacy )recover .+$", RegexOptions.Multiline)]
+    private static partial Regex RecoverCommand();
+}
+
+/// <summary>The effect of the advised commands on the primary's rows and on the alerts.</summary>
+internal sealed record FollowUpResult
+{
+    /// <summary>The marks of the rows that have come back, also those whose commit was never acknowledged.</summary>
+    public IReadOnlySet<string> Returned { get; init; } = new HashSet<string>();
+
+    /// <summary>The number of rows that were inserted although the primary had them.</summary>
+    public int Doubled { get; init; }
+
+    public int FailedCommands { get; init; }
+
+    /// <summary>True if an alert about lost commits was still firing after the commands.</summary>
+    public bool StaysOpen { get; init; }
+}
+
+/// <summary>An entry in the receiver's log.</summary>
+/// <param name="Incident">The key of the incident.</param>
+internal sealed record ReceivedAlert(double At, string Name, string Incident, bool IsFiring, bool IsCritical)
+{
+    public string Description { get; init; } = "";
+
+    public bool IsLoss => Name == "LostCommits";
+
+    public bool IsSplit => Name == "MultiplePrimaries";
+}
