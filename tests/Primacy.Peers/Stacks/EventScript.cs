@@ -56,6 +56,7 @@ internal sealed class EventScript(StackRun run, EventResult result)
     async Task RebootAsync(string node)
     {
         await run.CrashAsync(node);
+        await Stack.WaitForDetachAsync([node]);
         await Stack.BootAsync(node);
     }
 

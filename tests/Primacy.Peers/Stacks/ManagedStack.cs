@@ -86,6 +86,9 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>Makes the manager and the router of a settled cluster ready for another failover.</summary>
     public virtual Task PrepareAsync(string primary) => Task.CompletedTask;
 
+    /// <summary>Waits until the router can cope with the return of servers that are down.</summary>
+    public virtual Task WaitForDetachAsync(IReadOnlyList<string> stopped) => Task.CompletedTask;
+
     /// <summary>Restarts the router without its saved state, as a restart of its pod does.</summary>
     public async Task ResetRouterAsync(string primary)
     {

@@ -43,6 +43,19 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         await Task.WhenAll(Nodes.Select(RestartDaemonAsync));
     }
 
+    /// <summary>
+    /// If its first backend returns before the health check has detached it, pgpool rejects all new sessions until it
+    /// is restarted. Only the lab reboots or clones a server that fast.
+    /// </summary>
+    public override async Task WaitForDetachAsync(IReadOnlyList<string> stopped)
+    {
+        if (HasRouter && stopped.Contains(Nodes[0]))
+            await Hosts.UntilAsync(
+                () => Hosts.Read(StackHosts.Router, "pgpool_status").StartsWith("down", StringComparison.Ordinal),
+                $"pgpool has detached {Nodes[0]}"
+            );
+    }
+
     public override Task KillManagerAsync(string node) => Hosts.KillAsync(node, "repmgrd");
 
     /// <summary>A planned restart must not cause a failover.</summary>

@@ -58,6 +58,7 @@ internal sealed class ScriptedOperator(StackRun run)
             Record("reset the router");
             await Stack.ResetRouterAsync(primary);
         }
+        await Stack.WaitForDetachAsync(strays);
         strays.ForEach(run.Hosts.PowerOn);
         foreach (var node in strays)
         {
