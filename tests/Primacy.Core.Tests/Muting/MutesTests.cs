@@ -124,6 +124,19 @@ public sealed class MutesTests
         Assert.Null(mutes.ActiveFor(Firing(Split)));
     }
 
+    [Fact]
+    public void Maintenance_window_mutes_a_possible_loss_but_not_missing_commits()
+    {
+        var mutes = new Mutes { Windows = [Window()] };
+        var possible = Firing(Broken with { Code = Analysis.VerdictCode.LostCommits }) with
+        {
+            Loss = new(new("a"), new("b"), new(1), null),
+        };
+
+        Assert.NotNull(mutes.ActiveFor(possible));
+        Assert.Null(mutes.ActiveFor(possible with { Loss = possible.Loss with { Commits = 1 } }));
+    }
+
     [Theory]
     [InlineData("2026-01-04T01:59:59Z", false)]
     [InlineData("2026-01-04T02:00:00Z", true)]

@@ -75,6 +75,43 @@ public sealed class AccessTests
         Assert.Equal(0, server.Reloads);
     }
 
+    [Theory]
+    [InlineData(nameof(Permission.Read), null, HttpStatusCode.Forbidden)]
+    [InlineData(nameof(Permission.Report), null, HttpStatusCode.OK)]
+    [InlineData(nameof(Permission.Report), "orders", HttpStatusCode.OK)]
+    [InlineData(nameof(Permission.Report), "stock", HttpStatusCode.Forbidden)]
+    [InlineData(nameof(Permission.Mute), null, HttpStatusCode.OK)]
+    public async Task Report_AnyToken_NeedsThePrivilegeForItsCluster(
+        string may,
+        string? cluster,
+        HttpStatusCode expected
+    )
+    {
+        await using var server = await WebServer.Start(null, "orders");
+        var token = WebServer.Tokens.Tokens[0] with { Permission = Enum.Parse<Permission>(may), Cluster = cluster };
+        server.Access = new() { Tokens = [token] };
+        var snapshot = Snapshots.Healthy();
+        server.Feed.Publish(snapshot);
+        var report = $$"""{"system":"{{snapshot.View.System}}","timeline":1,"host":"db2","commits":0}""";
+        using var body = new StringContent(report, Encoding.UTF8, "application/json");
+
+        var (status, _, _) = await server.Send(HttpMethod.Post, "/api/v1/rescues", body, Bearer(WebServer.Token));
+
+        Assert.Equal(expected, status);
+    }
+
+    [Theory]
+    [InlineData("/api/v1/maintenance")]
+    [InlineData("/api/v1/silences")]
+    [InlineData("/api/v1/dismissals")]
+    public async Task Action_TokenForReports_Returns403(string path)
+    {
+        await using var server = await WebServer.Start();
+        server.Access = new() { Tokens = [WebServer.Tokens.Tokens[0] with { Permission = Permission.Report }] };
+
+        Assert.Equal(HttpStatusCode.Forbidden, await Status(server, HttpMethod.Post, path, Bearer(WebServer.Token)));
+    }
+
     [Fact]
     public async Task BasicAuthentication_TokenOfOtherUser_Returns401()
     {

@@ -5,7 +5,7 @@ web:
     - { name: anna }
     - { name: bert, file: a, variable: B }
     - { name: cora, file: a, may: everything }
-    - { name: cora, file: b }
+    - { name: cora, file: b, cluster: orders }
     - dora
   proxy: { from: [nowhere, 10.0.0.0/99] }
   actors: [[anna]]
