@@ -29,5 +29,8 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>The newest <see cref="ProtectionTracker.Warning"/>, which no view shows. It is not persisted.</summary>
     public Detection ProtectionWarning { get; init; } = ProtectionTracker.NotChecked;
 
+    /// <summary>See <see cref="Story.SettlingSince"/>. It is not persisted: without it, alerts come sooner.</summary>
+    public DateTimeOffset? SettlingSince { get; init; }
+
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

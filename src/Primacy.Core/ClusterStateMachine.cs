@@ -99,15 +99,18 @@ internal static class ClusterStateMachine
             policy.Incidents,
             observations.IsStarting
         );
+        assessment = UnsettledSplit.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime);
+        var settlingSince = Story.SettlingSince(step.State.SettlingSince, step.State.Incidents, assessment, step.View);
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,
-            UnsettledSplit.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime),
+            assessment,
+            new Story(step.View, assessment, settlingSince, policy.Incidents),
             step.State.LastPolledAt,
             now,
             policy.Incidents
         );
-        var state = step.State with { Incidents = incidents, LastPolledAt = now };
+        var state = step.State with { Incidents = incidents, LastPolledAt = now, SettlingSince = settlingSince };
         if (events.Count > 0)
         {
             state = state with { FastPollingUntil = now + policy.FastPollingDuration };

@@ -28,9 +28,6 @@ internal sealed record VerdictDescriptor(string Slug, Severity Severity, Detecto
     /// <summary>True if the answers of primaries prove it. They are read a second time before it fires.</summary>
     public bool IsConflict { get; init; }
 
-    /// <summary>Checks whether a verdict (first) is a consequence of a split (second), which holds it back.</summary>
-    public Func<Verdict, Verdict, bool> IsCausedBySplit { get; init; } = (_, _) => false;
-
     /// <summary>Describes a verdict that never becomes an incident.</summary>
     public static VerdictDescriptor OfState(string slug, Severity severity, Detector? detect) =>
         new(slug, severity, detect)

@@ -49,6 +49,9 @@ internal sealed record Incident
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
 
+    /// <summary>The cluster's other findings at an event, as sentences; null if there were none.</summary>
+    public string? OtherFindings { get; init; }
+
     /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
     public InstanceId? Kept { get; init; }
 
@@ -100,12 +103,18 @@ internal enum RepairPhase
     Fenced,
     Failed,
     Lifted,
+
+    /// <summary>Automation leaves the rest to a person.</summary>
+    Declined,
 }
 
 /// <summary>A change of an incident. It is stored before receivers are notified.</summary>
 /// <param name="Incident">The incident after the change.</param>
 internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, Incident Incident)
 {
+    /// <summary>The time for which a delayed notification waits.</summary>
+    public static TimeSpan Delay { get; } = TimeSpan.FromSeconds(10);
+
     /// <summary>True if its notification waits some seconds for a newer one that replaces it.</summary>
     public bool IsDelayed { get; init; }
 

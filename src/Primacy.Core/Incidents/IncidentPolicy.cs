@@ -60,6 +60,9 @@ internal sealed record IncidentPolicy
     /// <summary>Returns how long a condition must hold before its incident fires; null if it never does.</summary>
     public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? code.Descriptor.FiresAfter;
 
+    /// <summary>Checks whether the configuration sets that time, which then applies after a failover, too.</summary>
+    public bool HasConfiguredDuration(VerdictCode code) => Find(ForOverrides, code) is not null;
+
     /// <summary>Returns that time for one incident. The effects of a planned restart get time to pass.</summary>
     public TimeSpan? ForIncident(Incident incident) =>
         incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)

@@ -11,7 +11,8 @@ internal static class IncidentStateMachine
     /// <param name="current">The incident before the poll; null if there was none.</param>
     /// <param name="observed">The part of the time since the previous poll that counts as observed.</param>
     /// <param name="isInhibited">
-    /// True to keep a pending incident from firing. Its duration starts when this becomes false.
+    /// True to keep a pending incident from firing; its duration starts when this becomes false. A firing one keeps
+    /// the verdict that was notified, so that only a change that lasts is notified afterwards.
     /// </param>
     public static (Incident? Next, IncidentEventKind? Event) Step(
         Incident? current,
@@ -25,7 +26,7 @@ internal static class IncidentStateMachine
     {
         current = current?.ClampTo(now);
         if (current is { Phase: not IncidentPhase.Pending })
-            return StepFiring(current, detection, observed, now, policy);
+            return StepFiring(current, detection, observed, now, policy, isInhibited);
         var verdict = (detection as Detection.Present)?.Verdict;
         Incident pending;
         if (current is null)
@@ -51,7 +52,8 @@ internal static class IncidentStateMachine
         Detection detection,
         TimeSpan observed,
         DateTimeOffset now,
-        IncidentPolicy policy
+        IncidentPolicy policy,
+        bool isInhibited
     )
     {
         if (detection is Detection.Absent)
@@ -64,8 +66,9 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        IncidentEventKind? change = IsRelevantChange(firing.Verdict, verdict) ? IncidentEventKind.Changed : null;
-        return (seen with { Verdict = verdict }, change);
+        if (!IsRelevantChange(firing.Verdict, verdict))
+            return (seen with { Verdict = verdict }, null);
+        return isInhibited ? (seen, null) : (seen with { Verdict = verdict }, IncidentEventKind.Changed);
     }
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>

@@ -12,6 +12,7 @@ internal static class IncidentTracker
         EquatableArray<Incident> open,
         string cluster,
         Assessment assessment,
+        Story story,
         DateTimeOffset? previousPoll,
         DateTimeOffset now,
         IncidentPolicy policy
@@ -29,30 +30,26 @@ internal static class IncidentTracker
             if (current is null && finding.Detection is not Detection.Present)
                 continue;
             var verdict = (finding.Detection as Detection.Present)?.Verdict ?? current!.Verdict;
+            // A split is the most important finding, so it has been processed already.
+            var split = next.Find(one => one.IsFiringSplit)?.Verdict;
             var (incident, kind) = IncidentStateMachine.Step(
                 current,
                 cluster,
-                finding.Detection,
+                story.Continue(current, finding.Detection),
                 observed,
                 now,
                 policy,
-                IsInhibited(verdict, next)
+                story.Covers(verdict, split)
             );
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);
             if (kind is { } eventKind)
                 events.Add(new IncidentEvent(eventKind, now, incident!));
         }
+        for (var i = 0; i < events.Count; i++)
+            events[i] = story.WithOtherFindings(events[i], next);
         return (next.ToEquatableArray(), events.ToEquatableArray());
     }
-
-    /// <summary>
-    /// Checks whether a verdict is a consequence of a split that is firing. Multiple-primaries is the most important
-    /// code, so it has already been processed.
-    /// </summary>
-    static bool IsInhibited(Verdict verdict, List<Incident> processed) =>
-        processed.Find(one => one.IsFiringSplit) is { } split
-        && verdict.Code.Descriptor.IsCausedBySplit(verdict, split.Verdict);
 
     static Incident? Find(EquatableArray<Incident> open, VerdictCode code)
     {

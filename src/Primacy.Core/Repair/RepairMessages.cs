@@ -97,7 +97,7 @@ internal static class RepairMessages
                 $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel} {effect.Reason}{note}",
                 $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
             )
-            : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster));
+            : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster), RepairPhase.Declined);
         return options.IsShadow ? new(ShadowAction, $"In shadow mode, this was not sent: {entry.Text}") : entry;
     }
 
@@ -143,8 +143,8 @@ internal static class RepairMessages
         var text = $"Primacy has fenced {loser}. {effect.Reason} {result.Text}";
         return new(FenceAction, text, $"See what remains: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
         {
-            // This fence was announced, and the decision about the rejoin follows.
-            IsDelayed = effect.Action is RepairAction.Fence,
+            // The decision about the rejoin follows, and one notification reports both.
+            IsDelayed = true,
         };
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 
@@ -13,9 +14,12 @@ internal sealed class RepairNotifier(
     TimeProvider time
 )
 {
+    /// <summary>The last event of each cluster, if it reports a fence and is delayed.</summary>
+    readonly ConcurrentDictionary<string, IncidentEvent> _delayedFences = new();
+
     /// <summary>
-    /// Reports an approval, the fence and a failure. An automatic repair was announced before, and the resolution of
-    /// the incident reports the success.
+    /// Reports the fence, a failure, and an approval that neither follows soon. An automatic repair was announced
+    /// before, and the resolution of the incident reports the success.
     /// </summary>
     public void Notify(RepairRun run)
     {
@@ -28,22 +32,34 @@ internal sealed class RepairNotifier(
             _ => !run.IsAutomatic && run.Steps.All(step => step.State is RepairStepState.Waiting),
         };
         if (isNew && RepairDescription.Of(run) is { } progress)
-            Notify(run.Cluster, run.Incident, progress);
+            Notify(run.Cluster, run.Incident, progress, isDelayed: progress.Phase is RepairPhase.Fencing);
     }
 
     /// <summary>Sends a notification about an incident, if it is known.</summary>
     public void Notify(string cluster, string key, RepairProgress progress, bool isDelayed = false)
     {
         var open = feed.Newest.GetValueOrDefault(cluster)?.Incidents.FirstOrDefault(one => one.Key == key);
-        if ((open ?? find(key)) is { } incident)
-        {
-            var kind =
-                incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;
-            send(
-                new IncidentEvent(kind, time.GetUtcNow(), incident with { Repair = progress }) { IsDelayed = isDelayed }
-            );
-        }
+        if ((open ?? find(key)) is not { } incident)
+            return;
+        var kind = incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;
+        var now = time.GetUtcNow();
+        incident = incident with { Repair = WithDelayedFence(incident, progress, now) };
+        var change = new IncidentEvent(kind, now, incident) { IsDelayed = isDelayed };
+        if (isDelayed && progress.Phase is RepairPhase.Fenced)
+            _delayedFences[cluster] = change;
+        send(change);
     }
+
+    /// <summary>Adds the report of a fence whose notification still waits, because the new one replaces it.</summary>
+    RepairProgress WithDelayedFence(Incident incident, RepairProgress progress, DateTimeOffset now) =>
+        _delayedFences.TryRemove(incident.Cluster, out var fence)
+        && fence.Incident.Key == incident.Key
+        && now - fence.At < IncidentEvent.Delay
+            ? progress with
+            {
+                Summary = $"{progress.Summary} Before that: {fence.Incident.Repair!.Summary}",
+            }
+            : progress;
 }
 
 /// <summary>Describes the progress of a repair for notifications and pages.</summary>

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Primacy.Incidents;
+using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Pipeline;
 
@@ -9,7 +10,8 @@ namespace Primacy.Storage;
 /// <summary>Stores deliveries, which are created in the transaction of their event.</summary>
 internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : IDeliveryStore
 {
-    static readonly TimeSpan Delay = TimeSpan.FromSeconds(10);
+    /// <summary>The number of earlier notifications with which a change of a split is compared.</summary>
+    const int ComparedMax = 5;
 
     public event Action? Added;
 
@@ -25,6 +27,8 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             incidentEvent.Kind is IncidentEventKind.Resolved ? ReceiversOf(connection, incidentEvent.Incident.Key) : [];
         foreach (var receiver in routing.ReceiversOf(incidentEvent, notified))
         {
+            if (SplitNews.AppliesTo(incidentEvent) && !IsNews(connection, receiver, incidentEvent.Incident))
+                continue;
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
             // ended.
             connection.Execute(
@@ -35,7 +39,7 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                 """
             );
             // A delayed notification is replaced by one that has the same findings or newer ones, and delays no other.
-            var due = incidentEvent.IsDelayed ? now + Delay : now;
+            var due = incidentEvent.IsDelayed ? now + IncidentEvent.Delay : now;
             var replaced = connection.Execute(
                 $"""
                 UPDATE delivery SET event = {eventId}, created_at = {now}
@@ -217,6 +221,26 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
     }
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
+
+    static bool IsNews(SqliteConnection connection, string receiver, Incident split)
+    {
+        try
+        {
+            var sent = connection.Query(
+                $"""
+                SELECT e.body FROM delivery d JOIN event e ON e.id = d.event
+                WHERE d.receiver = {receiver} AND d.incident = {split.Key} ORDER BY d.id DESC LIMIT {ComparedMax}
+                """,
+                row => StoredIncident.Read(row.GetString(0))
+            );
+            return SplitNews.IsNews(split, [.. Enumerable.Reverse(sent)]);
+        }
+        catch (Exception fault) when (fault is JsonException or FormatException)
+        {
+            // A superfluous notification is better than a missing one.
+            return true;
+        }
+    }
 
     static HashSet<string> ReceiversOf(SqliteConnection connection, string key) =>
         [

@@ -23,7 +23,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null
 )
 {
     public static string Write(Incident incident) =>

@@ -101,8 +101,11 @@ public sealed class InhibitionDurationTests
         DateTimeOffset now,
         IncidentPolicy policy,
         params Finding[] findings
-    ) =>
-        IncidentTracker
-            .Step(open, "orders", new Assessment(TwoPrimaries, findings.ToEquatableArray()), now - since, now, policy)
+    )
+    {
+        var assessment = new Assessment(TwoPrimaries, findings.ToEquatableArray());
+        return IncidentTracker
+            .Step(open, "orders", assessment, Settled(assessment, policy), now - since, now, policy)
             .Open;
+    }
 }

@@ -20,7 +20,8 @@ public sealed class InhibitionTests
     [InlineData(nameof(VerdictCode.ReplicationBroken), "b", nameof(IncidentPhase.Pending))]
     [InlineData(nameof(VerdictCode.ReplicationBroken), "c", nameof(IncidentPhase.Firing))]
     [InlineData(nameof(VerdictCode.ForeignPrimary), "b", nameof(IncidentPhase.Firing))]
-    [InlineData(nameof(VerdictCode.IsolatedPrimarySuspected), "b", nameof(IncidentPhase.Firing))]
+    [InlineData(nameof(VerdictCode.IsolatedPrimarySuspected), "b", nameof(IncidentPhase.Pending))]
+    [InlineData(nameof(VerdictCode.IsolatedPrimarySuspected), "c", nameof(IncidentPhase.Firing))]
     [InlineData(nameof(VerdictCode.NoPrimary), "b", nameof(IncidentPhase.Firing))]
     [InlineData(nameof(VerdictCode.PrimaryUnreachable), "b", nameof(IncidentPhase.Firing))]
     [InlineData(nameof(VerdictCode.Blind), "b", nameof(IncidentPhase.Firing))]
@@ -103,6 +104,8 @@ public sealed class InhibitionTests
             )
             .ToEquatableArray();
         var assessment = new Assessment(present[0], findings);
-        return IncidentTracker.Step(open, "orders", assessment, now.AddSeconds(-2), now, policy).Open;
+        return IncidentTracker
+            .Step(open, "orders", assessment, Settled(assessment, policy), now.AddSeconds(-2), now, policy)
+            .Open;
     }
 }

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Scenarios;
 
 namespace Primacy.Incidents;
 
@@ -15,4 +16,8 @@ static class SplitFixture
             Primaries = [new("a"), new("b")],
             Subjects = [new("a"), new("b")],
         };
+
+    /// <summary>Returns the story of a cluster in which no role has changed lately.</summary>
+    public static Story Settled(Assessment assessment, IncidentPolicy policy) =>
+        new(ShortScenario.At("a", "a primary tl=1").View, assessment, settlingSince: null, policy);
 }

@@ -13,7 +13,6 @@ internal static class ManagerDisagrees
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("HA manager and servers disagree"),
             NextStep = _ => "Find out why the HA manager and the servers disagree.",
-            IsCausedBySplit = (_, _) => true,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -20,7 +20,6 @@ internal static class OutdatedPrimary
             NextStep = verdict =>
                 $"Pause the HA manager, {(verdict.SubKind is SubKind.Empty ? "check" : "stop")} "
                 + $"{HumanReadable.List(verdict.Subjects)}, and make the member with the better copy the primary.",
-            IsCausedBySplit = (_, _) => true,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -13,7 +13,6 @@ internal static class ReplicationBroken
             FiresAfter = TimeSpan.FromSeconds(30),
             Title = VerdictTitles.OfSubjects("does not replicate", "do not replicate"),
             NextStep = _ => "Find out why the standby no longer replicates.",
-            IsCausedBySplit = (verdict, split) => verdict.Subjects.All(split.Primaries.Contains),
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -13,7 +13,6 @@ internal static class RouterUnavailable
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("pgpool accepts no clients"),
             NextStep = _ => "Read pgpool's log. If it has detached the primary or hangs, restart it with -D.",
-            IsCausedBySplit = (_, _) => true,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -16,7 +16,6 @@ internal static class StandbyOnLosingBranch
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
             NextStep = _ => "Save the standby's rows with 'primacy divergence --export', and only then rebuild it.",
-            IsCausedBySplit = (_, _) => true,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -167,6 +167,8 @@ internal sealed record IncidentMessage
         if (incident.ResolvedAt is { } end)
             yield return new("Resolved", HumanReadable.Utc(end));
         yield return new("Next", Headline.NextOf(incident));
+        if (incident.OtherFindings is { } others)
+            yield return new("Also", others);
         if (incident.ResolvedAt is null)
         {
             if (KeepOf(incident.Verdict) is { } keep)
@@ -267,7 +269,9 @@ internal static class Headline
             ({ Cluster: TestIncident.Cluster }, _) => "No action is needed, this is a test.",
             ({ Repair: { } repair, ResolvedAt: null }, _) => repair.Next,
             ({ ResolvedAt: not null, Code: not (VerdictCode.MultiplePrimaries or VerdictCode.LostCommits) }, _)
-            or (_, { Next: null }) => "No action is needed.",
+            or (_, { Next: null }) => incident.OtherFindings is null
+                ? "No action is needed."
+                : "Check the remaining findings; they alert by themselves if they last.",
             (_, var status) => status.Command is null ? status.Next! : $"{status.Next}: {status.Command}",
         };
 }

@@ -190,6 +190,8 @@ internal sealed record WebhookAnnotations(
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. lines];
         else if (incident.Loss is not null)
             lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
+        if (incident.OtherFindings is { } others)
+            lines = [.. lines, $"Also: {others}"];
         return new(
             outcome ?? verdict.Summary,
             string.Join('\n', lines),

@@ -76,7 +76,10 @@ internal sealed record OpenIncidentLine(
     /// <summary>The reason why no notification has been sent yet; null once one has.</summary>
     public string? PendingReason =>
         Incident.Phase is not IncidentPhase.Pending ? null
-        : Policy.ForIncident(Incident) is { } wait && Incident.ObservedFor < wait
+        : Policy.ForIncident(Incident) is { } wait && Incident.ObservedFor < wait && !IsHeldBack
             ? $"observed for {HumanReadable.Elapsed(Incident.ObservedFor)}; notifications start after {HumanReadable.Elapsed(wait)}"
-        : "held back, because a more severe incident covers it";
+        : "held back, because it is part of a failover or split";
+
+    /// <summary>The observed time of such an incident stays zero from poll to poll.</summary>
+    bool IsHeldBack => Incident.ObservedFor == TimeSpan.Zero && Incident.LastSeen > Incident.Since;
 }

@@ -1,0 +1,141 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Incidents;
+
+/// <summary>
+/// A failover or split with its consequences, such as a member that is being rewound. A consequence is named in the
+/// notifications of the event, and alerts by itself only if it outlasts the event. A split, and a cluster without a
+/// writable primary, are never held back.
+/// </summary>
+/// <param name="settlingSince">The result of <see cref="SettlingSince"/>.</param>
+internal sealed class Story(
+    ClusterView view,
+    Assessment assessment,
+    DateTimeOffset? settlingSince,
+    IncidentPolicy policy
+)
+{
+    /// <summary>The time that an HA manager gets to replace a silent primary, and the members to follow.</summary>
+    public static TimeSpan SettleTime { get; } = TimeSpan.FromMinutes(1);
+
+    bool IsSettling => settlingSince is not null;
+
+    bool LacksPrimary =>
+        assessment.Of(VerdictCode.NoPrimary) is Detection.Present
+        || assessment.Of(VerdictCode.PrimaryUnreachable) is Detection.Present;
+
+    /// <summary>Standbys keep the connection to a host that has died, so its failover begins with silence.</summary>
+    bool AwaitsFailover =>
+        view.Evidence.ManagerReports.Count > 0
+        && view.UnreachablePrimaries.Any(one => IsRecent(one.LastKnown!.SeenAt, view));
+
+    /// <summary>
+    /// Returns the last time at which a member was promoted, several primaries answered, or an alert about a second
+    /// primary was ending. Null if that is longer ago than <see cref="SettleTime"/>.
+    /// </summary>
+    /// <param name="before">The result of the previous poll.</param>
+    public static DateTimeOffset? SettlingSince(
+        DateTimeOffset? before,
+        EquatableArray<Incident> open,
+        Assessment assessment,
+        ClusterView view
+    )
+    {
+        if (assessment.Split is not null || (open.Count > 0 && open.Any(IsEndingConflict)))
+            return view.At;
+        var last = before;
+        if (view.Primaries is [{ LastKnown: { RoleChanged: true, RoleSince: var promotion } }])
+            last = before > promotion ? before : promotion;
+        return last is { } time && IsRecent(time, view) ? time : null;
+
+        bool IsEndingConflict(Incident incident) =>
+            incident.Phase is IncidentPhase.Firing
+            && incident.Code is VerdictCode.MultiplePrimaries or VerdictCode.IsolatedPrimarySuspected
+            && assessment.Of(incident.Code) is Detection.Absent;
+    }
+
+    /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
+    /// <param name="split">The verdict of the split that is firing; null if none is.</param>
+    public bool Covers(Verdict finding, Verdict? split) =>
+        split is null
+            ? !policy.HasConfiguredDuration(finding.Code) && FollowsFromFailover(finding)
+            : FollowsFromSplit(finding, split);
+
+    /// <summary>
+    /// Returns the detection that continues an incident. A detector stops reporting a member when the cluster around it
+    /// changes, as by a promotion, but the alert lasts for as long as its title is true.
+    /// </summary>
+    public Detection Continue(Incident? incident, Detection detection)
+    {
+        if (incident is not { Phase: IncidentPhase.Firing, Verdict: var verdict } || detection is not Detection.Absent)
+            return detection;
+        var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
+        if (verdict.Code is VerdictCode.PrimaryUnreachable && subjects.Any(member => member.State is null))
+            return verdict with
+            {
+                Summary = $"{HumanReadable.List(verdict.Subjects)} cannot be reached by Primacy.",
+                Evidence = [.. subjects.Where(member => member.State is null).Select(MemberEvidence.Unanswered)],
+            };
+        if (verdict.Code is VerdictCode.IsolatedPrimarySuspected && subjects.Any(MayStillAcceptWrites))
+            return new Detection.Undetermined("a former primary may still accept writes");
+        return detection;
+    }
+
+    /// <summary>Adds the findings of the cluster's other incidents to an event that is notified.</summary>
+    public IncidentEvent WithOtherFindings(IncidentEvent change, IEnumerable<Incident> open)
+    {
+        if (!change.IsNotified)
+            return change;
+        var summaries = open.Where(other =>
+                other.Code != change.Incident.Code && other.Code.Descriptor.Detect is not null
+            )
+            .Select(other => assessment.Of(other.Code))
+            .OfType<Detection.Present>()
+            .Select(found => found.Verdict.Situation ?? found.Verdict.Summary)
+            .ToArray();
+        return summaries is []
+            ? change
+            : change with
+            {
+                Incident = change.Incident with { OtherFindings = string.Join(' ', summaries) },
+            };
+    }
+
+    static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < SettleTime;
+
+    bool FollowsFromFailover(Verdict finding) =>
+        finding.Code switch
+        {
+            VerdictCode.PrimaryUnreachable => AwaitsFailover,
+            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable => IsSettling || LacksPrimary,
+            VerdictCode.ReplicationBroken or VerdictCode.StandbyOnLosingBranch => IsSettling,
+            // A host that reboots refuses connections first, and then becomes silent.
+            VerdictCode.IsolatedPrimarySuspected => IsSettling && finding.Subjects.All(WasSeenStopped),
+            _ => false,
+        };
+
+    /// <summary>A split with a silent primary can stay open for days, and must not hide other members then.</summary>
+    bool FollowsFromSplit(Verdict finding, Verdict split)
+    {
+        var isAboutItsPrimaries = finding.Subjects.All(split.Primaries.Contains);
+        return finding.Code switch
+        {
+            VerdictCode.ManagerDisagrees or VerdictCode.StandbyOnLosingBranch or VerdictCode.OutdatedPrimary => true,
+            VerdictCode.IsolatedPrimarySuspected => isAboutItsPrimaries,
+            VerdictCode.ReplicationBroken => isAboutItsPrimaries || IsSettling,
+            VerdictCode.PrimaryUnreachable or VerdictCode.Blind or VerdictCode.RouterUnavailable => IsSettling,
+            _ => false,
+        };
+    }
+
+    bool WasSeenStopped(InstanceId member) => view[member] is { LastKnown.HasRefused: true };
+
+    /// <summary>Beside exactly one primary, the detector itself decides this.</summary>
+    bool MayStillAcceptWrites(Member former) =>
+        view.Primaries.Count != 1
+        && (
+            former.State is { Role: ServerRole.Primary, IsFenced: false }
+            || view.PossiblyWritablePrimaries.Contains(former)
+        );
+}
