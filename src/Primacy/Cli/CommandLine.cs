@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
+using Primacy.Cli.Recover;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Monitoring;
@@ -23,6 +24,7 @@ internal static class CommandLine
             primacy init 'host=db1 user=postgres'             set up Primacy for a cluster
             primacy check 'host=db1,db2,db3 user=primacy'     check a cluster once
             primacy watch 'host=db1,db2,db3 user=primacy'     monitor a cluster and send alerts
+            primacy recover orders                            get lost rows back after a failover or split
             primacy lab split-brain                           demonstrate the repair of a split brain
             primacy watch --help                              show help for a command
             """
@@ -34,7 +36,7 @@ internal static class CommandLine
     [
         ("to set up", ["init", "config", "notify", "discover"]),
         ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
-        ("to repair", ["plan", "divergence", "rescue", "rejoin", "guard"]),
+        ("to repair", ["recover", "plan", "divergence", "rescue", "rejoin", "guard"]),
         ("to mute alerts", ["ack", "dismiss", "silence", "maintenance"]),
         ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
@@ -49,6 +51,7 @@ internal static class CommandLine
             TopCommand.Create(services),
             ExplainCommand.Create(services),
             IncidentsCommand.Create(services),
+            RecoverCommand.Create(services),
             DivergenceCommand.Create(services),
             PlanCommand.Create(services),
             RescueCommand.Create(services),
@@ -156,6 +159,8 @@ internal static class CommandLine
     /// <summary>Returns the error for a word that a command does not accept, and suggests a similar one.</summary>
     public static string UnknownWord(string word, Command command)
     {
+        if (command is RootCommand && word is "merge" or "restore" or "export" or "rows" or "apply" or "undo")
+            return $"unknown command '{word}'. 'primacy recover CLUSTER' gets lost rows back, and --undo reverts that.";
         var problem = command.Subcommands.Count > 0 ? "unknown command" : "unexpected argument";
         if (word.StartsWith('-'))
             problem = "unknown option";

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json.Serialization;
-using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Configuration;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Discovery;
@@ -37,11 +36,6 @@ internal static class DiscoverCommand
         HelpName = "TIME",
     };
 
-    /// <summary>The configuration in a pod of the chart, whose role may be limited to the namespaces in it.</summary>
-    const string ChartFile = "/etc/primacy/primacy.yaml";
-
-    static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(30);
-
     const string Examples = """
         primacy discover
             List the clusters that a service with 'kubernetes: true' monitors.
@@ -70,7 +64,9 @@ internal static class DiscoverCommand
         );
         foreach (var problem in problems.Errors)
             call.Report($"{problem}");
-        return problems.Any ? ExitCodes.Failed : await ShowAsync(call, options!, timeout ?? TimeoutDefault);
+        return problems.Any
+            ? ExitCodes.Failed
+            : await ShowAsync(call, options!, timeout ?? SingleDiscovery.TimeoutDefault);
     }
 
     static async Task<int> ShowAsync(CommandCall call, KubernetesOptions options, TimeSpan timeout)
@@ -78,7 +74,12 @@ internal static class DiscoverCommand
         try
         {
             using var connection = KubernetesConnection.Open(options);
-            if (await DiscoverAsync(call, options, connection, timeout) is not { } found)
+            // Credentials are not needed here, so the command also works without the right to read Secrets.
+            var withoutSecrets = options with
+            {
+                Secret = null,
+            };
+            if (await SingleDiscovery.RunAsync(call, withoutSecrets, connection, timeout) is not var (found, _))
                 return call.Fail(
                     $"the API server {connection.Server} did not list all objects within "
                         + $"{timeout.TotalSeconds:0} s: check the network, or set a longer --timeout"
@@ -98,44 +99,14 @@ internal static class DiscoverCommand
         }
     }
 
-    /// <summary>Runs the discovery once. Returns null after the timeout.</summary>
-    static async Task<DiscoveryResult?> DiscoverAsync(
-        CommandCall call,
-        KubernetesOptions options,
-        KubernetesConnection connection,
-        TimeSpan timeout
-    )
-    {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(call.Cancellation);
-        var seen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Credentials are not needed here, so the command also works without the right to read Secrets.
-        options = options with
-        {
-            Secret = null,
-        };
-        var finder = new ClusterDiscovery(options, connection, new NoRoll(), call.Time, NullLoggerFactory.Instance);
-        var running = finder.RunAsync(_ => seen.TrySetResult(), stop.Token);
-        try
-        {
-            await await Task.WhenAny(seen.Task, running).WaitAsync(timeout, call.Time, call.Cancellation);
-            return finder.Result;
-        }
-        catch (TimeoutException)
-        {
-            return null;
-        }
-        finally
-        {
-            await stop.CancelAsync();
-            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
     static KubernetesOptions? ReadOptions(CommandCall call, Problems problems)
     {
         var configured = new KubernetesOptions();
-        var inChart = File.Exists(ChartFile) && Environment.GetEnvironmentVariable("POD_NAMESPACE") is not null;
-        if ((call.GetValue(SharedOptions.Config) ?? (inChart ? ChartFile : null)) is { } file)
+        // The role of the chart's pod may be limited to the namespaces in its file.
+        if (
+            (call.GetValue(SharedOptions.Config) ?? SingleDiscovery.FindChartFile(call.Services.Environment)) is
+            { } file
+        )
         {
             var loaded = new ConfigurationSource(new() { ConfigFile = file }, call.Services.Environment).Load();
             if (loaded is not LoadedConfiguration.Valid { Options.Kubernetes: { } fromFile })
@@ -183,13 +154,6 @@ internal static class DiscoverCommand
             instance.Address is null ? "none" : $"{instance.Address}:{instance.Port}",
             instance.Believed.Count == 0 ? "-" : string.Join(", ", instance.Believed),
         ];
-
-    sealed class NoRoll : IMembershipStore
-    {
-        public EquatableArray<ExpectedCluster> Load() => [];
-
-        public void Save(IReadOnlyCollection<ExpectedCluster> changed, IReadOnlyCollection<ClusterKey> gone) { }
-    }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]

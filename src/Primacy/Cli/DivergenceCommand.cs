@@ -63,8 +63,8 @@ internal static class DivergenceCommand
             Read the servers directly, and print the result as JSON.
         primacy divergence 'host=db1,db2,db3 user=primacy' --export orders-split
             Write the changed rows as JSON lines, and a script for each database and side that merges them.
-        psql -h db2 -d shop -v dry_run=1 -f orders-split/shop/merge.db1.sql
-            Rehearse carrying the transactions of db1 to db2. Without '-v dry_run=1' they are applied.
+        primacy recover --from orders-split --primary 'host=db2 user=postgres'
+            Merge the transactions of that export that db2 lacks.
         primacy divergence orders --at orders/multiple-primaries/20260301T031200.000Z
             Show what was recorded during an earlier incident.
         """;

@@ -30,7 +30,10 @@ internal static class ExitCodes
     /// <summary><c>divergence</c>: there are no diverged servers.</summary>
     public const int NotDiverged = 2;
 
-    /// <summary><c>divergence</c> and <c>rescue</c>: something could not be read or compared.</summary>
+    /// <summary><c>recover</c>: there is no open loss, or no merge to undo.</summary>
+    public const int NothingToRecover = 2;
+
+    /// <summary><c>divergence</c>, <c>rescue</c> and <c>recover</c>: something is missing from the result.</summary>
     public const int Incomplete = 3;
 
     /// <summary><c>guard</c>: the server would be a second primary.</summary>

@@ -20,11 +20,7 @@ internal static class ExportDownload
         var partial = $"{target}.partial";
         if (new[] { target, partial }.FirstOrDefault(Path.Exists) is { } existing)
             throw new IOException($"'{existing}' already exists. Name a new directory.");
-        var request = new ServiceRequest(HttpMethod.Post, $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/export")
-        {
-            Timeout = Timeout,
-            Completion = HttpCompletionOption.ResponseHeadersRead,
-        };
+        var request = CreateRequest($"/api/v1/clusters/{Uri.EscapeDataString(cluster)}/export");
         PrivateDirectory.Create(partial);
         try
         {
@@ -49,17 +45,7 @@ internal static class ExportDownload
 
         async Task<string[]> ExtractAsync(Stream body, CancellationToken stop)
         {
-            try
-            {
-                await using var archive = new GZipStream(body, CompressionMode.Decompress, leaveOpen: true);
-                await TarFile.ExtractToDirectoryAsync(archive, partial, overwriteFiles: false, stop);
-                // Only the end of the response shows that the service has not aborted it.
-                await body.CopyToAsync(Stream.Null, stop);
-            }
-            catch (InvalidDataException fault)
-            {
-                throw new IOException("the response is not an export of Primacy: check --url", fault);
-            }
+            await UnpackAsync(body, partial, stop);
             return
             [
                 .. Directory
@@ -68,6 +54,24 @@ internal static class ExportDownload
                     .Select(one => Path.GetRelativePath(partial, one))
                     .Order(StringComparer.Ordinal),
             ];
+        }
+    }
+
+    public static ServiceRequest CreateRequest(string path) =>
+        new(HttpMethod.Post, path) { Timeout = Timeout, Completion = HttpCompletionOption.ResponseHeadersRead };
+
+    public static async Task UnpackAsync(Stream body, string directory, CancellationToken stop)
+    {
+        try
+        {
+            await using var archive = new GZipStream(body, CompressionMode.Decompress, leaveOpen: true);
+            await TarFile.ExtractToDirectoryAsync(archive, directory, overwriteFiles: false, stop);
+            // Only the end of the response shows that the service has not aborted it.
+            await body.CopyToAsync(Stream.Null, stop);
+        }
+        catch (InvalidDataException fault)
+        {
+            throw new IOException("the response is not an export of Primacy: check --url", fault);
         }
     }
 

@@ -190,25 +190,9 @@ internal sealed class InitCommand(CommandCall call)
     {
         if (!MayAsk || !(await SurveyedServer.ReadAsync(login, call.Cancellation)).LacksPassword)
             return null;
-        // This turns the terminal's echo off before the first key.
-        _ = Console.KeyAvailable;
-        call.Error.Write($"Password for {login.User}: ");
-        var text = "";
-        while (await ReadAsync(() => Console.ReadKey(intercept: true)) is { Key: not ConsoleKey.Enter } key)
-            text = key.Key is ConsoleKey.Backspace ? text[..Math.Max(text.Length - 1, 0)] : text + key.KeyChar;
-        call.Error.WriteLine();
-        return text;
+        return await new Prompt(call).AskPasswordAsync(login.User);
     }
 
     /// <summary>Returns null if no one can be asked.</summary>
-    async Task<string?> AskAsync(string question)
-    {
-        if (!MayAsk)
-            return null;
-        call.Output.Write($"\n{question} ");
-        return (await ReadAsync(call.Services.ReadLine!))?.Trim();
-    }
-
-    /// <summary>Reading a terminal cannot be cancelled, so it has a thread of its own.</summary>
-    Task<T> ReadAsync<T>(Func<T> read) => Task.Run(read, call.Cancellation).WaitAsync(call.Cancellation);
+    async Task<string?> AskAsync(string question) => MayAsk ? await new Prompt(call).AskAsync(question) : null;
 }

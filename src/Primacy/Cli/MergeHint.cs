@@ -1,12 +1,13 @@
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
+using Primacy.Postgres;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
 
-/// <summary>The commands that rehearse the merge scripts of an export.</summary>
+/// <summary>The commands that merge an export.</summary>
 /// <param name="Primary">The address of the server to merge into; null if it is not known.</param>
 /// <param name="Kept">The member whose branch was kept, which may be a standby by now; null if it is not known.</param>
 internal sealed record MergeHint((string Host, int Port)? Primary = null, string? Kept = null)
@@ -42,18 +43,27 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             );
         if (FindScripts(new DirectoryInfo(directory)) is not [_, ..] scripts)
             return;
-        var (psql, title) = Primary is var (host, port)
+        var (psql, conninfo) = Primary is var (host, port)
             ? (
                 $"psql -h {ConsoleOutput.ShellQuoted(host)} -p {port} -U postgres",
-                "Rehearse the script of the losing side, and then run it without '-v dry_run=1':"
+                $"host={Conninfo.Quote(host)} port={port}"
             )
-            : ("psql", "Rehearse the script of the losing side. Add -h and -U for a superuser of the kept primary:");
+            : ("psql", "host=KEPT_PRIMARY");
+        var recoveries =
+            from export in scripts.Select(script => script.Directory?.Parent?.FullName ?? directory).Distinct()
+            select $"primacy recover --from {ConsoleOutput.ShellQuoted(export)} "
+                + $"--primary {ConsoleOutput.ShellQuoted(conninfo)}";
+        var screen = new ConsoleOutput(error);
+        screen.Commands("To get the rows back:", [.. recoveries]);
         var lines =
             from script in scripts
             let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
             orderby script.FullName
             select $"PGDATABASE={database} {psql} -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";
-        new ConsoleOutput(error).Commands(title, [.. lines]);
+        screen.Commands(
+            "Or with psql, begin with a dry run of the losing side, as a superuser of the kept primary:",
+            [.. lines]
+        );
     }
 
     FileInfo[] FindScripts(DirectoryInfo root)

@@ -50,7 +50,7 @@ internal static class DiscoveredClusterOptions
         string name,
         ClusterTarget cluster,
         DiscoveredClusterDefaults defaults,
-        IManagerReportFeed reports
+        IManagerReportFeed? reports
     )
     {
         if (UsesConfiguredLogin(cluster, defaults))
@@ -153,7 +153,7 @@ internal static class DiscoveredClusterOptions
         ClusterTarget cluster,
         DiscoveredClusterDefaults defaults,
         ConnectionSettings connection,
-        IManagerReportFeed reports
+        IManagerReportFeed? reports
     )
     {
         var hasSecret = cluster.Credentials is not null;

@@ -6,6 +6,7 @@ using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications;
+using Primacy.Recovery;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Fencing;
@@ -80,6 +81,7 @@ internal static class RepairServices
         services.AddLoop<RecordedRowExport>((export, stop) => export.RunAsync(stop));
         var state = Path.GetDirectoryName(rows)!;
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
+        services.AddSingleton(new DecisionStore(state));
         services.AddSingleton<SplitRecorder>();
         services.AddLoop<SplitRecorder>((recorder, stop) => recorder.RunAsync(stop));
     }

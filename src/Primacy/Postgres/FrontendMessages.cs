@@ -93,7 +93,14 @@ internal static class FrontendMessages
         body[PositionsClockAndReplyBytes] = requestsReply ? (byte)1 : (byte)0;
     }
 
-    /// <summary>Ends a stream of WAL.</summary>
+    /// <summary>Sends a row of COPY in text format.</summary>
+    public static void CopyLine(ArrayBufferWriter<byte> output, string line)
+    {
+        var body = Begin(output, 'd', Length(line));
+        body[Encoding.UTF8.GetBytes(line, body)] = (byte)'\n';
+    }
+
+    /// <summary>Ends a stream of WAL, or the rows of COPY.</summary>
     public static void CopyDone(ArrayBufferWriter<byte> output) => Begin(output, 'c', 0);
 
     static void ForStatement(ArrayBufferWriter<byte> output, char type, string name)

@@ -14,6 +14,8 @@ internal sealed class ServerErrorException(string sqlState, string messageText) 
 
     public string? Detail { get; init; }
 
+    public string? Hint { get; init; }
+
     /// <summary>The function in the server's source code that reported the error.</summary>
     public string? Routine { get; init; }
 
@@ -37,6 +39,7 @@ internal sealed class ServerErrorException(string sqlState, string messageText) 
             Severity = severity,
             // The details of a failed statement may contain data of users.
             Detail = isLogin || severity is "FATAL" ? fields.GetValueOrDefault('D') : null,
+            Hint = fields.GetValueOrDefault('H'),
             Routine = fields.GetValueOrDefault('R'),
         };
     }

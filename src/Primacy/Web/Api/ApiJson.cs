@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using Primacy.Losses.Copies;
+using Primacy.Recovery;
 using Primacy.Repair;
 
 namespace Primacy.Web.Api;
@@ -16,6 +17,7 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(IncidentReport))]
 [JsonSerializable(typeof(IReadOnlyList<FailoverReport>))]
 [JsonSerializable(typeof(IReadOnlyList<LossReport>))]
+[JsonSerializable(typeof(DecisionText))]
 [JsonSerializable(typeof(DismissalBody))]
 [JsonSerializable(typeof(RescueRequest))]
 [JsonSerializable(typeof(IncidentTimelineReport))]

@@ -1,0 +1,29 @@
+namespace Primacy.Cli;
+
+/// <summary>Reads answers from the terminal.</summary>
+internal sealed class Prompt(CommandCall call)
+{
+    /// <summary>Returns null without a terminal, and at the end of the input.</summary>
+    public async Task<string?> AskAsync(string question)
+    {
+        if (call.Services.ReadLine is not { } readLine)
+            return null;
+        call.Output.Write($"\n{question} ");
+        return (await ReadAsync(readLine))?.Trim();
+    }
+
+    public async Task<string> AskPasswordAsync(string user)
+    {
+        // This turns the terminal's echo off before the first key.
+        _ = Console.KeyAvailable;
+        call.Error.Write($"Password for {user}: ");
+        var text = "";
+        while (await ReadAsync(() => Console.ReadKey(intercept: true)) is { Key: not ConsoleKey.Enter } key)
+            text = key.Key is ConsoleKey.Backspace ? text[..Math.Max(text.Length - 1, 0)] : text + key.KeyChar;
+        call.Error.WriteLine();
+        return text;
+    }
+
+    /// <summary>Reading a terminal cannot be cancelled, so it has a thread of its own.</summary>
+    Task<T> ReadAsync<T>(Func<T> read) => Task.Run(read, call.Cancellation).WaitAsync(call.Cancellation);
+}

@@ -1,0 +1,151 @@
+using Primacy.Analysis;
+using Primacy.Recovery;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Merges one saved copy, after a dry run and questions for each database and one confirmation.</summary>
+/// <remarks>No transaction is open while the operator is asked.</remarks>
+internal sealed class CopyMerge(
+    CommandCall call,
+    RecoveryDialog dialog,
+    PrimaryLogin primary,
+    MergeRunner runner,
+    KeptAnswers answers
+)
+{
+    /// <summary>The rows of each table that the answer "show" prints.</summary>
+    const int RowsShown = 20;
+
+    readonly RecoveryOutput _output = new(call);
+    readonly MergeOptions _options = RecoverOptions.ReadMergeOptions(call);
+
+    public async Task<CopyReport> RunAsync(SavedCopy copy)
+    {
+        var scripts = SelectScripts(copy);
+        List<MergeResult> results = [];
+        foreach (var script in scripts)
+            results.Add(await PrepareAsync(script));
+        var report = new CopyReport
+        {
+            Gaps = SavedCopy.ReadGaps(copy.Directory),
+            NotApplied = copy.ReadUnapplied(),
+            Databases = results,
+        };
+        _output.WriteMissing(report);
+        if (call.GetValue(RecoverOptions.DryRun))
+            return report;
+        if (!await ConfirmAsync(results))
+            return report with { Declined = true };
+        foreach (var (index, script) in scripts.Index())
+        {
+            // A merge without new transactions still records that this copy is covered, which can close the loss.
+            if (results[index] is { Error: null } and ({ Applied: > 0 } or { Held: 0 }))
+                results[index] = await ApplyAsync(script, results[index]);
+        }
+        return report;
+    }
+
+    SavedScript[] SelectScripts(SavedCopy copy)
+    {
+        var (all, only) = (copy.ReadScripts(), call.GetValue(RecoverOptions.Database));
+        var selected = all.Where(script => only is null || script.Database == only).ToArray();
+        return selected is []
+            ? throw new RecoveryException(
+                $"the copy has no database '{only}', only {string.Join(", ", all.Select(script => script.Database))}"
+            )
+            : selected;
+    }
+
+    /// <summary>Repeats the dry run after each answer, because one answer often settles other questions.</summary>
+    async Task<MergeResult> PrepareAsync(SavedScript script)
+    {
+        var result = await DryRunAsync(script, answers.Current);
+        if (result.Error is not null)
+            return result;
+        _output.WriteHeading(result);
+        if (answers.File is null)
+            _output.WriteKeptAnswers(answers.Current.List(script.Database));
+        HashSet<string> asked = [];
+        while (dialog.MayAsk && result.Questions.FirstOrDefault(one => !asked.Contains(one.Subject)) is { } question)
+        {
+            if (await dialog.AskAsync(question) is { } line)
+            {
+                var decided = await DryRunAsync(script, answers.Current.Add(script.Database, line));
+                if (decided.Error is not null)
+                    continue;
+                await answers.AddAsync(script.Database, line);
+                result = decided;
+            }
+            asked.Add(question.Subject);
+        }
+        _output.WriteResult(result);
+        if (!dialog.MayAsk)
+            _output.WriteQuestions(result);
+        if (call.GetValue(RecoverOptions.Show))
+            _output.WriteRows(result);
+        return result;
+    }
+
+    Task<MergeResult> DryRunAsync(SavedScript script, DecisionText decisions)
+    {
+        var onRequest = dialog.MayAsk ? RowsShown : 0;
+        var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
+        return dialog.RunAsync(
+            $"Dry run in {script.Database}",
+            () => runner.DryRunAsync(script, OptionsFor(script, decisions), rows)
+        );
+    }
+
+    async Task<bool> ConfirmAsync(List<MergeResult> results)
+    {
+        var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));
+        return ready == 0
+            || await dialog.ConfirmAsync(
+                $"Apply {ready} of {HumanReadable.Count(ready + held, "transaction")} to {primary.Name}?",
+                show: () =>
+                {
+                    results.ForEach(_output.WriteRows);
+                    _output.WriteSentence($"These are at most {RowsShown} rows of each table. --show prints all.");
+                }
+            );
+    }
+
+    /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>
+    async Task<MergeResult> ApplyAsync(SavedScript script, MergeResult shown)
+    {
+        var seen = shown.Inferences.Select(one => one.Line).ToHashSet();
+        while (true)
+        {
+            var result = await dialog.RunAsync(
+                $"Applying in {script.Database}",
+                () =>
+                    runner.ApplyAsync(
+                        script,
+                        OptionsFor(script, answers.Current),
+                        real => call.GetValue(RecoverOptions.Yes) || IsSeen(real)
+                    )
+            );
+            if (result.Error is not null)
+                return result;
+            if (result.Held != shown.Held || !IsSeen(result))
+                _output.WriteChangedResult(result);
+            if (result.Committed)
+                return result;
+            if (!await dialog.ConfirmAsync($"Apply this to {primary.Name}?"))
+                return result with { Error = "the changed result was not confirmed" };
+            seen.UnionWith(result.Inferences.Select(one => one.Line));
+            shown = result;
+        }
+
+        bool IsSeen(MergeResult real) =>
+            real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));
+    }
+
+    MergeOptions OptionsFor(SavedScript script, DecisionText decisions) =>
+        _options with
+        {
+            Decisions = decisions.For(script.Database),
+            DecisionsName = answers.File ?? KeptAnswers.KeptName,
+        };
+}

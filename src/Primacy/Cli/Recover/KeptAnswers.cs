@@ -1,0 +1,91 @@
+using Primacy.Configuration;
+using Primacy.Files;
+using Primacy.Recovery;
+using Primacy.Rows.Merging;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The decisions of a recovery: the answers that are kept for the cluster, or the given file.</summary>
+internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> read, Func<DecisionText, Task> write)
+{
+    /// <summary>The name of the kept answers in an error about one of their lines.</summary>
+    public const string KeptName = "the kept answers";
+
+    public DecisionText Current { get; private set; } = new("");
+
+    /// <summary>The file that is used instead of the kept answers; null if there is none.</summary>
+    public string? File => call.GetValue(RecoverOptions.Decisions);
+
+    public static KeptAnswers Of(CommandCall call, RecoveryService service) =>
+        new(call, service.ReadAnswersAsync, service.WriteAnswersAsync);
+
+    /// <summary>Keeps them in the home directory, also for root: the service could not read root's files.</summary>
+    public static KeptAnswers OfUser(CommandCall call, PrimaryLogin primary)
+    {
+        var store = new DecisionStore(DefaultStateDirectory.Of(call.Services.Environment with { IsRoot = false }));
+        return new(
+            call,
+            () => Task.FromResult(store.Read(primary.System)),
+            answers =>
+            {
+                store.Write(primary.System, answers);
+                return Task.CompletedTask;
+            }
+        );
+    }
+
+    public async Task LoadAsync() => Current = File is null ? await read() : ReadFile(File);
+
+    /// <summary>Adds an answer. It counts for this run even if it cannot be kept.</summary>
+    public async Task AddAsync(string database, string line)
+    {
+        Current = Current.Add(database, line);
+        try
+        {
+            if (File is null)
+                await write((await read()).Add(database, line));
+            else
+                call.Screen.Line($"To keep this answer, add it to {File}: {line}");
+        }
+        catch (Exception fault) when (fault is RecoveryException or IOException or UnauthorizedAccessException)
+        {
+            call.Report(ConsoleOutput.Sanitize($"warning: the answer is not kept for later runs: {fault.Message}"));
+        }
+    }
+
+    /// <summary>Changes the kept answers as the command line requests, and prints them.</summary>
+    public async Task EditAsync()
+    {
+        await LoadAsync();
+        var forgotten = call.GetValue(RecoverOptions.Forget);
+        if (forgotten is not null)
+            Current =
+                Current.Remove(forgotten)
+                ?? throw new RecoveryException($"no kept answer is about '{forgotten}'; --answers lists them");
+        if (forgotten is not null || File is not null)
+        {
+            await write(Current);
+            call.Report("the answers are changed for later merges. Rows that are already merged stay as they are.");
+        }
+        else if (Current.Text.Length == 0)
+            call.Report("no answers are kept");
+        call.Show(
+            Current,
+            ApiJson.Readable.DecisionText,
+            (screen, answers) => Array.ForEach(answers.Text.TrimEnd().Split('\n'), screen.Line)
+        );
+    }
+
+    static DecisionText ReadFile(string path)
+    {
+        try
+        {
+            return new(MergeStatements.DecodeDecisions(InputFile.ReadAllBytes(path)));
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            throw new RecoveryException($"--decisions: cannot read '{path}': {fault.Message}", fault);
+        }
+    }
+}

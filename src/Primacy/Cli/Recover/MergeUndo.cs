@@ -1,0 +1,54 @@
+using Primacy.Analysis;
+using Primacy.Recovery;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Takes the last merge back in all of its databases, after a dry run and a confirmation.</summary>
+internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, PrimaryLogin primary, MergeRunner runner)
+{
+    readonly RecoveryOutput _output = new(call);
+
+    /// <summary>Returns null if there is no merge to undo.</summary>
+    public async Task<CopyReport?> RunAsync()
+    {
+        var merges = await dialog.WaitAsync(
+            "Searching for the last merge",
+            () => runner.FindLastMergesAsync(call.GetValue(RecoverOptions.Database))
+        );
+        if (merges is [])
+            return null;
+        var options = RecoverOptions.ReadMergeOptions(call);
+        List<MergeResult> results = [];
+        foreach (var (database, _, at) in merges)
+        {
+            _output.WriteSentence($"Database {database}: undoing the merge of {HumanReadable.Utc(at)}.");
+            results.Add(
+                await dialog.RunAsync(
+                    $"Dry run in {database}",
+                    () => runner.UndoAsync(database, options with { IsDryRun = true })
+                )
+            );
+            _output.WriteResult(results[^1]);
+        }
+        var report = new CopyReport { Databases = results };
+        var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));
+        if (call.GetValue(RecoverOptions.DryRun) || ready == 0)
+            return report;
+        if (
+            !await dialog.ConfirmAsync(
+                $"Undo {ready} of {HumanReadable.Count(ready + held, "transaction")} on {primary.Name}?"
+            )
+        )
+            return report with { Declined = true };
+        foreach (var (index, shown) in results.Index().Where(one => one.Item.Applied > 0).ToArray())
+        {
+            results[index] = await dialog.RunAsync(
+                $"Undoing in {shown.Database}",
+                () => runner.UndoAsync(shown.Database, options)
+            );
+            if (results[index] is { Committed: true } real && real.Held != shown.Held)
+                _output.WriteChangedResult(real);
+        }
+        return report;
+    }
+}

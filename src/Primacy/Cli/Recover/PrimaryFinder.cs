@@ -1,0 +1,176 @@
+using Primacy.Configuration;
+using Primacy.Configuration.Libpq;
+using Primacy.Kubernetes;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Recovery;
+using Primacy.Topology;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>A superuser's login on the primary.</summary>
+/// <param name="System">The system identifier of its cluster.</param>
+internal sealed record PrimaryLogin(string Name, ConnectionSettings Settings, string System);
+
+/// <summary>Finds the primary, and a superuser that can log in there. The service hands out no password.</summary>
+internal sealed class PrimaryFinder(
+    CommandCall call,
+    RecoveryDialog dialog,
+    RecoveryService? service,
+    WatchOptions? configured
+)
+{
+    const string UsualSuperuser = "postgres";
+
+    const string StateSql =
+        "SELECT pg_is_in_recovery(), current_setting('is_superuser'), system_identifier FROM pg_control_system()";
+
+    readonly List<string> _refusals = [];
+
+    public static bool IsHostGiven(CommandCall call) =>
+        ReadGiven(call, new()).Keywords.Any(one => one is "host" or "hostaddr");
+
+    public static bool HasPassword(string conninfo) =>
+        ConnectionStringParser.Parse(conninfo, out _).Any(one => one.Keyword is "password" or "sslpassword");
+
+    public async Task<PrimaryLogin> FindAsync()
+    {
+        var problems = new Problems();
+        var layers = new ConnectionLayers([ReadGiven(call, problems)], call.Services.Environment, problems);
+        var own = ConnectionReader.Read(layers, problems);
+        var servers = ServerAddressReader.Read(layers, problems);
+        if (problems.Any)
+            throw new RecoveryException(string.Join("; ", problems.Errors));
+        if (service is not null && !IsHostGiven(call))
+        {
+            var member = await service.FindPrimaryAsync();
+            if (
+                layers.FindExplicit("user") is null
+                && await TryConfiguredAsync(service.Cluster, member.Name) is { } known
+            )
+                return known;
+            servers = [new(member.Name, member.Host, null, member.Port, new("CLUSTER"))];
+        }
+        string[] users = layers.Find("user") is null ? [own.User, UsualSuperuser] : [own.User];
+        List<PrimaryLogin> found = [];
+        foreach (var server in servers)
+        {
+            var logins = users
+                .Where(user => user.Length > 0)
+                .Distinct()
+                .Select(user => server.ApplyTo(own) with { User = user });
+            if (await TryAsync(server.Name ?? $"{server.Host}:{server.Port}", [.. logins], dialog.MayAsk) is { } login)
+                found.Add(login);
+        }
+        return found switch
+        {
+            [var primary] => primary,
+            [] => throw new RecoveryException(
+                $"a merge needs a superuser on the primary. {string.Join(' ', _refusals)} "
+                    + "Set PGUSER and PGPASSWORD, or use --primary 'host=HOST user=NAME'."
+            ),
+            _ => throw new RecoveryException(
+                $"{found[0].Name} and {found[1].Name} are both primaries: name only the one to keep in --primary"
+            ),
+        };
+    }
+
+    static ConnectionLayer ReadGiven(CommandCall call, Problems problems) =>
+        ConnectionLayer
+            .FromString(new(call.GetValue(RecoverOptions.Primary) ?? "", new("--primary")), problems)
+            .AddService(call.Services.Environment, problems);
+
+    async Task<PrimaryLogin?> TryConfiguredAsync(string cluster, string member)
+    {
+        var logins =
+            from options in await FindConfiguredAsync(cluster)
+            from instance in options.Instances
+            where instance.Instance.Id.Name == member
+            from login in new[] { instance.Connection, options.RepairLogin?.ApplyTo(instance.Connection) }
+            select login;
+        return await TryAsync(member, [.. logins.OfType<ConnectionSettings>().Distinct()], asksPassword: false);
+    }
+
+    /// <summary>Returns a discovered cluster twice: with its Secret's login, and with the configured one.</summary>
+    async Task<ClusterOptions[]> FindConfiguredAsync(string cluster)
+    {
+        if (configured?.Clusters.FirstOrDefault(one => one.Name == cluster) is { } declared)
+            return [declared];
+        if (configured is not { Kubernetes: { } kubernetes, Discovered: { } defaults })
+            return [];
+        try
+        {
+            using var connection = KubernetesConnection.Open(kubernetes);
+            var discovery = await dialog.WaitAsync(
+                "Reading the login from Kubernetes",
+                () => SingleDiscovery.RunAsync(call, kubernetes, connection, SingleDiscovery.TimeoutDefault)
+            );
+            var named = DiscoveredClusterOptions.AssignNames(
+                discovery?.Targets ?? [],
+                configured.Clusters.Select(one => one.Name)
+            );
+            if (named.TryGetValue(cluster, out var target))
+                return
+                [
+                    DiscoveredClusterOptions.ToOptions(cluster, target, defaults, reports: null),
+                    DiscoveredClusterOptions.ToOptions(
+                        cluster,
+                        target with
+                        {
+                            UsesOtherLogin = true,
+                        },
+                        defaults,
+                        reports: null
+                    ),
+                ];
+            _refusals.Add($"Kubernetes did not list {cluster} and its Secret.");
+        }
+        catch (KubernetesAccessException fault)
+        {
+            _refusals.Add($"Kubernetes: {fault.Message.TrimEnd('.')}.");
+        }
+        return [];
+    }
+
+    /// <summary>Returns the first login that is a superuser's on a primary, and notes why the others are not.</summary>
+    /// <param name="asksPassword">True to ask for the password of the last login, if it has none.</param>
+    async Task<PrimaryLogin?> TryAsync(string name, ConnectionSettings[] logins, bool asksPassword)
+    {
+        foreach (var login in logins)
+        {
+            try
+            {
+                var state = await dialog.WaitAsync($"Connecting to {name}", () => ReadStateAsync(login));
+                var (isStandby, isSuperuser) = (state[0] is "t", state[1] is "on");
+                if (isSuperuser && !isStandby)
+                    return new(name, login, state[2] ?? "");
+                _refusals.Add(isStandby ? $"{name} is a standby." : $"{login.User} is not a superuser.");
+            }
+            catch (ConnectionFailureException fault)
+                when (fault.Failure is ProbeFailure.Authentication && asksPassword && login == logins[^1])
+            {
+                var password = await new Prompt(call).AskPasswordAsync(
+                    ConsoleOutput.Sanitize($"{login.User} on {name}")
+                );
+                _refusals.Clear();
+                return await TryAsync(name, [login with { Password = password }], asksPassword: false);
+            }
+            catch (Exception fault)
+                when (ConnectionErrors.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
+            {
+                _refusals.Add($"As {login.User} on {name}: {ConnectionErrors.Describe(fault).TrimEnd('.')}.");
+            }
+        }
+        return null;
+    }
+
+    async Task<string?[]> ReadStateAsync(ConnectionSettings login)
+    {
+        await using var session = await PostgresConnection.OpenAsync(
+            login,
+            MergeSession.ConnectTimeout,
+            call.Cancellation
+        );
+        return await session.QueryRowAsync(StateSql);
+    }
+}

@@ -1,0 +1,179 @@
+using System.CommandLine;
+using Primacy.Configuration;
+using Primacy.Postgres;
+using Primacy.Recovery;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary><c>primacy recover</c> merges lost transactions into the primary, or takes that back.</summary>
+internal sealed class RecoverCommand(
+    CommandCall call,
+    RecoveryDialog dialog,
+    RecoveryService? service,
+    WatchOptions? configured
+)
+{
+    const string Examples = """
+        primacy recover orders
+            Show the lost transactions, ask the open questions, and apply them after a confirmation.
+        primacy recover orders --undo
+            Take the last merge back.
+        primacy recover --from lost --primary 'host=db2 user=postgres' --yes
+            Apply an export or saved WAL, without a service and without questions.
+        kubectl exec -it primacy-0 -- /app/primacy recover shop.orders
+            On Kubernetes, use the login that Primacy has discovered.
+        """;
+
+    static readonly HelpSection Login = new(
+        "Login",
+        """
+        A merge needs a superuser. PGUSER, PGPASSWORD, ~/.pgpass and so on work as with psql. If they name
+        no user, your own name is tried, and then postgres. A terminal asks for a missing password.
+        """
+    );
+
+    static readonly HelpSection Exits = new(
+        "Exit codes",
+        """
+        0  all transactions are back or undone; with --dry-run, they would be
+        1  a step failed, the merge was not confirmed, or the command line is invalid
+        2  there is no open loss, or no merge to undo
+        3  some transactions are held back, or something else is still missing
+        """
+    );
+
+    readonly RecoveryOutput _output = new(call);
+
+    public static Command Create(CliServices services) =>
+        new CliCommand(
+            "recover",
+            "Get lost rows back: merge saved transactions into the primary.",
+            Examples,
+            Login,
+            Exits
+        )
+        {
+            Arguments = { RecoverOptions.Cluster },
+            Options = { RecoverOptions.All, ServiceConnection.Options, SharedOptions.Output },
+            Validators = { RecoverOptions.Validate },
+            Action = new CommandAction(StartAsync, services),
+        };
+
+    static async Task<int> StartAsync(CommandCall call)
+    {
+        try
+        {
+            var file = call.GetValue(RecoverOptions.Config) ?? SingleDiscovery.FindChartFile(call.Services.Environment);
+            var configured = file is null ? null : call.Load(new() { ConfigFile = file });
+            if (file is not null && configured is null)
+                return ExitCodes.Failed;
+            return await new RecoverCommand(
+                call,
+                new(call),
+                await RecoveryService.ConnectAsync(call),
+                configured
+            ).RunAsync();
+        }
+        catch (Exception fault)
+            when (fault is RecoveryException or InvalidDataException || ReplicationErrors.IsExpected(fault))
+        {
+            return call.Cancellation.IsCancellationRequested
+                ? call.Fail(
+                    "interrupted. A database is changed completely or not at all; --dry-run shows what is left.",
+                    ExitCodes.Interrupted
+                )
+                : call.Fail(ConsoleOutput.Sanitize(fault.Message));
+        }
+    }
+
+    async Task<int> RunAsync()
+    {
+        if (call.GetValue(RecoverOptions.Answers) || call.GetValue(RecoverOptions.Forget) is not null)
+        {
+            var answers = service is null
+                ? KeptAnswers.OfUser(call, await FindPrimaryAsync())
+                : KeptAnswers.Of(call, service);
+            await answers.EditAsync();
+            return ExitCodes.Success;
+        }
+        var report = call.GetValue(RecoverOptions.Undo) ? await UndoAsync() : await RecoverAsync();
+        if (call.IsJson)
+            call.Output.WriteLine(report.ToJson());
+        _output.WriteOutcome(report);
+        return report.ExitCode;
+    }
+
+    async Task<RecoveryReport> RecoverAsync()
+    {
+        var from = call.GetValue(RecoverOptions.From);
+        var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
+        if (from is null && losses is [])
+            return await ReportAsync(null, []);
+        var primary = await FindPrimaryAsync();
+        var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
+        await answers.LoadAsync();
+        var runner = CreateRunner(primary);
+        using var scratch = new ScratchDirectory(configured?.StateDirectory, call.Time);
+        var finder = new CopyFinder(call, dialog, primary, runner, scratch);
+        var merge = new CopyMerge(call, dialog, primary, runner, answers);
+        List<CopyReport> copies = [];
+        if (from is not null)
+            copies.Add(await merge.RunAsync(await finder.FindAsync(from)));
+        // A later loss may have changed the rows of an earlier one.
+        foreach (var loss in losses.OrderBy(one => one.Since))
+        {
+            copies.Add(await RecoverLossAsync(loss, finder, merge));
+            if (copies[^1].Declined)
+                break;
+        }
+        return await ReportAsync(primary, copies);
+    }
+
+    /// <summary>A loss without a usable copy does not keep the others from being recovered.</summary>
+    async Task<CopyReport> RecoverLossAsync(LossReport loss, CopyFinder finder, CopyMerge merge)
+    {
+        _output.WriteSentence(loss.State.Headline);
+        try
+        {
+            return await merge.RunAsync(await finder.FetchAsync(service!, loss)) with { Loss = loss.Key };
+        }
+        catch (Exception fault) when (fault is RecoveryException or InvalidDataException)
+        {
+            dialog.ReportError(fault.Message);
+            return new() { Loss = loss.Key, Error = fault.Message };
+        }
+    }
+
+    async Task<RecoveryReport> UndoAsync()
+    {
+        var primary = await FindPrimaryAsync();
+        var undone = await new MergeUndo(call, dialog, primary, CreateRunner(primary)).RunAsync();
+        return await ReportAsync(primary, undone is null ? [] : [undone]);
+    }
+
+    Task<PrimaryLogin> FindPrimaryAsync() => new PrimaryFinder(call, dialog, service, configured).FindAsync();
+
+    MergeRunner CreateRunner(PrimaryLogin primary) => new(primary.Settings, dialog.Warn, call.Time, call.Cancellation);
+
+    async Task<RecoveryReport> ReportAsync(PrimaryLogin? primary, IReadOnlyList<CopyReport> copies)
+    {
+        var report = new RecoveryReport(
+            primary?.Name,
+            call.GetValue(RecoverOptions.DryRun),
+            call.GetValue(RecoverOptions.Undo),
+            copies
+        );
+        if (service is null || !report.Committed)
+            return report;
+        try
+        {
+            return report with { OpenLosses = await service.RefreshLossesAsync() };
+        }
+        catch (RecoveryException fault)
+        {
+            dialog.Warn($"the changes are committed, but the state of the alert is unknown: {fault.Message}");
+            return report;
+        }
+    }
+}

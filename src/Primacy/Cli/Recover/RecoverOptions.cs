@@ -1,0 +1,184 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Primacy.Recovery;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The command line of <c>primacy recover</c>.</summary>
+internal static partial class RecoverOptions
+{
+    public static readonly Argument<string?> Cluster = new("CLUSTER")
+    {
+        Description = "The name of the cluster. Without it, no service is used.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    public static readonly Option<bool> DryRun = Flag("--dry-run", "Show the result, and change no database.");
+
+    public static readonly Option<bool> Yes = new("--yes", "-y")
+    {
+        Description = "Ask nothing. Transactions with an open question are held back.",
+    };
+
+    public static readonly Option<bool> Undo = Flag("--undo", "Take the last merge back.");
+
+    public static readonly Option<bool> Show = Flag("--show", "Print all rows and lists in full.");
+
+    public static readonly Option<string?> Primary = Text(
+        "--primary",
+        "CONNINFO",
+        "Connect as this superuser. Without a host, the service names the primary."
+    );
+
+    public static readonly Option<string?> From = Text("--from", "DIR", "Use this export or saved WAL.");
+
+    public static readonly Option<string?> Side = Text(
+        "--side",
+        "MEMBER",
+        "Use the transactions of this member, if DIR has several."
+    );
+
+    public static readonly Option<string?> Database = Text("--database", "NAME", "Work only in this database.");
+
+    public static readonly Option<string?> Decisions = Text(
+        "--decisions",
+        "FILE",
+        "Use this file instead of the kept answers."
+    );
+
+    public static readonly Option<bool> Answers = Flag(
+        "--answers",
+        "Print the kept answers. With --decisions, replace them by that file."
+    );
+
+    public static readonly Option<string?> Forget = Text(
+        "--forget",
+        "TABLE.COLUMN",
+        "Remove the kept answers about a column."
+    );
+
+    public static readonly Option<string?> Config = new("--config", "-c")
+    {
+        Description =
+            "Try the logins of this configuration file first. Default in the chart's pod: that of the service.",
+        HelpName = "FILE",
+    };
+
+    static readonly Option<string?> Skip = Text("--skip", "ID,...", "Hold back these transactions of --database.");
+
+    static readonly Option<bool> DefinitionsApplied = Flag(
+        "--definitions-applied",
+        "Apply transactions that changed definitions, after you have repeated those changes."
+    );
+
+    static readonly Option<bool> TrustFunctions = Flag(
+        "--trust-functions",
+        "Run the functions of constraints and indexes as the superuser."
+    );
+
+    static readonly Option<bool> OtherBranch = Flag(
+        "--other-branch",
+        "Continue although the server seems to have the transactions."
+    );
+
+    static readonly Option<bool> OtherCluster = Flag(
+        "--other-cluster",
+        "Continue although the server belongs to another cluster."
+    );
+
+    public static IReadOnlyList<Option> All { get; } =
+    [
+        DryRun,
+        Yes,
+        Undo,
+        Show,
+        Primary,
+        From,
+        Side,
+        Database,
+        Decisions,
+        Answers,
+        Forget,
+        Skip,
+        DefinitionsApplied,
+        TrustFunctions,
+        OtherBranch,
+        OtherCluster,
+        Config,
+    ];
+
+    public static void Validate(CommandResult result)
+    {
+        var cluster = result.GetResult(Cluster)?.Tokens is [var token] ? token.Value : null;
+        // A misspelt --dry-run must not pass as the name of a cluster.
+        if (cluster is ['-', ..])
+            result.AddError(CommandLine.UnknownWord(cluster, result.Command));
+        else if (cluster.AsSpan().ContainsAny('=', '/'))
+            result.AddError(
+                "CLUSTER must be a name: use --primary for a connection string, and --from for a directory"
+            );
+        var needsRows = !Has(Undo) && !Has(Answers) && !Has(Forget);
+        if (cluster is null && !Has(From) && (needsRows || !Has(Primary)))
+            result.AddError(
+                $"a CLUSTER of 'primacy status' is required, or {(needsRows ? "--from DIR" : "--primary CONNINFO")}"
+            );
+        foreach (var option in All.Where(one => result.GetResult(one)?.Tokens is [{ Value: "" }]))
+            result.AddError($"{option.Name} must not be empty");
+        Require(Side, From);
+        Require(Skip, Database);
+        Exclude(Undo, Decisions, Skip, Answers, Forget);
+        Exclude(Answers, DryRun);
+        Exclude(Forget, DryRun, Decisions);
+
+        bool Has(Option option) => result.GetResult(option) is { Implicit: false };
+
+        void Require(Option option, Option other)
+        {
+            if (Has(option) && !Has(other))
+                result.AddError($"{option.Name} requires {other.Name}");
+        }
+
+        void Exclude(Option option, params Option[] others)
+        {
+            foreach (var other in others.Where(other => Has(option) && Has(other)))
+                result.AddError($"{option.Name} cannot be combined with {other.Name}");
+        }
+    }
+
+    public static MergeOptions ReadMergeOptions(CommandCall call) =>
+        new()
+        {
+            AreDefinitionsApplied = call.GetValue(DefinitionsApplied),
+            TrustsFunctions = call.GetValue(TrustFunctions),
+            IsOtherBranch = call.GetValue(OtherBranch),
+            IsOtherCluster = call.GetValue(OtherCluster),
+            Skipped = [.. call.GetValue(Skip)?.Split(',').Select(ParseTransaction) ?? []],
+        };
+
+    /// <summary>Replaces the variables of psql in a message of the shared SQL by the options of this command.</summary>
+    public static string Translate(string message) =>
+        PsqlVariable()
+            .Replace(
+                PsqlDecision().Replace(message, "as with the decision '$1 $2'"),
+                match => $"--{match.Groups[1].Value.Replace('_', '-')}"
+            );
+
+    static long ParseTransaction(string text) =>
+        long.TryParse(text, CultureInfo.InvariantCulture, out var id)
+            ? id
+            : throw new RecoveryException($"--skip requires transaction IDs such as 741,745, got '{text}'");
+
+    static Option<bool> Flag(string name, string description) => new(name) { Description = description };
+
+    static Option<string?> Text(string name, string value, string description) =>
+        new(name) { HelpName = value, Description = description };
+
+    [GeneratedRegex("as with -v (add|greatest|kept)=(.*)")]
+    private static partial Regex PsqlDecision();
+
+    [GeneratedRegex("-v (skip|definitions_applied|trust_functions|other_branch|other_cluster)(?:=1)?")]
+    private static partial Regex PsqlVariable();
+}

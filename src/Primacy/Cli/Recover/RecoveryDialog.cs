@@ -1,0 +1,116 @@
+using System.Globalization;
+using Primacy.Analysis;
+using Primacy.Recovery;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The questions of a recovery, and its progress, warnings and errors.</summary>
+internal sealed class RecoveryDialog(CommandCall call)
+{
+    static readonly TimeSpan FirstProgress = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
+
+    readonly TextWriter _error = TextWriter.Synchronized(call.Error);
+    readonly Prompt _prompt = new(call);
+    readonly HashSet<string> _warnings = [];
+
+    public bool MayAsk => call.Services.ReadLine is not null && !call.GetValue(RecoverOptions.Yes) && !call.IsJson;
+
+    /// <summary>Returns the chosen decision; null to leave the question open. Enter alone accepts no guess.</summary>
+    public async Task<string?> AskAsync(MergeQuestion question)
+    {
+        var screen = call.Screen;
+        new RecoveryOutput(call).WriteQuestion(question);
+        foreach (var (index, choice) in question.Choices.Index())
+            screen.Paragraph(choice.Label, $"  {index + 1}) ");
+        screen.Paragraph(
+            $"Skip: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now.",
+            "  s) "
+        );
+        while (true)
+        {
+            var answer = await _prompt.AskAsync($"Your answer [1-{question.Choices.Count}/s]:");
+            if (answer is null or "q" or "quit")
+                throw new OperationCanceledException("stopped at a question; earlier answers are kept");
+            if (answer.ToLowerInvariant() is "s" or "skip")
+                return null;
+            if (
+                int.TryParse(answer, CultureInfo.InvariantCulture, out var number)
+                && question.Choices.ElementAtOrDefault(number - 1) is { } choice
+            )
+                return choice.Line;
+            if (answer.StartsWith("reference ", StringComparison.Ordinal))
+                return answer;
+            screen.Paragraph(
+                "Type the number of an answer, s to skip, or q to quit. "
+                    + "For a parent that is not listed, type: reference TABLE.COLUMN PARENT.KEY"
+            );
+        }
+    }
+
+    /// <param name="show">Prints the rows; null if there are none to show.</param>
+    public async Task<bool> ConfirmAsync(string question, Action? show = null)
+    {
+        if (call.GetValue(RecoverOptions.Yes))
+            return true;
+        if (!MayAsk)
+        {
+            ReportError("a confirmation is required: add --yes, or use a terminal (with kubectl: exec -it)");
+            return false;
+        }
+        while (true)
+        {
+            var answer = await _prompt.AskAsync(
+                $"{ConsoleOutput.Sanitize(question)} [y/N{(show is null ? "" : "/show")}]"
+            );
+            switch (answer?.ToLowerInvariant())
+            {
+                case "y" or "yes":
+                    return true;
+                case null or "" or "n" or "no" or "q" or "quit":
+                    return false;
+                case "s" or "show":
+                    show?.Invoke();
+                    break;
+            }
+        }
+    }
+
+    /// <summary>Runs a step, and prints its name and duration while it takes long.</summary>
+    public async Task<T> WaitAsync<T>(string step, Func<Task<T>> run)
+    {
+        var started = call.Time.GetTimestamp();
+        await using var timer = call.Time.CreateTimer(
+            _ =>
+                _error.WriteLine(
+                    $"{ConsoleOutput.Sanitize(step)} … {call.Time.GetElapsedTime(started).TotalSeconds:0} s"
+                ),
+            null,
+            FirstProgress,
+            ProgressInterval
+        );
+        return await run();
+    }
+
+    /// <summary>Runs a step in a database, and prints its error.</summary>
+    public async Task<MergeResult> RunAsync(string step, Func<Task<MergeResult>> run)
+    {
+        var result = await WaitAsync(step, run);
+        if (result.Error is not { } error)
+            return result;
+        ReportError($"database {result.Database}: {error}");
+        if (error.StartsWith(KeptAnswers.KeptName, StringComparison.Ordinal))
+            ReportError("--answers lists the kept answers, and --forget TABLE.COLUMN removes one");
+        return result with { Error = RecoverOptions.Translate(error) };
+    }
+
+    /// <summary>Prints a warning once, although each dry run repeats it.</summary>
+    public void Warn(string message)
+    {
+        if (_warnings.Add(message))
+            ReportError($"warning: {message}");
+    }
+
+    public void ReportError(string message) =>
+        _error.WriteLine($"primacy: {ConsoleOutput.Sanitize(RecoverOptions.Translate(message))}");
+}

@@ -1,0 +1,211 @@
+using System.CommandLine;
+using Primacy.Analysis;
+using Primacy.Recovery;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Prints the results of a recovery for people, and nothing if the output is JSON.</summary>
+internal sealed class RecoveryOutput(CommandCall call)
+{
+    const int LinesShown = 5;
+    const int TransactionsShown = 3;
+
+    readonly ConsoleOutput _screen = new(call.IsJson ? TextWriter.Null : call.Output);
+
+    bool ShowsAll => call.GetValue(RecoverOptions.Show);
+
+    public void WriteSentence(string text)
+    {
+        _screen.Line();
+        _screen.Paragraph(text);
+    }
+
+    public void WriteHeading(MergeResult result)
+    {
+        var period = result is { FirstCommit: { } first, LastCommit: { } last }
+            ? $", {HumanReadable.Utc(first)} to {HumanReadable.Utc(last)}"
+            : "";
+        WriteSentence($"Database {result.Database}: {Transactions(result.Total)}{period}.");
+    }
+
+    public void WriteKeptAnswers(IReadOnlyList<string> lines) =>
+        WriteList("Your earlier answers (--forget TABLE.COLUMN removes one):", lines);
+
+    public void WriteQuestion(MergeQuestion question)
+    {
+        WriteSentence(question.Question);
+        if (question.Example.Length > 0)
+            _screen.Paragraph(question.Example, "  Example: ");
+    }
+
+    public void WriteQuestions(MergeResult result)
+    {
+        foreach (var question in result.Questions)
+        {
+            WriteQuestion(question);
+            foreach (var choice in question.Choices)
+                _screen.Line($"    {choice.Line}  # {choice.Label}");
+        }
+    }
+
+    public void WriteChangedResult(MergeResult result)
+    {
+        WriteSentence($"Clients have changed {result.Database} since the dry run. The result is now:");
+        WriteResult(result);
+    }
+
+    public void WriteResult(MergeResult result)
+    {
+        _screen.Section(
+            "Decided by the existing rows:",
+            [.. result.Inferences.Select(one => $"{one.Line}: {one.Reason}")]
+        );
+        WriteList(
+            "Rows that both sides changed:",
+            [
+                .. result.Overlaps.Select(row =>
+                    $"{row.Table} {row.Key}: lost: {row.Lost}; on the primary: {row.Kept}; result: {row.Result}"
+                ),
+            ]
+        );
+        if (result.Tables.Count > 0)
+        {
+            _screen.Line();
+            _screen.Table(
+                ["TABLE", "INSERT", "UPDATE", "DELETE", "NEW KEYS"],
+                result.Tables.Select(one =>
+                    (string[])[one.Table, $"{one.Inserted}", $"{one.Updated}", $"{one.Deleted}", $"{one.Renumbered}"]
+                )
+            );
+        }
+        if (result.Omitted is { } omitted)
+            WriteSentence($"Omitted by a decision: {omitted}");
+        _screen.Section("Held back:", [.. result.HeldBack.Select(Describe)]);
+    }
+
+    public void WriteRows(MergeResult result)
+    {
+        foreach (var table in result.Rows.GroupBy(row => row.Table))
+            _screen.Commands(
+                $"{table.Key} in {result.Database}:",
+                [.. table.Select(row => $"{row.Change}{(row.Held ? " (held back)" : "")}: {row.Values}")]
+            );
+    }
+
+    public void WriteMissing(CopyReport copy)
+    {
+        _screen.Section("These changes cannot be applied. Repeat those that you need:", copy.NotApplied);
+        _screen.Section("The copy may be incomplete:", copy.Gaps);
+    }
+
+    public void WriteOutcome(RecoveryReport report)
+    {
+        if (report.Copies is [])
+        {
+            _screen.Line(
+                report.Undo
+                    ? $"{report.Primary} has no merge that can be undone."
+                    : $"{call.GetValue(RecoverOptions.Cluster)} has no open loss."
+            );
+            return;
+        }
+        foreach (var result in report.Databases.Where(one => one.Committed))
+            WriteKeys(result);
+        WriteSentence(string.Join(' ', Summarize(report)));
+        _screen.Section("Open losses:", [.. report.OpenLosses?.Select(loss => loss.State.Headline) ?? []]);
+        if (!report.Undo)
+            WriteNextSteps(report);
+    }
+
+    /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
+    void WriteKeys(MergeResult result)
+    {
+        if (result.Keys is not [var first, ..])
+            return;
+        WriteSentence(
+            $"{HumanReadable.Count(result.Keys.Count, "row")} in {result.Database} got a new key, for example "
+                + $"{first.Table}.{first.Column} {first.New} instead of {first.Old}. To correct references outside of "
+                + "the database, read the table primacy_merge.keys."
+        );
+    }
+
+    static IEnumerable<string> Summarize(RecoveryReport report)
+    {
+        var failed = report.Databases.Where(one => one.Error is not null).Select(one => one.Database).ToArray();
+        if (report.DryRun)
+            yield return $"Dry run: {Transactions(report.Applied)} would be "
+                + $"{(report.Undo ? "undone" : "applied")} on {report.Primary}.";
+        else if (report.Applied > 0)
+            yield return $"{TransactionsAre(report.Applied)} {(report.Undo ? "undone" : "back")} on {report.Primary}.";
+        else if (failed is [])
+            yield return "No rows were changed.";
+        if (report.Earlier > 0 && !report.Undo)
+            yield return $"An earlier merge has applied {Transactions(report.Earlier)}.";
+        if (report.Held > 0)
+            yield return $"{TransactionsAre(report.Held)} {(report.Undo ? "not undone" : "held back")}.";
+        foreach (var database in failed)
+            yield return $"The run in the database {database} failed.";
+        if (report is { Undo: false, OpenLosses: [] })
+            yield return "The alert is resolved.";
+    }
+
+    void WriteNextSteps(RecoveryReport report)
+    {
+        if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
+            _screen.Paragraph(
+                "To answer the open questions, repeat this in a terminal without --yes, or use --decisions FILE."
+            );
+        else if (report.Held > 0)
+            _screen.Paragraph(
+                "To see the rows that are held back, add --dry-run --show. "
+                    + "Remove the cause and repeat this, or enter them yourself."
+            );
+        if (report is { Committed: true, Applied: > 0 })
+            _screen.Line($"To undo: {string.Join(' ', UndoCommand())}");
+    }
+
+    /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>
+    IEnumerable<string> UndoCommand()
+    {
+        yield return "primacy recover";
+        var cluster = call.GetValue(RecoverOptions.Cluster);
+        if (cluster is not null)
+            yield return ConsoleOutput.ShellQuoted(cluster);
+        yield return "--undo";
+        List<Option> options =
+        [
+            RecoverOptions.Primary,
+            RecoverOptions.Database,
+            RecoverOptions.Config,
+            .. ServiceConnection.Options,
+        ];
+        if (cluster is null && call.GetValue(RecoverOptions.Primary) is null)
+            options.Add(RecoverOptions.From);
+        foreach (var option in options)
+        {
+            if (call.Arguments.GetResult(option)?.Tokens is not [var token])
+                continue;
+            var isSecret = option == RecoverOptions.Primary && PrimaryFinder.HasPassword(token.Value);
+            yield return $"{option.Name} {(isSecret ? "CONNINFO" : ConsoleOutput.ShellQuoted(token.Value))}";
+        }
+    }
+
+    void WriteList(string title, IReadOnlyList<string> lines) =>
+        _screen.Section(
+            title,
+            ShowsAll || lines.Count <= LinesShown
+                ? lines
+                : [.. lines.Take(LinesShown), $"and {lines.Count - LinesShown} more, which --show prints"]
+        );
+
+    static string Describe(HeldTransactions held)
+    {
+        var ids = string.Join(", ", held.Transactions.Take(TransactionsShown));
+        var more = held.Transactions.Count > TransactionsShown ? ", …" : "";
+        return $"{Transactions(held.Transactions.Count)} ({ids}{more}): {RecoverOptions.Translate(held.Reason)}";
+    }
+
+    static string Transactions(long count) => HumanReadable.Count(count, "transaction");
+
+    static string TransactionsAre(long count) => $"{Transactions(count)} {(count == 1 ? "is" : "are")}";
+}

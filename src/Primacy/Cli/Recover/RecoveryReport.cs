@@ -1,0 +1,82 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Primacy.Recovery;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The output of <c>primacy recover</c>.</summary>
+/// <param name="Primary">The server that was used; null if there was nothing to do.</param>
+internal sealed record RecoveryReport(
+    string? Primary,
+    bool DryRun,
+    bool Undo,
+    [property: JsonPropertyOrder(1)] IReadOnlyList<CopyReport> Copies
+)
+{
+    /// <summary>True if a database was changed.</summary>
+    public bool Committed => Databases.Any(one => one.Committed);
+
+    /// <summary>The transactions that were applied or undone; in a dry run, those that would be.</summary>
+    public long Applied => Databases.Where(one => one.Committed || DryRun).Sum(one => one.Applied);
+
+    public long Held => Databases.Sum(one => one.Held);
+
+    public long Earlier => Databases.Sum(one => one.Earlier);
+
+    /// <summary>The cluster's open losses after the commit; null if the service was not asked.</summary>
+    public IReadOnlyList<LossReport>? OpenLosses { get; init; }
+
+    [JsonIgnore]
+    public IEnumerable<MergeResult> Databases => Copies.SelectMany(copy => copy.Databases);
+
+    [JsonIgnore]
+    public int ExitCode
+    {
+        get
+        {
+            if (Copies is [])
+                return ExitCodes.NothingToRecover;
+            if (
+                Copies.All(copy => copy.Error is not null)
+                || Copies.Any(copy => copy.Declined)
+                || Databases.Any(one => one.Error is not null)
+            )
+                return ExitCodes.Failed;
+            return Held > 0 || (!Undo && IsAnythingElseMissing) ? ExitCodes.Incomplete : ExitCodes.Success;
+        }
+    }
+
+    /// <summary>Only the service can judge whether an incomplete copy covers all that is known of a loss.</summary>
+    bool IsAnythingElseMissing =>
+        Copies.Any(copy => copy.Error is not null || copy.NotApplied.Count > 0)
+        || (OpenLosses is null ? Copies.Any(copy => copy.Gaps.Count > 0) : OpenLosses.Count > 0);
+
+    public string ToJson() =>
+        JsonSerializer.Serialize(this, new RecoveryJson(new(ApiJson.Readable.Options)).RecoveryReport);
+}
+
+/// <summary>The result for one saved copy, or of an undo.</summary>
+internal sealed record CopyReport
+{
+    /// <summary>The key of the loss; null unless the copy is from the service.</summary>
+    public string? Loss { get; init; }
+
+    /// <summary>The reason why the loss has no usable copy; null if it has one.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>True if the operator did not confirm the changes.</summary>
+    public bool Declined { get; init; }
+
+    /// <summary>What the copy lacks, one sentence each.</summary>
+    public IReadOnlyList<string> Gaps { get; init; } = [];
+
+    /// <summary>Changes that are not rows, such as definitions, roles and truncations.</summary>
+    public IReadOnlyList<string> NotApplied { get; init; } = [];
+
+    public IReadOnlyList<MergeResult> Databases { get; init; } = [];
+}
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(RecoveryReport))]
+internal sealed partial class RecoveryJson : JsonSerializerContext;

@@ -1,0 +1,102 @@
+using System.Text.Json.Serialization.Metadata;
+using Primacy.Recovery;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The requests of a recovery to the service. A failure throws a <see cref="RecoveryException"/>.</summary>
+internal sealed class RecoveryService(CommandCall call, string cluster)
+{
+    /// <summary>The service reads every database before it answers.</summary>
+    static readonly TimeSpan RefreshTimeout = TimeSpan.FromMinutes(2);
+
+    readonly string _path = $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}";
+
+    public string Cluster => cluster;
+
+    /// <summary>Returns null if no cluster is named, or if the command can do without a service that fails.</summary>
+    public static async Task<RecoveryService?> ConnectAsync(CommandCall call)
+    {
+        if (call.GetValue(RecoverOptions.Cluster) is not { } cluster)
+            return null;
+        var service = new RecoveryService(call, cluster);
+        var needsNoCopy = call.GetValue(RecoverOptions.From) is not null || call.GetValue(RecoverOptions.Undo);
+        try
+        {
+            await service.GetClusterAsync();
+            return service;
+        }
+        catch (RecoveryException fault) when (needsNoCopy && PrimaryFinder.IsHostGiven(call))
+        {
+            call.Report(
+                ConsoleOutput.Sanitize($"continuing without the service and its kept answers: {fault.Message}")
+            );
+            return null;
+        }
+    }
+
+    /// <summary>Returns the only primary that is not fenced. A split could lose the rows again.</summary>
+    public async Task<InstanceReport> FindPrimaryAsync()
+    {
+        var report = await GetClusterAsync();
+        var open = report.Instances.Where(one => report.Primaries.Contains(one.Name) && one.Fenced != true).ToArray();
+        return open switch
+        {
+            [var primary] => primary,
+            [] => throw new RecoveryException(
+                $"{cluster} has no primary that accepts writes: see 'primacy explain {cluster}'"
+            ),
+            _ => throw new RecoveryException(
+                $"{cluster} has {open.Length} primaries: end the split first, with 'primacy plan {cluster}'"
+            ),
+        };
+    }
+
+    public Task<IReadOnlyList<LossReport>> ListLossesAsync() =>
+        RequestAsync(
+            ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(cluster)}"),
+            ApiJson.Compact.IReadOnlyListLossReport
+        );
+
+    /// <summary>Has the service read the merges on the primary, and returns the losses that are open then.</summary>
+    public Task<IReadOnlyList<LossReport>> RefreshLossesAsync() =>
+        RequestAsync(
+            new(HttpMethod.Post, $"{_path}/losses/refresh") { Timeout = RefreshTimeout },
+            ApiJson.Compact.IReadOnlyListLossReport
+        );
+
+    public Task<DecisionText> ReadAnswersAsync() =>
+        RequestAsync(ServiceRequest.Get($"{_path}/decisions"), ApiJson.Compact.DecisionText);
+
+    public Task WriteAnswersAsync(DecisionText answers) =>
+        RequestAsync(
+            ServiceRequest.Send(HttpMethod.Put, $"{_path}/decisions", answers, ApiJson.Compact.DecisionText),
+            ApiJson.Compact.DecisionText
+        );
+
+    /// <summary>Unpacks the best copy of a loss into a directory, and returns that.</summary>
+    public Task<string> DownloadAsync(LossReport loss, string directory)
+    {
+        var request = ExportDownload.CreateRequest($"{_path}/export?loss={Uri.EscapeDataString(loss.Key)}");
+        return RequireAsync(errors => call.Api.SendAsync(request with { Errors = errors }, UnpackAsync));
+
+        async Task<string> UnpackAsync(Stream body, CancellationToken stop)
+        {
+            await ExportDownload.UnpackAsync(body, directory, stop);
+            return directory;
+        }
+    }
+
+    Task<ClusterReport> GetClusterAsync() => RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
+
+    Task<T> RequestAsync<T>(ServiceRequest request, JsonTypeInfo<T> type)
+        where T : class => RequireAsync(errors => call.Api.RequestAsync(request with { Errors = errors }, type));
+
+    static async Task<T> RequireAsync<T>(Func<TextWriter, Task<T?>> send)
+        where T : class
+    {
+        using var errors = new StringWriter();
+        return await send(errors)
+            ?? throw new RecoveryException(errors.ToString().Replace("primacy: ", "", StringComparison.Ordinal).Trim());
+    }
+}

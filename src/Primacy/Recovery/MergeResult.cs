@@ -1,0 +1,82 @@
+using System.Text.Json.Serialization;
+
+namespace Primacy.Recovery;
+
+/// <summary>The result of a merge or an undo in one database, or of its dry run.</summary>
+internal sealed record MergeResult(string Database)
+{
+    /// <summary>The transactions that this run applies, or that an undo takes back.</summary>
+    public long Applied { get; init; }
+
+    public long Held { get; init; }
+
+    /// <summary>The transactions that an earlier merge has applied.</summary>
+    public long Earlier { get; init; }
+
+    public bool Committed { get; init; }
+
+    /// <summary>The reason why the run failed; null if it succeeded.</summary>
+    public string? Error { get; init; }
+
+    public DateTimeOffset? FirstCommit { get; init; }
+
+    public DateTimeOffset? LastCommit { get; init; }
+
+    public IReadOnlyList<MergedTable> Tables { get; init; } = [];
+
+    public IReadOnlyList<HeldTransactions> HeldBack { get; init; } = [];
+
+    public IReadOnlyList<NewKey> Keys { get; init; } = [];
+
+    /// <summary>The rows that both sides have changed.</summary>
+    public IReadOnlyList<OverlappingRow> Overlaps { get; init; } = [];
+
+    /// <summary>The open questions. The first one holds back the most transactions.</summary>
+    public IReadOnlyList<MergeQuestion> Questions { get; init; } = [];
+
+    public IReadOnlyList<MergeInference> Inferences { get; init; } = [];
+
+    /// <summary>Changes that are not rows, such as definitions and truncations.</summary>
+    public IReadOnlyList<string> NotApplied { get; init; } = [];
+
+    /// <summary>The tables that a decision omits; null if there are none.</summary>
+    public string? Omitted { get; init; }
+
+    /// <summary>The first rows of each table, if they were requested.</summary>
+    public IReadOnlyList<ChangedRow> Rows { get; init; } = [];
+
+    /// <summary>True if it failed because the transactions are those of the primary's own history.</summary>
+    [JsonIgnore]
+    public bool IsOwnBranch { get; init; }
+
+    [JsonIgnore]
+    public long Total => Applied + Held + Earlier;
+}
+
+internal sealed record MergedTable(string Table, long Inserted, long Updated, long Deleted, long Renumbered);
+
+internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Transactions);
+
+internal sealed record NewKey(string Table, string Column, long Old, long New);
+
+/// <param name="Lost">The change of the former primary.</param>
+/// <param name="Kept">The change of the current primary.</param>
+internal sealed record OverlappingRow(string Table, string Key, string Lost, string Kept, string Result);
+
+/// <param name="Subject">Identifies the question in every run.</param>
+/// <param name="Transactions">The number of transactions that it holds back.</param>
+internal sealed record MergeQuestion(
+    string Subject,
+    string Question,
+    string Example,
+    long Transactions,
+    IReadOnlyList<MergeChoice> Choices
+);
+
+/// <param name="Line">The answer as a line in a file of decisions.</param>
+internal sealed record MergeChoice(string Label, string Line);
+
+/// <summary>A decision that follows from the primary's existing rows.</summary>
+internal sealed record MergeInference(string Line, string Reason);
+
+internal sealed record ChangedRow(string Table, string Change, bool Held, string Values);

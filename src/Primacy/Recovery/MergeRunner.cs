@@ -1,0 +1,116 @@
+using System.Globalization;
+using Primacy.Postgres;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Recovery;
+
+/// <summary>Runs merges and undos on the primary. The failure of one database is a result, not an exception.</summary>
+internal sealed class MergeRunner(
+    ConnectionSettings primary,
+    Action<string> warn,
+    TimeProvider time,
+    CancellationToken cancellation
+)
+{
+    /// <summary>The limit of -2 marks a database whose DROP was interrupted.</summary>
+    const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";
+
+    public Task<MergeResult> DryRunAsync(SavedScript script, MergeOptions options, int rowsPerTable = 0) =>
+        RunAsync(
+            script.Database,
+            options with
+            {
+                IsDryRun = true,
+            },
+            given => MergeStatements.ForMerge(script.Path, given),
+            reader => reader.ReadMergeAsync(rowsPerTable),
+            _ => false
+        );
+
+    /// <param name="mayCommit">Checks the result, which can differ from a dry run while clients write.</param>
+    public Task<MergeResult> ApplyAsync(SavedScript script, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
+        RunAsync(
+            script.Database,
+            options,
+            given => MergeStatements.ForMerge(script.Path, given),
+            reader => reader.ReadMergeAsync(rowsPerTable: 0),
+            mayCommit
+        );
+
+    public Task<MergeResult> UndoAsync(string database, MergeOptions options) =>
+        RunAsync(
+            database,
+            options,
+            MergeStatements.ForUndo,
+            reader => reader.ReadCountsAsync(),
+            _ => !options.IsDryRun
+        );
+
+    /// <summary>Returns the databases whose last merge is of the branch that was merged last.</summary>
+    /// <param name="only">The database to consider; null for all.</param>
+    public async Task<IReadOnlyList<LastMerge>> FindLastMergesAsync(string? only)
+    {
+        await using var server = await MergeSession.OpenAsync(primary, time, cancellation);
+        List<LastMerge> merges = [];
+        foreach (var database in only is null ? await server.ListAsync(DatabasesSql, row => row[0]) : [only])
+        {
+            try
+            {
+                await using var session = await OpenAsync(database);
+                merges.AddRange(await session.ListAsync(MergeStatements.LastMerge, row => ToLastMerge(database, row)));
+            }
+            catch (ServerErrorException refusal) when (only is null)
+            {
+                warn($"the database {database} was not checked for a merge: {refusal.MessageText}");
+            }
+        }
+        var newest = merges.MaxBy(merge => merge.At);
+        return merges.FindAll(merge => merge.Branch == newest?.Branch);
+    }
+
+    static LastMerge ToLastMerge(string database, string[] row) =>
+        new(
+            database,
+            (row[0], row[1]),
+            DateTimeOffset.UnixEpoch.AddSeconds(double.Parse(row[2], CultureInfo.InvariantCulture))
+        );
+
+    Task<MergeSession> OpenAsync(string database) =>
+        MergeSession.OpenAsync(primary with { Database = database }, time, cancellation);
+
+    async Task<MergeResult> RunAsync(
+        string database,
+        MergeOptions options,
+        Func<MergeOptions, IEnumerable<MergeStatement>> statements,
+        Func<MergeResultReader, Task<MergeResult>> read,
+        Func<MergeResult, bool> mayCommit
+    )
+    {
+        var isCommitting = false;
+        try
+        {
+            await using var session = await OpenAsync(database);
+            session.Warn = warn;
+            await session.RunAsync(statements(options));
+            var result = await read(new(session, database));
+            isCommitting = mayCommit(result);
+            await session.RunAsync(new MergeStatement(isCommitting ? MergeStatements.End(options) : "ROLLBACK"));
+            return result with { Committed = isCommitting };
+        }
+        catch (Exception fault) when (fault is InvalidDataException || ConnectionErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var reason = fault is ServerErrorException error ? MergeSession.Describe(error) : fault.Message;
+            return new(database)
+            {
+                Error = isCommitting
+                    ? $"the commit was not confirmed; a dry run shows whether it succeeded: {reason}"
+                    : reason,
+                IsOwnBranch = fault is ServerErrorException { SqlState: SqlStates.DuplicateObject },
+            };
+        }
+    }
+}
+
+/// <summary>The merge that an undo would take back in a database.</summary>
+internal sealed record LastMerge(string Database, (string Fork, string Timeline) Branch, DateTimeOffset At);

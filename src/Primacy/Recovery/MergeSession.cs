@@ -1,0 +1,93 @@
+using Primacy.Postgres;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Recovery;
+
+/// <summary>A connection that runs the statements of a merge. Closing it rolls an open transaction back.</summary>
+internal sealed class MergeSession(PostgresConnection connection) : IAsyncDisposable
+{
+    const int BatchBytes = 256 << 10;
+    const int MessageBytesMax = 256 << 20;
+
+    /// <summary>Makes the server release its locks soon after Ctrl-C. That needs PostgreSQL 14 on Linux.</summary>
+    const string CheckClientSql = """
+        SELECT set_config(name, '1s', false) FROM pg_settings
+         WHERE name = 'client_connection_check_interval' AND version() ~ 'linux'
+        """;
+
+    public static TimeSpan ConnectTimeout { get; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>Receives the warnings of the server as they arrive.</summary>
+    public Action<string>? Warn { get; set; }
+
+    /// <summary>Opens a session without a time limit for statements, since their time grows with the rows.</summary>
+    public static async Task<MergeSession> OpenAsync(
+        ConnectionSettings login,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        var limits = new SessionParameters(
+            SessionKind.Queries,
+            login.ConnectTimeout ?? ConnectTimeout,
+            TimeSpan.MaxValue
+        );
+        var connection = await PostgresConnection.OpenAsync(login, limits, time, cancellation);
+        connection.MessageBytesMax = MessageBytesMax;
+        return new(connection);
+    }
+
+    public async Task RunAsync(IEnumerable<MergeStatement> statements)
+    {
+        foreach (var statement in statements.Prepend(new(CheckClientSql)))
+            await RunAsync(statement);
+    }
+
+    public async Task RunAsync(MergeStatement statement)
+    {
+        FrontendMessages.Query(connection.Output, statement.Sql);
+        await connection.SendAsync();
+        ServerErrorException? error = null;
+        while (await connection.ReadMessageAsync(error) is var type and not 'Z')
+        {
+            if (type is 'G')
+                await CopyAsync(statement.Data ?? []);
+            else if (type is 'E')
+                error = ServerErrorException.Parse(connection.Message.Span);
+            else if (
+                type is 'N'
+                && ServerErrorException.Parse(connection.Message.Span) is { Severity: "WARNING" } notice
+            )
+                Warn?.Invoke(Describe(notice));
+        }
+        if (error is not null)
+            throw error;
+    }
+
+    /// <summary>Converts all rows of a query. NULL is read as an empty text.</summary>
+    public async Task<IReadOnlyList<T>> ListAsync<T>(string sql, Func<string[], T> convert)
+    {
+        List<T> rows = [];
+        await foreach (var row in new RowReader(connection).ReadAllAsync(sql))
+            rows.Add(convert(Array.ConvertAll(row.ToArray(), value => value ?? "")));
+        return rows;
+    }
+
+    /// <summary>Returns the message of the server, followed by its hint.</summary>
+    public static string Describe(ServerErrorException error) =>
+        error.Hint is null ? error.MessageText : $"{error.MessageText.TrimEnd('.')}. {error.Hint}";
+
+    public ValueTask DisposeAsync() => connection.DisposeAsync();
+
+    async Task CopyAsync(IEnumerable<string> lines)
+    {
+        foreach (var line in lines)
+        {
+            FrontendMessages.CopyLine(connection.Output, line);
+            if (connection.Output.WrittenCount >= BatchBytes)
+                await connection.SendAsync();
+        }
+        FrontendMessages.CopyDone(connection.Output);
+        await connection.SendAsync();
+    }
+}

@@ -1,0 +1,70 @@
+using Primacy.Losses.Copies;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Recovery;
+
+/// <summary>The merge scripts of one server in an export.</summary>
+/// <param name="Side">The name of that server.</param>
+internal sealed record SavedCopy(string Directory, string Side, IReadOnlyList<FileInfo> Files)
+{
+    SavedSide? Summary => ExportSummary.Read(Directory)?.Sides.FirstOrDefault(side => side.Instance == Side);
+
+    /// <summary>Returns the fullest copy of each branch below a directory, or the copy that one script is.</summary>
+    public static IReadOnlyList<SavedCopy> FindAll(string path)
+    {
+        var scripts = File.Exists(path) ? [new FileInfo(path)] : MergeScript.FindAll(new(path));
+        var copies =
+            from script in scripts
+            let export = script.Directory?.Parent?.FullName ?? path
+            where Path.GetExtension(export) != ".partial"
+            orderby script.FullName
+            group script by (Export: export, Side: SideOf(script)) into files
+            select new SavedCopy(files.Key.Export, files.Key.Side, [.. files]);
+        // Without a summary, two copies are not known to be of the same branch.
+        return
+        [
+            .. copies
+                .OrderByDescending(copy => copy.Summary?.Commits)
+                .ThenBy(copy => ReadGaps(copy.Directory).Length)
+                .DistinctBy(copy => (copy.Side, copy.Summary?.Fork ?? copy.Directory)),
+        ];
+    }
+
+    /// <summary>Returns the directories with saved WAL in and below a directory.</summary>
+    public static IEnumerable<string> FindRecordings(string path) =>
+        new DirectoryInfo(path)
+            .EnumerateFiles(BranchManifest.FileName, SearchOption.AllDirectories)
+            .Select(manifest => manifest.DirectoryName)
+            .OfType<string>()
+            .Order(StringComparer.Ordinal);
+
+    /// <summary>Returns what an export lacks, one sentence each.</summary>
+    public static string[] ReadGaps(string export) => ReadLines(export, ExportDirectory.GapsFile);
+
+    /// <summary>Returns the changes of an export that are not rows.</summary>
+    public static string[] ReadUnapplied(string export) => ReadLines(export, ExportDirectory.UnappliedFile);
+
+    /// <summary>Returns those of this side, whose lines begin with its name.</summary>
+    public string[] ReadUnapplied() =>
+        Array.FindAll(
+            ReadUnapplied(Directory),
+            line =>
+                line.StartsWith($"{Side}, ", StringComparison.Ordinal)
+                || line.StartsWith($"{Side}: ", StringComparison.Ordinal)
+        );
+
+    public IReadOnlyList<SavedScript> ReadScripts() =>
+        [.. Files.Select(file => new SavedScript(file.FullName, MergeStatements.DatabaseOf(file.FullName)))];
+
+    static string SideOf(FileInfo script) =>
+        Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);
+
+    static string[] ReadLines(string directory, string name)
+    {
+        var path = Path.Combine(directory, name);
+        return File.Exists(path) ? File.ReadAllLines(path) : [];
+    }
+}
+
+internal sealed record SavedScript(string Path, string Database);
