@@ -84,11 +84,19 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         CancellationToken cancellation
     )
     {
-        var recording = CheckAsync(stop => CheckRecorder(stop) ?? new(ActionAvailability.NotApplicable), cancellation);
+        var remedy = fork is null
+            ? $"To check again, run: primacy plan {loser.Cluster} --readiness"
+            : "Request the plan again; if the error persists, stop the server by other means.";
+        var recording = CheckAsync(
+            stop => CheckRecorder(stop) ?? new(ActionAvailability.NotApplicable),
+            remedy,
+            cancellation
+        );
         var fencing = Task.WhenAll(tools.Fences.Select(CheckFenceAsync));
         var rejoining = Task.WhenAll(tools.Rejoiners.Select(CheckRejoinerAsync));
         var routing = CheckAsync(
             stop => tools.Router?.CheckAvailabilityAsync(keep, stop) ?? new(ActionAvailability.NotApplicable),
+            remedy,
             cancellation
         );
         return new AvailableActions(await recording, [.. await fencing])
@@ -108,6 +116,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
             var availability = await CheckAsync(
                 stop =>
                     fork is null ? fence.CheckReadinessAsync(loser, stop) : fence.CheckAvailabilityAsync(loser, stop),
+                remedy,
                 cancellation
             );
             return new(fence.Name, fence.Effect, availability);
@@ -122,6 +131,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
                     obstacle = fork is { } at ? await way.FindObstacleAsync(loser, keep, at, stop) : null;
                     return obstacle ?? await way.CheckAvailabilityAsync(loser, keep, stop);
                 },
+                remedy,
                 cancellation
             );
             return new(way.Name, way.Fence, availability)
@@ -140,6 +150,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
 
     async Task<ActionAvailability> CheckAsync(
         Func<CancellationToken, ValueTask<ActionAvailability>> check,
+        string remedy,
         CancellationToken cancellation
     )
     {
@@ -157,16 +168,13 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         {
             return new ActionAvailability.Impossible(
                 $"The check did not finish within {timeouts.Availability.TotalSeconds:F0} s.",
-                "Request the plan again."
+                remedy
             );
         }
         // One that is broken must not hide the others: there is a split to end.
         catch (Exception error)
         {
-            return new ActionAvailability.Impossible(
-                $"The check failed: {error.Message}",
-                "Request the plan again; if the error persists, stop the server by other means."
-            );
+            return new ActionAvailability.Impossible($"The check failed: {error.Message.TrimEnd('.')}.", remedy);
         }
     }
 

@@ -29,7 +29,10 @@ public sealed class AvailableActionsProviderTests
         _time.Advance(new RepairTimeouts().Availability);
 
         Assert.Equal(
-            new ActionAvailability.Impossible("The check did not finish within 5 s.", "Request the plan again."),
+            new ActionAvailability.Impossible(
+                "The check did not finish within 5 s.",
+                "Request the plan again; if the error persists, stop the server by other means."
+            ),
             await checking
         );
     }

@@ -39,10 +39,15 @@ internal static class LoginCheck
     static LoginFailure Describe(Exception fault, ConnectionSettings login)
     {
         var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not answer in time");
-        var remedy = fault is ServerErrorException { SqlState: ['2', '8', ..] }
-            ? $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. "
-                + "If the role does not exist, run the SQL of 'primacy init'."
-            : "";
+        var remedy = fault switch
+        {
+            ServerErrorException { SqlState: SqlStates.InvalidPassword } =>
+                $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. "
+                    + "If the role does not exist, run the SQL of 'primacy init'.",
+            ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification } =>
+                $"\nRun the SQL of 'primacy init', or if the role exists: ALTER ROLE {login.QuotedUser} LOGIN;",
+            _ => "",
+        };
         var isRejected = failure is ProbeFailure.Authentication or ProbeFailure.Tls or ProbeFailure.Configuration;
         return new($"{detail}.{remedy}", isRejected);
     }
