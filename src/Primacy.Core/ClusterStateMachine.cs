@@ -85,7 +85,11 @@ internal static class ClusterStateMachine
         state.ProtectionWarning is Detection.Present || state.Incidents.Count > 0
             ? assessment with
             {
-                Findings = [.. assessment.Findings, new(VerdictCode.ProtectionReduced, state.ProtectionWarning)],
+                Findings =
+                [
+                    .. assessment.Findings,
+                    new(VerdictCode.ProtectionReduced, state.ProtectionWarning ?? ProtectionTracker.NotChecked),
+                ],
             }
             : assessment;
 

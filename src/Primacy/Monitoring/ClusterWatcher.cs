@@ -47,7 +47,7 @@ internal sealed partial class ClusterWatcher(
         {
             var started = time.GetTimestamp();
             var protection = findProtection?.Invoke(cluster.Name);
-            state = state with { ProtectionWarning = protection?.Warning ?? ProtectionTracker.NotChecked };
+            state = state with { ProtectionWarning = protection?.Warning };
             var step = await observer.ObserveAsync(state, interval, cancellation);
             state = step.State;
             var isFast = UpdateFastPolling(isNeeded: step.FastInterval is not null);
