@@ -105,11 +105,13 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     /// <summary>Describes a member whose promotion Patroni could not confirm; null if it could.</summary>
     public static string? DescribeSilentPatroni(ClusterView view, Member member)
     {
+        // A Patroni that has ended leaves neither a session nor an entry. Its standby is then never promoted.
         var isManaged =
-            member.State?.Managers.HasFlag(HaManagers.Patroni) is true
+            member.State is { Role: ServerRole.Primary }
+            || member.State?.Managers.HasFlag(HaManagers.Patroni) is true
             || view.ReportsOn(member).Any(one => one.Report.CanHaveQuorum);
         return isManaged && view.IsPatroniSilent(member.Id)
-            ? $"Patroni on {member.Id} does not answer, so no old primary would be fenced in favour of {member.Id}. "
+            ? $"Patroni on {member.Id} does not answer, so it cannot confirm {member.Id} as the leader. "
                 + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
             : null;
     }

@@ -159,6 +159,16 @@ public sealed class ProtectionTrackerTests
         Assert.Contains(advice, _tracker.State!.Advice, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("b", "Partly")]
+    [InlineData("c", "Protected")]
+    public void Member_ThatPatroniNoLongerLists_LowersTheStateIfItIsThePrimary(string member, string level)
+    {
+        _cluster = _cluster with { Claims = [Quorum with { Members = [], SilentMembers = [new(member)] }] };
+
+        Assert.Equal($"{level} Absent", Check(0));
+    }
+
     /// <summary>Completes a check in which these requirements fail on every member that answers.</summary>
     string Check(int second, params string[] failing)
     {
