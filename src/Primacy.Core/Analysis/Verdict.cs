@@ -9,7 +9,13 @@ internal sealed record Verdict
 
     public required VerdictCode Code { get; init; }
 
-    public Severity Severity => Code.Severity;
+    /// <summary>True for a loss that is merely possible, which is a warning.</summary>
+    public bool IsUnconfirmed { get; init; }
+
+    public Severity Severity => IsUnconfirmed ? Severity.Warning : Code.Severity;
+
+    /// <summary>The value of the label "severity".</summary>
+    public string SeverityLabel => Severity is Severity.Critical ? "critical" : "warning";
 
     /// <summary>The cause; null if the code has no sub-kinds or the cause is unknown.</summary>
     public SubKind? SubKind { get; init; }

@@ -108,9 +108,6 @@ internal static class VerdictCodes
         public string AlertName => code.ToString();
 
         public Severity Severity => code.Descriptor.Severity;
-
-        /// <summary>The label "severity" of its alert: either critical or warning.</summary>
-        public string SeverityLabel => code.Severity is Severity.Critical ? "critical" : "warning";
     }
 
     public static VerdictCode? FromSlug(string slug)

@@ -44,7 +44,7 @@ internal static class FailoverRecord
     static string DescribeLoss(Loss loss) =>
         loss switch
         {
-            { Outcome: not null } => "it has all synchronous commits",
+            { WasSynchronous: true } => "it has all synchronous commits",
             { Fork: null } => "the loss is not known",
             { Bytes: > 0 } => $"at least {HumanReadable.Bytes(loss.Bytes)} of WAL were lost",
             _ => $"it has the WAL that {loss.Instance} had at its last answer",

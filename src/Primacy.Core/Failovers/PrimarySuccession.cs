@@ -28,16 +28,13 @@ internal sealed record PrimarySuccession
     public string? FirstFailure { get; private init; }
 
     /// <summary>The timeline history of <see cref="Primary"/>; null if it was not read.</summary>
-    public TimelineHistory? History { get; private init; }
+    Lineage? Lineage { get; init; }
 
     /// <summary>The synchronous commits of <see cref="Primary"/>; null if they are not known to be.</summary>
     public SynchronousCommits? Synchronous { get; private init; }
 
-    /// <summary>The branches that the last step has left behind without a split.</summary>
-    public EquatableArray<Loss> Abandoned { get; private init; }
-
-    /// <summary>A former primary that served again while <see cref="Primary"/> was away; null if none did.</summary>
-    LastKnownState? Outdated { get; init; }
+    /// <summary>The primary if it was undisputed in the last step; otherwise null.</summary>
+    public InstanceId? Undisputed { get; private init; }
 
     /// <summary>The latest failover, whose cause may still be reported.</summary>
     FailoverAttribution? Latest { get; init; }
@@ -50,13 +47,9 @@ internal sealed record PrimarySuccession
         );
         if (IsSplit(state))
             return None;
-        if (state.Incidents.FirstOrDefault(one => one.Code is VerdictCode.OutdatedPrimary) is not { } outdated)
-            return new() { Primary = primaries.MaxBy(one => one.SeenAt) };
-        return new()
-        {
-            Primary = primaries.MaxBy(one => (one.Timeline?.Value, one.SeenAt)),
-            Outdated = primaries.FirstOrDefault(one => outdated.Verdict.Subjects.Contains(one.Instance)),
-        };
+        return state.Incidents.Any(one => one.Code is VerdictCode.OutdatedPrimary)
+            ? new() { Primary = primaries.MaxBy(one => (one.Timeline?.Value, one.SeenAt)) }
+            : new() { Primary = primaries.MaxBy(one => one.SeenAt) };
     }
 
     /// <summary>
@@ -77,8 +70,7 @@ internal sealed record PrimarySuccession
                 { Role: ServerRole.Standby, OtherRoleSeenAt: { } seen } => Primary! with { SeenAt = seen },
                 _ => Primary,
             },
-            Abandoned = [],
-            Outdated = isOutdated && view.Primaries is [var serving] ? serving.LastKnown : Outdated,
+            Undisputed = null,
             WasSplit = WasSplit || IsSplit(step.State),
             FirstFailure = FirstFailure ?? (former?.Newest?.Failure is null ? null : former.NoAnswerReason),
         };
@@ -89,25 +81,19 @@ internal sealed record PrimarySuccession
             Primary = only.LastKnown,
             Failovers = Failovers,
             Latest = Latest,
-            History = view.HistoryOf(only),
-            Synchronous = SynchronousCommits.After(IsOtherServer(only) ? null : Synchronous, only.State),
-            Abandoned = current.AbandonOutdated(view, only),
+            Lineage = Lineage.Of(view, only),
+            Synchronous = SynchronousCommits.After(IsOtherServer(only) ? null : Synchronous, only.State, view.At),
+            Undisputed = only.Id,
         };
         if (!IsOtherServer(only) || current.Primary is not { } last)
             return next.WithCause(view);
-        var loss = current.WasSplit ? null : AbandonedBranches.OfFailover(current, last, view, only);
+        var branch = LiveBranch.Of(last) with { Lineage = Lineage, Synchronous = Synchronous };
+        var loss = current.WasSplit ? null : branch.AbandonFor(view, only);
         var observed = FailoverRecord.Of(current, view, only, loss);
         var latest = new FailoverAttribution(observed, last, only.LastKnown!).After(view);
         var failover = new IncidentEvent(IncidentEventKind.Resolved, view.At, latest.Record);
-        var abandoned = loss is null ? next.Abandoned : [.. next.Abandoned, loss];
-        return (next with { Failovers = Failovers + 1, Latest = latest, Abandoned = abandoned }, failover);
+        return (next with { Failovers = Failovers + 1, Latest = latest }, failover);
     }
-
-    /// <summary>If the outdated primary has met its successor, the end of that split decides instead.</summary>
-    EquatableArray<Loss> AbandonOutdated(ClusterView view, Member only) =>
-        !WasSplit && Outdated is { } stopped && stopped.Instance != only.Id
-            ? [AbandonedBranches.OfFailover(None, stopped, view, only)]
-            : [];
 
     (PrimarySuccession Next, IncidentEvent? Change) WithCause(ClusterView view) =>
         Latest?.After(view) is { } latest && latest.Cause != Latest.Cause

@@ -120,11 +120,8 @@ internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, 
 
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>
     public bool IsNotified =>
-        Incident.Loss is not { IsQuiet: true }
-        && (
-            Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved
-            || (Kind is IncidentEventKind.Changed && Incident.Code is not VerdictCode.Failover)
-        );
+        Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved
+        || (Kind is IncidentEventKind.Changed && Incident.Code is not VerdictCode.Failover);
 }
 
 /// <summary>The kinds of incident events. Receivers are notified of Fired, Changed and Resolved.</summary>

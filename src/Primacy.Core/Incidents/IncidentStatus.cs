@@ -145,11 +145,11 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             : $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} {(count == 1 ? "is" : "are")} not on {kept}.";
         var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
         var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
-        var export = $"primacy divergence {incident.Cluster} --export DIR";
+        var recover = $"primacy recover {incident.Cluster}";
         IncidentStatus status =
             failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, $"Rejoin {names} by hand")
             : isLossless ? new(headline, NextAction.None)
-            : new(headline, NextAction.Recover, "Get the rows back", export);
+            : new(headline, NextAction.Recover, "Get the rows back", recover);
         return status with { Detail = failure?.Summary, IsContained = true };
     }
 }

@@ -3,35 +3,49 @@ using Primacy.Topology;
 namespace Primacy.Losses;
 
 /// <summary>
-/// The commits of a branch that a failover or a split has abandoned. Their amount is a number, a lower bound or
-/// unknown, and gets more exact as evidence arrives.
+/// An entry of the ledger: the WAL of one history beyond the point where the primary's history leaves it. Its amount
+/// is a number, a lower bound or unknown, and gets more exact as evidence arrives.
 /// </summary>
-/// <param name="Instance">The former primary; the name of a host if only a rescue has reported the branch.</param>
-/// <param name="Kept">The primary that lacks the commits.</param>
+/// <param name="Instance">The former primary; a host or a timeline if it was never observed as one.</param>
+/// <param name="Kept">The primary that has replaced it.</param>
 /// <param name="Timeline">The timeline of the abandoned branch.</param>
-/// <param name="Fork">The exact start of the branch; null if unknown.</param>
+/// <param name="Fork">The start of the branch; null if unknown.</param>
 internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Timeline, Lsn? Fork)
 {
+    /// <summary>The database system, whose timelines these are; null if unknown.</summary>
+    public SystemIdentifier? System { get; init; }
+
+    /// <summary>The history of the branch; null unless <see cref="Fork"/> follows from it.</summary>
+    public Lineage? Lineage { get; init; }
+
     /// <summary>The key of the split that has ended with the loss; null after a failover.</summary>
     public string? Split { get; init; }
 
-    /// <summary>True if the resolution of that split has announced it, so that it sends no notifications.</summary>
-    public bool IsQuiet { get; init; }
-
-    /// <summary>The last observed position of the branch; null if only a rescue has reported it.</summary>
+    /// <summary>The last observed position of the branch; null if it was never observed.</summary>
     public Lsn? Reached { get; init; }
 
-    /// <summary>True if the record before the fork is known not to be a shutdown checkpoint.</summary>
-    public bool EndsAbruptly { get; init; }
+    /// <summary>The time of the former primary's last answer; null if unknown.</summary>
+    public DateTimeOffset? SeenAt { get; init; }
 
-    /// <summary>The WAL that was observed after the fork, which is a lower bound.</summary>
-    public ulong Bytes => (Reached, Fork) is ({ } reached, { } fork) ? reached.BytesSince(fork) : 0;
+    /// <summary>Whether the record before the fork is a shutdown checkpoint; null if it was not read.</summary>
+    public bool? IsShutdownAtFork { get; init; }
+
+    /// <summary>True if a commit after the fork cannot have been confirmed by its synchronous standbys.</summary>
+    public bool WasSynchronous { get; init; }
+
+    public CommitSetting LowestSetting { get; init; }
 
     /// <summary>The transactions of clients; null if they were not counted.</summary>
     public long? Commits { get; init; }
 
+    /// <summary>The position up to which <see cref="Commits"/> lacks none; null if unknown.</summary>
+    public Lsn? CountedTo { get; init; }
+
     /// <summary>True if <see cref="Commits"/> was counted up to the end of the branch.</summary>
-    public bool IsExact { get; init; }
+    public bool IsCountedToEnd { get; init; }
+
+    /// <summary>The end of the last commit record in its recordings; null if none is known.</summary>
+    public Lsn? LastCommit { get; init; }
 
     /// <summary>The members that had the branch, and were not seen to be rewound or rebuilt since.</summary>
     public EquatableArray<InstanceId> Holders { get; init; }
@@ -45,8 +59,11 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The databases in which the counted commits changed something; empty unless all are known.</summary>
     public EquatableArray<string> Databases { get; init; }
 
-    /// <summary>The most complete export; null if none is known.</summary>
-    public LossExport? Export { get; init; }
+    /// <summary>The best export on each host.</summary>
+    public EquatableArray<LossExport> Exports { get; init; }
+
+    /// <summary>The saved WAL that reaches furthest; null if none has a commit of the branch.</summary>
+    public LossRecording? Recording { get; init; }
 
     /// <summary>The reason why a rescue has failed, as a sentence; null if none has.</summary>
     public string? Failure { get; init; }
@@ -54,43 +71,109 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The newest merge in each database.</summary>
     public EquatableArray<LossMerge> Merges { get; init; }
 
-    /// <summary>The reason why it is closed, in sentences; null while it is open.</summary>
-    public string? Outcome { get; init; }
+    /// <summary>The reason why it is closed; null while it is open.</summary>
+    public LossOutcome? Outcome { get; init; }
 
-    /// <summary>The counted transactions that no merge has carried.</summary>
+    /// <summary>The best export; null if none is known.</summary>
+    public LossExport? Export => CopyPolicy.FindBest(Exports);
+
+    /// <summary>The best export of this service; null if it has none.</summary>
+    public LossExport? LocalExport => Exports.FirstOrDefault(one => one.Host is null);
+
+    /// <summary>The WAL that was observed after the fork, which is a lower bound.</summary>
+    public ulong Bytes => Fork is { } fork ? (Reached ?? fork).BytesSince(fork) : 0;
+
+    /// <summary>The known WAL whose commits are not counted.</summary>
+    public ulong UncountedBytes =>
+        !IsCountedToEnd && (CountedTo ?? Fork) is { } counted
+            ? Lsn.Max(Reached ?? counted, LastCommit ?? counted).BytesSince(counted)
+            : 0;
+
+    /// <summary>True if a recording has a commit that no count includes.</summary>
+    public bool HasUncountedCommit => LastCommit > (CountedTo ?? Fork);
+
+    /// <summary>With synchronous_commit = off, a crash also loses commits that are in no WAL.</summary>
+    public bool IsExact => IsCountedToEnd && (LowestSetting is not CommitSetting.Off || Split is not null);
+
+    public bool IsCounted => Commits > 0;
+
+    /// <summary>The counted transactions that no merge has applied.</summary>
     public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried));
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
-    public bool IsCertain => Commits > 0 || Bytes > 0;
+    public bool IsCertain =>
+        IsCounted
+        || HasUncountedCommit
+        || (UncountedBytes > 0 && (!WasSynchronous || LowestSetting is CommitSetting.Local or CommitSetting.Off));
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
-    public bool MayBeSwitchover => Reached < Fork && !IsCertain && !EndsAbruptly;
+    public bool MayBeSwitchover => Fork is not null && !(Reached >= Fork) && !IsCertain;
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
     public string Branch => $"{Instance}/{Timeline}";
 
-    /// <summary>The facts whose change is notified, such as the host of the export. Growing numbers are not.</summary>
+    /// <summary>The facts whose change is notified, such as the host of a rescue. Growing numbers are not.</summary>
     public (bool IsCertain, bool IsSaved, string? Host, bool HasFailed) News =>
-        (IsCertain, Export is not null, Export?.Host, Failure is not null);
-
-    /// <summary>
-    /// True if the merges have carried all that is known. A transaction whose changes cancel out is in no script.
-    /// </summary>
-    public bool IsMerged =>
-        Merges.Count > 0
-        && Merges.All(merge => merge.Held == 0)
-        && (
-            Merges.Sum(merge => merge.Carried) >= Commits
-            || (Databases.Count > 0 && Export is not { Gaps.Count: > 0 } && Databases.All(IsMergedDatabase))
+        (
+            IsCertain,
+            Export is not null,
+            Export is { IsOnReplica: false } export ? export.Host : null,
+            Failure is not null
         );
 
-    /// <summary>Checks whether the rows of a member after a fork belong to this branch.</summary>
-    public bool IsBranchOf(InstanceId member, string fork) =>
-        fork == Fork?.ToString()
-        && (member == Instance || Holders.Contains(member) || (Split is null && member != Kept));
+    /// <summary>
+    /// True if the merges have applied all that is counted. A transaction whose changes cancel out is in no script.
+    /// </summary>
+    public bool IsCountMerged =>
+        Merges.Count > 0
+        && Merges.All(merge => merge.Held == 0)
+        && (Missing == 0 || (Databases.Count > 0 && Databases.All(IsMergedDatabase)));
+
+    /// <summary>
+    /// True if the merges cover all known WAL. Scripts before version 0.4 do not state how far they reach.
+    /// </summary>
+    public bool IsMerged => IsCountMerged && (UncountedBytes == 0 || CountedTo is null);
+
+    /// <summary>Checks whether two accounts are about one branch.</summary>
+    public bool IsSameBranch(Loss other) =>
+        Timeline == other.Timeline
+        && IsOfSystem(other.System)
+        && (Fork is null || other.Fork is null ? Outcome is null : Fork == other.Fork)
+        && (Lineage is null || other.Lineage is null || Lineage == other.Lineage)
+        // Two members on one timeline can have a branch each. Without a position, the name is not that of a member.
+        && (Instance == other.Instance || Reached is null || other.Reached is null);
+
+    /// <summary>A cluster that is created again under its name has the same timelines and positions.</summary>
+    public bool IsOfSystem(SystemIdentifier? system) => System is null || system is null || System == system;
 
     bool IsMergedDatabase(string database) =>
         Merges.Any(merge => merge.Database == database && merge.Exported >= Commits);
+}
+
+/// <summary>The lowest value of synchronous_commit that the server, a database or a role has.</summary>
+internal enum CommitSetting
+{
+    Unknown,
+    Off,
+    Local,
+
+    /// <summary>Commits wait for the synchronous standbys, if there are any.</summary>
+    Remote,
+}
+
+/// <summary>The reason why a loss is closed.</summary>
+/// <param name="Text">The same for people, in sentences.</param>
+internal sealed record LossOutcome(LossEnding Kind, string Text);
+
+internal enum LossEnding
+{
+    /// <summary>A person has accepted it, or an earlier version has closed it.</summary>
+    Accepted,
+    NothingLost,
+    Merged,
+
+    /// <summary>The history of the primary contains its fork again, so its scripts would double rows.</summary>
+    Restored,
 }
 
 /// <summary>The rows that an abandoned branch has changed in a table.</summary>
@@ -98,12 +181,31 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 internal sealed record LostTable(string Database, string Name, long Inserted, long Updated, long Deleted);
 
 /// <summary>A directory with the merge scripts of a loss.</summary>
-/// <param name="Host">The host on which a rescue wrote it; null if the service has it.</param>
+/// <param name="Host">The host of a rescue, or another replica of Primacy; null if this service has it.</param>
 /// <param name="Gaps">The parts that it lacks, one sentence each.</param>
-internal sealed record LossExport(string? Host, string Path, long Commits, EquatableArray<string> Gaps);
+internal sealed record LossExport(string? Host, string Path, long Commits, EquatableArray<string> Gaps)
+{
+    /// <summary>The name in the scripts of the lost side, merge.NAME.sql; null if unknown.</summary>
+    public string? Side { get; init; }
+
+    public bool IsOnReplica { get; init; }
+}
+
+/// <summary>A directory with WAL of a loss.</summary>
+/// <param name="Replica">The replica of Primacy that has it; null for this one.</param>
+/// <param name="Obstacle">The reason why it has yielded no script, as a sentence; null if none is known.</param>
+internal sealed record LossRecording(string? Replica, string Path, string? Obstacle);
 
 /// <summary>The result of a merge script in one database.</summary>
-/// <param name="Carried">The transactions that this run and earlier ones have carried.</param>
-/// <param name="Held">The transactions that are still held back.</param>
+/// <param name="Carried">The transactions that this run and earlier ones have applied.</param>
+/// <param name="Held">The transactions that are still held back, or were undone.</param>
 /// <param name="Exported">The commits of the branch that the script's export had, in all databases.</param>
-internal sealed record LossMerge(string Database, DateTimeOffset At, long Carried, long Held, long Exported);
+/// <param name="End">The position up to which that export has read the branch; null if unknown.</param>
+internal sealed record LossMerge(
+    string Database,
+    DateTimeOffset At,
+    long Carried,
+    long Held,
+    long Exported,
+    string? End = null
+);

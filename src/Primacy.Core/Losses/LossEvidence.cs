@@ -3,143 +3,163 @@ using Primacy.Topology;
 
 namespace Primacy.Losses;
 
-/// <summary>Adds evidence to a loss. Its amount never shrinks, and closing it needs a proof or a merge.</summary>
+/// <summary>Adds evidence to a loss, and derives its outcome. Its amount never shrinks.</summary>
 internal static class LossEvidence
 {
+    /// <summary>
+    /// Returns the proof or the merge that closes a loss; null if there is none. A commit that was found beats every
+    /// inference.
+    /// </summary>
+    public static LossOutcome? FindOutcome(this Loss loss)
+    {
+        if (loss.IsMerged)
+            return new(LossEnding.Merged, DescribeMerge(loss));
+        var proof = loss switch
+        {
+            { IsCounted: true } or { HasUncountedCommit: true } => null,
+            { MayBeSwitchover: true, IsShutdownAtFork: true } =>
+                $"{loss.Kept} has all WAL up to the shutdown of {loss.Instance}",
+            { IsExact: true } => $"{loss.Instance} has no commit after the fork",
+            { WasSynchronous: true, LowestSetting: CommitSetting.Remote } =>
+                $"commits on {loss.Instance} were synchronous",
+            _ => null,
+        };
+        return proof is null ? null : new(LossEnding.NothingLost, $"Nothing was lost: {proof}.");
+    }
+
     /// <summary>Combines two accounts of one branch.</summary>
     public static Loss With(this Loss loss, Loss other)
     {
-        var reached = loss.Reached is null || other.Reached > loss.Reached ? other.Reached : loss.Reached;
+        // A server that has returned as a primary may have written more since it was counted.
+        var hasContinued = other.Reached > loss.Reached && !(other.Reached <= loss.CountedTo);
+        var isOutdated = loss.Reached > other.Reached && !(loss.Reached <= other.CountedTo);
+        var named = loss.Reached is null && other.Reached is not null ? other : loss;
         var combined = loss with
         {
-            Instance = other.Instance,
-            Kept = other.Kept,
-            Fork = other.Fork ?? loss.Fork,
-            Reached = reached,
+            Instance = named.Instance,
+            Kept = named.Kept,
+            System = loss.System ?? other.System,
+            Fork = loss.Fork ?? other.Fork,
+            Lineage = loss.Lineage ?? other.Lineage,
+            Reached = Later(loss.Reached, other.Reached),
+            SeenAt = other.SeenAt ?? loss.SeenAt,
             Split = other.Split ?? loss.Split,
-            // A server that has returned as a primary may have written more since it was counted.
-            IsExact = loss.IsExact && other.Split is null && !(other.Reached > loss.Reached),
+            WasSynchronous = hasContinued ? other.WasSynchronous : loss.WasSynchronous,
+            IsCountedToEnd = loss.IsCountedToEnd && !hasContinued,
+            LastCommit = Later(loss.LastCommit, other.LastCommit),
             Holders = [.. loss.Holders.Union(other.Holders)],
+            Exports = BestOfEachHost(loss.Exports.Concat(other.Exports)),
+            Recording = loss.Recording ?? other.Recording,
             Failure = other.Failure ?? loss.Failure,
-            Outcome = loss.Commits > 0 ? null : other.Outcome,
         };
-        if (other.Export is { } export)
-            combined = combined.WithExport(export, other.Tables, other.Databases);
         return other.Commits is { } commits
-            ? combined.WithCount(commits, other.IsExact, other.Tables, other.Databases)
+            ? combined.WithCount(
+                commits,
+                other.IsCountedToEnd && !isOutdated,
+                other.Tables,
+                other.Databases,
+                other.CountedTo
+            )
             : combined;
     }
 
     /// <param name="isExact">True if the count has reached the end of the branch.</param>
     /// <param name="databases">All databases that these commits have changed; empty if some may be unknown.</param>
+    /// <param name="to">The position up to which it has counted; null if unknown.</param>
     public static Loss WithCount(
         this Loss loss,
         long commits,
         bool isExact,
         EquatableArray<LostTable> tables = default,
-        EquatableArray<string> databases = default
+        EquatableArray<string> databases = default,
+        Lsn? to = null
     )
     {
-        if (commits < loss.Commits || (commits == 0 && !isExact))
+        if (commits < loss.Commits || (commits == 0 && !isExact && to is null))
             return loss is { Tables: [], Merges: [] } ? loss with { Tables = tables } : loss;
+        var isSame = commits == loss.Commits;
         return loss with
         {
             Commits = commits,
-            IsExact = isExact || (loss.IsExact && commits == loss.Commits),
-            Tables =
-                tables.Count > 0 && (commits != loss.Commits || tables.Count > loss.Tables.Count)
-                    ? tables
-                    : loss.Tables,
-            Databases = commits == loss.Commits && databases.Count == 0 ? loss.Databases : databases,
-            Outcome = commits == 0 ? $"Nothing was lost: {loss.Instance} has no commit after the fork." : loss.Outcome,
+            CountedTo = Later(loss.CountedTo, to),
+            IsCountedToEnd = isExact || (loss.IsCountedToEnd && (isSame || to <= loss.CountedTo)),
+            Tables = tables.Count > (isSame ? loss.Tables.Count : 0) ? tables : loss.Tables,
+            Databases = isSame && databases.Count == 0 ? loss.Databases : databases,
         };
     }
 
-    /// <summary>Keeps the export with the most commits, and of those the one with the fewest gaps.</summary>
-    public static Loss WithExport(
-        this Loss loss,
-        LossExport export,
-        EquatableArray<LostTable> tables,
-        EquatableArray<string> databases = default
-    )
+    /// <summary>Replaces what is known about the copies of this service. Copies of other branches are ignored.</summary>
+    public static Loss WithCopies(this Loss loss, IEnumerable<SavedCopy> copies)
     {
-        var isBetter = loss.Export is { } known
-            ? (export.Commits, known.Gaps.Count).CompareTo((known.Commits, export.Gaps.Count)) > 0
-            : export.Commits > 0;
-        if (!isBetter)
-            return loss;
-        return loss.WithCount(export.Commits, isExact: false, tables, databases) with { Export = export };
+        var own = copies.Where(copy => copy.IsOf(loss)).ToLookup(copy => copy.Kind is CopyKind.Wal);
+        var recordings = own[true].OrderBy(wal => wal.To ?? new(ulong.MaxValue)).ToList();
+        var counted = recordings.Aggregate(own[false].Aggregate(loss, WithCountOf), WithWal);
+        var exports = loss.Exports.Where(one => one.Host is not null);
+        if (counted.IsCounted && CopyPolicy.FindBest(own[false]) is { } best)
+            exports = exports.Append(best.ToExport());
+        var onReplica = loss.Recording is { Replica: not null } ? loss.Recording : null;
+        return counted with
+        {
+            Exports = BestOfEachHost(exports),
+            Recording = recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork)) is { } last
+                ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle : null)
+                : onReplica,
+        };
     }
 
+    /// <summary>Adds the transactions that a copy of its branch has.</summary>
+    public static Loss WithCountOf(this Loss loss, SavedCopy copy)
+    {
+        // Only the count of a split recognises the roles and definitions that an operator writes on a new primary.
+        if (loss is { Split: not null, Commits: 0 } && copy is { Tables: [], Commits: > 0 } && !loss.HasUncountedCommit)
+            return loss;
+        var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Reached;
+        return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To);
+    }
+
+    /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)
     {
-        if (merges.Count == 0)
-            return loss;
-        var merged = loss.WithCount(merges.Max(merge => merge.Exported), isExact: false) with { Merges = merges };
+        var all = merges.Concat(loss.Merges).DistinctBy(one => one.Database);
+        var merged = loss with { Merges = [.. all.OrderBy(one => one.Database, StringComparer.Ordinal)] };
+        foreach (var merge in merges)
+            merged = merged.WithCount(merge.Exported, isExact: false, to: merge.End is { } end ? Lsn.Parse(end) : null);
         // The tables of a smaller count may lack a database that is still to be merged.
-        if (merged.Commits > loss.Commits)
-            merged = merged with { Tables = [] };
-        if (!merged.IsMerged)
-            return merged;
-        var carried = HumanReadable.Count(merges.Sum(merge => merge.Carried), "transaction");
-        var rest =
-            merged.IsExact ? ""
-            : merged.Holders.Count > 0
-                ? $" More may be on {HumanReadable.List(merged.Holders)}: rescue its rows before a rewind."
-            : " Commits that the export lacks cannot be ruled out.";
-        return merged with { Outcome = $"The merge has brought back {carried} of {loss.Instance}.{rest}" };
+        return merged.Commits > loss.Commits ? merged with { Tables = [] } : merged;
     }
 
-    /// <summary>Applies the finding that the last record before the fork is a shutdown checkpoint.</summary>
-    public static Loss WithShutdownAtFork(this Loss loss) =>
-        loss.MayBeSwitchover
-            ? loss with
-            {
-                Outcome = $"Nothing was lost: {loss.Kept} has all WAL up to the shutdown of {loss.Instance}.",
-            }
-            : loss;
-
-    /// <summary>Follows the members that have the branch.</summary>
-    /// <param name="primary">The undisputed primary; null if none is known.</param>
-    /// <param name="since">The start of its incident. An older view may show the former primary in service.</param>
-    public static Loss WithView(this Loss loss, ClusterView view, InstanceId? primary, DateTimeOffset since)
+    /// <summary>WAL without a further commit extends the count, if it begins where that has ended.</summary>
+    static Loss WithWal(Loss loss, SavedCopy wal)
     {
-        if (view.At < since)
+        if (wal.LastCommit is not { } last || (loss.CountedTo ?? loss.Fork) is not { } counted)
             return loss;
-        if (view.Primaries is [var only] && only.Id == primary && only.Id == loss.Instance && IsOnBranch(loss, only))
-            return loss with { Outcome = $"{loss.Instance} is the primary again, and has its commits." };
-        var diverged = view
-            .DivergedMembers.Where(one => one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept)
-            .ToArray();
-        var remaining = loss.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
-        return loss with
-        {
-            Fork = loss.Fork ?? FindFork(loss, view),
-            Reached = diverged.Select(one => (Lsn?)one.ReachedLsn).Append(loss.Reached).Max(),
-            Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
-            IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
-        };
+        if (last > counted)
+            return loss with { LastCommit = Later(loss.LastCommit, last) };
+        var isExact = wal.ReachesEnd && wal.To >= loss.Reached && wal.To >= counted;
+        return wal.From <= counted ? loss.WithCount(loss.Commits ?? 0, isExact, to: wal.To) : loss;
     }
 
-    /// <summary>If the role may not read the history, the postmaster that took over has the fork.</summary>
-    static Lsn? FindFork(Loss loss, ClusterView view)
+    static EquatableArray<LossExport> BestOfEachHost(IEnumerable<LossExport> exports) =>
+        [
+            .. exports
+                .GroupBy(one => one.Host)
+                .Select(CopyPolicy.FindBest)
+                .OfType<LossExport>()
+                .OrderBy(one => one.Host, StringComparer.Ordinal),
+        ];
+
+    static string DescribeMerge(Loss loss)
     {
-        if (
-            loss is not { Split: null, Timeline: { } timeline }
-            || view[loss.Kept] is not { } kept
-            || view.HistoryOf(kept) is not { } history
-        )
-            return null;
-        if (history.Switches is not null)
-            return history.SwitchPointOf(timeline);
-        var wasPromoted = kept.LastKnown is { RoleChanged: true } known && known.StartObservedAt <= known.RoleSince;
-        return wasPromoted && kept.KnownTimeline?.Value == timeline.Value + 1 ? kept.State?.RecoveryEnd : null;
+        var applied = HumanReadable.Count(loss.Merges.Sum(merge => merge.Carried), "transaction");
+        var rest = loss switch
+        {
+            { IsExact: true } => "",
+            { Holders.Count: > 0 } =>
+                $" More may be on {HumanReadable.List(loss.Holders)}: rescue its rows before a rewind.",
+            _ => " Commits that the export lacks cannot be ruled out.",
+        };
+        return $"The merge has brought back {applied} of {loss.Instance}.{rest}";
     }
 
-    static bool IsOnBranch(Loss loss, Member member) =>
-        member.State is { } state && state.Timeline == loss.Timeline && state.Lsn >= loss.Reached;
-
-    static bool HasRejoined(Loss loss, Member member) =>
-        member.State is { Upstream.IsStreaming: true }
-        || (member.State is { Role: ServerRole.Primary } && !IsOnBranch(loss, member));
+    static Lsn? Later(Lsn? one, Lsn? other) => one is null || other > one ? other : one;
 }

@@ -21,7 +21,7 @@ internal static class IncidentLabels
             new(Cluster, incident.Cluster),
             new(Verdict, incident.Code.Slug),
             new("alertname", incident.Code.AlertName),
-            new("severity", incident.Code.SeverityLabel),
+            new("severity", incident.Verdict.SeverityLabel),
             .. ofCluster,
         ];
 

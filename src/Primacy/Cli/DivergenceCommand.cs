@@ -3,7 +3,7 @@ using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
+using Primacy.Losses.Downloads;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;

@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
-using Primacy.Losses.Exporting;
+using Primacy.Losses.Downloads;
 using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli;

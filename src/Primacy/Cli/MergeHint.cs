@@ -1,5 +1,4 @@
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
+using Primacy.Losses.Downloads;
 using Primacy.Postgres;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
@@ -15,12 +14,15 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
     /// <summary>The open losses whose most complete export is not on the service's host.</summary>
     IReadOnlyList<LossReport> Rescued { get; init; } = [];
 
+    /// <summary>True if the directory has all that a service has saved.</summary>
+    bool IsDownload { get; init; }
+
     /// <summary>Asks a service. Errors only make the commands less specific.</summary>
     public static async Task<MergeHint> RequestAsync(ServiceClient service, string name)
     {
         var path = $"/api/v1/clusters/{Uri.EscapeDataString(name)}";
         if (await service.RequestAsync(Get(path), ApiJson.Compact.ClusterReport) is not { } cluster)
-            return new();
+            return new() { IsDownload = true };
         var losses = await service.RequestAsync(Get("/api/v1/losses"), ApiJson.Compact.IReadOnlyListLossReport);
         var (target, kept) = cluster.Primaries is [var only]
             ? (only, losses?.FirstOrDefault(loss => loss.Cluster == name)?.To)
@@ -28,13 +30,14 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         var primary = cluster.Instances.FirstOrDefault(one => one.Name == target);
         return new(primary is null ? null : (primary.Host, primary.Port), kept)
         {
+            IsDownload = true,
             Rescued = [.. losses?.Where(loss => loss.Cluster == name && loss.ExportHost is not null) ?? []],
         };
 
         static ServiceRequest Get(string path) => ServiceRequest.Get(path) with { Errors = TextWriter.Null };
     }
 
-    /// <summary>Prints the commands for the newest scripts below a directory, unless all are stale.</summary>
+    /// <summary>Prints the commands for the scripts to run below a directory.</summary>
     public void Print(TextWriter error, string directory)
     {
         foreach (var loss in Rescued)
@@ -66,29 +69,21 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         );
     }
 
+    /// <summary>Returns the scripts that the service has listed, or those of a single export.</summary>
     FileInfo[] FindScripts(DirectoryInfo root)
     {
-        var stale = root.EnumerateFiles(SavedData.StaleFile, SearchOption.AllDirectories)
-            .SelectMany(note => MergeScript.FindAll(note.Directory ?? root), (_, script) => script.FullName);
-        var current = MergeScript.FindAll(root).ExceptBy(stale, script => script.FullName);
-        if (current.MaxBy(script => script.LastWriteTimeUtc)?.Directory?.Parent is not { } newest)
-            return [];
-        var scripts = MergeScript.FindAll(FindFenced(root, newest) ?? newest).ToArray();
-        var lost = Array.FindAll(scripts, script => script.Name != $"{ExportDirectory.Escape($"merge.{Kept}")}.sql");
-        // An export of that member alone is from another loss.
-        return lost.Length > 0 ? lost : scripts;
-    }
+        var list = Path.Combine(root.FullName, SavedData.ScriptsFile);
+        var listed = File.Exists(list) ? File.ReadAllLines(list) : [];
+        return
+        [
+            .. MergeScript
+                .FindAll(root)
+                .Where(script => !IsDownload || listed.Contains(Path.GetRelativePath(root.FullName, script.FullName)))
+                .GroupBy(script => script.Directory?.Parent?.FullName)
+                .SelectMany(export => export.All(IsOfKept) ? export : export.Where(script => !IsOfKept(script))),
+        ];
 
-    /// <summary>Returns a repair's export that has all of one side of another export: that side has lost.</summary>
-    static DirectoryInfo? FindFenced(DirectoryInfo download, DirectoryInfo export)
-    {
-        var sides = ExportSummary.Read(export.FullName)?.Sides ?? [];
-        return download
-            .EnumerateDirectories("rows")
-            .SelectMany(kind => kind.EnumerateDirectories())
-            .FirstOrDefault(one =>
-                ExportSummary.Read(one.FullName) is { Sides: [var loser], Gaps: [] }
-                && sides.Any(side => side.IsSameBranch(loser) && side.Commits <= loser.Commits)
-            );
+        // An export of that member alone is from another loss.
+        bool IsOfKept(FileInfo script) => script.Name == SavedData.ScriptNameOf(Kept ?? "");
     }
 }

@@ -25,7 +25,11 @@ internal static class JournalServices
         services.AddSingleton(provider =>
         {
             var losses = new LossRegistry(
-                journal,
+                ActivatorUtilities.CreateInstance<MirroredLossStore>(
+                    provider,
+                    journal,
+                    Path.GetDirectoryName(journal.File.Path)!
+                ),
                 events => provider.GetRequiredService<Outbox>().DeliverUnjournaled(events),
                 provider.GetRequiredService<TimeProvider>(),
                 provider.GetRequiredService<ILogger<LossRegistry>>()

@@ -66,6 +66,7 @@ internal static class LeadershipServices
             provider.GetRequiredService<ILogger<LeaderElector>>()
         )
         {
+            Losses = ActivatorUtilities.CreateInstance<SharedLosses>(provider, identity),
             ReplicasPerCluster = options.ReplicasPerCluster,
             FindUnreachableClusters = () => feed.Newest.Values.Where(HasUnreachableMember).Select(one => one.Cluster),
         };

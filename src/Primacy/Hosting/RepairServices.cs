@@ -6,7 +6,6 @@ using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications;
-using Primacy.Recovery;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Fencing;
@@ -65,27 +64,6 @@ internal static class RepairServices
         services.AddSingleton<DivergenceMonitor>();
     }
 
-    /// <summary>Registers what saves WAL and rows during a split.</summary>
-    public static void AddSplitRecording(IServiceCollection services, WatchOptions options)
-    {
-        var rows = Path.Combine(Path.GetFullPath(options.StateDirectory), "rows");
-        services.AddSingleton(provider => new SplitStore(
-            options.StateDirectory,
-            options.Splits,
-            provider.GetRequiredService<TimeProvider>()
-        ));
-        services.AddSingleton<SplitRowExport>();
-        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LoserRowExport>(provider, rows));
-        services.AddSingleton<UnreplicatedWalTracker>();
-        services.AddSingleton<RecordedRowExport>();
-        services.AddLoop<RecordedRowExport>((export, stop) => export.RunAsync(stop));
-        var state = Path.GetDirectoryName(rows)!;
-        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
-        services.AddSingleton(new DecisionStore(state));
-        services.AddSingleton<SplitRecorder>();
-        services.AddLoop<SplitRecorder>((recorder, stop) => recorder.RunAsync(stop));
-    }
-
     /// <summary>
     /// Creates the services behind <see cref="RepairReadinessCheck"/>, for use without a running service.
     /// </summary>
@@ -105,6 +83,7 @@ internal static class RepairServices
     {
         services.AddSingleton(new RepairTimeouts());
         services.AddSingleton<ServerLookup>();
+        services.AddSingleton<IServerLookup>(provider => provider.GetRequiredService<ServerLookup>());
         services.AddSingleton<RepairPolicy>();
         services.AddSingleton<RepairTools>();
         services.AddSingleton<AvailableActionsProvider>();

@@ -9,8 +9,6 @@ using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Kubernetes.Events;
-using Primacy.Losses;
-using Primacy.Losses.Exporting;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
@@ -287,7 +285,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
         LeadershipServices.Add(builder.Services, options);
         AddServices(builder.Services, journal, reload);
         RepairServices.AddFences(builder.Services, options);
-        RepairServices.AddSplitRecording(builder.Services, options);
+        LossServices.Add(builder.Services, options);
         configureServices?.Invoke(builder.Services);
         KestrelSetup.AddServices(builder.Services, options.Web);
         if (options.Listen is null)
@@ -326,9 +324,6 @@ internal sealed partial class WatchHost : IAsyncDisposable
         services.AddLoop<Outbox>((outbox, stop) => outbox.RunAsync(stop));
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
-        services.AddSingleton<LossMonitor>();
-        services.AddLoop<LossMonitor>((monitor, stop) => monitor.RunAsync(stop));
-        services.AddLoop<DivergenceMonitor>((monitor, stop) => monitor.RunAsync(stop));
         services.AddSingleton(provider =>
         {
             ActivatorUtilities.CreateInstance<RepairMetrics>(provider).Observe();

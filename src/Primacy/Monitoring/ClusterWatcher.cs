@@ -69,6 +69,7 @@ internal sealed partial class ClusterWatcher(
                     AttentionInterval = isFast ? step.FastInterval : null,
                     JournalError = journal.Error,
                     Succession = journal.Succession,
+                    Branches = journal.Branches,
                     Protection = protection?.State,
                 }
             );

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -36,6 +37,7 @@ internal sealed partial class JournalWriter(
     ClusterState? _newest;
 
     LastKnownCluster _written = LastKnownCluster.Empty;
+    BranchTracker _writtenBranches = BranchTracker.None;
     ClusterView? _view;
     DateTimeOffset _writtenAt = DateTimeOffset.MinValue;
     EquatableArray<IncidentEvent> _waiting = [];
@@ -55,6 +57,9 @@ internal sealed partial class JournalWriter(
     /// <summary>The undisputed primary, whose changes are recorded as failovers.</summary>
     public PrimarySuccession Succession { get; private set; } = PrimarySuccession.None;
 
+    /// <summary>The branches that are not abandoned yet.</summary>
+    public BranchTracker Branches { get; private set; } = BranchTracker.None;
+
     /// <summary>
     /// Returns the state from which a watcher continues: that of the journal, or a newer one that could not be written.
     /// </summary>
@@ -68,7 +73,11 @@ internal sealed partial class JournalWriter(
         {
             var state = journal.Load(cluster);
             if (_newest is null)
+            {
                 Succession = PrimarySuccession.From(state);
+                var stored = state.LastKnown.Instances is [] ? null : Losses?.Store.LoadBranches(cluster);
+                Branches = _writtenBranches = stored ?? BranchTracker.From(state);
+            }
             else
                 state = state with { LastKnown = state.LastKnown.WithRefusalsOf(_newest.LastKnown) };
             (_newest, _written) = (state, state.LastKnown);
@@ -90,11 +99,13 @@ internal sealed partial class JournalWriter(
     /// </summary>
     public async ValueTask WriteAsync(ClusterStep step)
     {
+        var before = _newest?.LastKnown ?? LastKnownCluster.Empty;
         _newest = step.State;
-        var isDue = step.Events.Count > 0 || _waiting.Count > 0 || Error is not null;
+        var isDue =
+            step.Events.Count > 0 || _waiting.Count > 0 || Error is not null || Branches.IsWaitOver(step.View.At);
         if (isDue && step.Events.Any(one => one.Incident.Code is VerdictCode.MultiplePrimaries))
         {
-            Append(step);
+            Append(step, before);
             return;
         }
         if (isDue || HasNews(step.State.LastKnown) || ViewChangeDetector.HasChanged(step.View, _view))
@@ -103,7 +114,7 @@ internal sealed partial class JournalWriter(
             return;
         try
         {
-            Append(step);
+            Append(step, before);
         }
         finally
         {
@@ -111,7 +122,7 @@ internal sealed partial class JournalWriter(
         }
     }
 
-    void Append(ClusterStep step)
+    void Append(ClusterStep step, LastKnownCluster before)
     {
         var (state, events) = (step.State, step.Events);
         (Succession, var failover) = Succession.After(step);
@@ -121,11 +132,14 @@ internal sealed partial class JournalWriter(
             LogFailover(cluster, failover.Incident.Verdict.Summary);
         }
         // Before the state: after a crash in between, the same branch is found again.
-        var ofSplits = events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident));
-        foreach (var loss in ofSplits.Concat(Succession.Abandoned))
-            Losses?.Add(cluster, loss);
+        (Branches, var abandoned) = Branches.After(before, step, Succession.Undisputed);
+        foreach (var loss in abandoned)
+            Losses?.Change(cluster, ledger => ledger.Add(loss));
         try
         {
+            if (Branches.DiffersFrom(_writtenBranches))
+                Losses?.Store.SaveBranches(cluster, Branches);
+            _writtenBranches = Branches;
             journal.Append(cluster, state.LastKnown, state.Incidents, [.. _waiting, .. events], step.View);
             if (Error is not null)
                 LogRecovered(cluster);

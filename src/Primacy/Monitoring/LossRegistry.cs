@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 
 namespace Primacy.Monitoring;
@@ -12,10 +13,15 @@ internal interface ILossStore
 
     /// <summary>Writes an incident, its event and the deliveries in one transaction.</summary>
     void Append(LossChange change);
+
+    /// <summary>Returns the branches of a cluster that are not abandoned yet; null if none are stored.</summary>
+    BranchTracker? LoadBranches(string cluster);
+
+    void SaveBranches(string cluster, BranchTracker branches);
 }
 
 /// <summary>
-/// Holds the losses of all clusters, apart from the incidents about their topology. While the journal cannot be
+/// Holds the ledgers of all clusters, apart from the incidents about their topology. While the journal cannot be
 /// written, changes wait here and are notified from memory. Thread-safe.
 /// </summary>
 internal sealed partial class LossRegistry(
@@ -28,7 +34,13 @@ internal sealed partial class LossRegistry(
     readonly Lock _gate = new();
     readonly ConcurrentDictionary<string, EquatableArray<Incident>> _byCluster = new();
     readonly List<LossChange> _unwritten = [];
+    ILookup<string, Loss>? _shared;
     bool _isLoaded;
+
+    public ILossStore Store => store;
+
+    /// <summary>The clusters that have or had a loss.</summary>
+    public IEnumerable<string> Clusters => _byCluster.Keys;
 
     public IEnumerable<Incident> All => _byCluster.SelectMany(cluster => cluster.Value);
 
@@ -38,25 +50,28 @@ internal sealed partial class LossRegistry(
     public EquatableArray<Incident> FiringOf(string cluster) =>
         Of(cluster) is { Count: > 0 } all ? [.. all.Where(one => one.Phase is IncidentPhase.Firing)] : default;
 
-    /// <inheritdoc cref="LossTracker.Add"/>
-    public void Add(string cluster, Loss loss)
-    {
-        lock (_gate)
-            Apply(LossTracker.Add(Of(cluster), cluster, loss, time.GetUtcNow()));
-    }
+    public LossLedger LedgerOf(string cluster) => new(cluster, Of(cluster), time.GetUtcNow());
 
-    /// <summary>Changes the newest state of a loss unless it is closed, and returns its incident.</summary>
-    public Incident Update(Incident incident, Func<Loss, Loss> change, bool mayFire = false)
+    /// <summary>Changes the newest ledger of a cluster, stores and notifies the changes, and returns the result.</summary>
+    public LossLedger Change(string cluster, Func<LossLedger, LossLedger> change)
     {
         lock (_gate)
         {
-            var newest = Of(incident.Cluster).First(one => one.Key == incident.Key);
-            if (newest.Loss is not { Outcome: null } loss)
-                return newest;
-            var changed = LossTracker.Update(newest, change(loss), time.GetUtcNow(), mayFire);
-            Apply(changed);
-            return changed?.Incident ?? newest;
+            var ledger = change(LedgerOf(cluster));
+            foreach (var one in ledger.Changes)
+                Apply(one);
+            return ledger;
         }
+    }
+
+    /// <summary>Notes the losses of the other replicas, by cluster. It never waits for the journal.</summary>
+    public void SetShared(ILookup<string, Loss> shared) => Volatile.Write(ref _shared, shared);
+
+    /// <summary>Adds the losses of the other replicas to the ledgers.</summary>
+    public void AddShared()
+    {
+        foreach (var cluster in Volatile.Read(ref _shared)?.ToArray() ?? [])
+            Change(cluster.Key, ledger => cluster.Aggregate(ledger, LossReports.AddShared));
     }
 
     /// <summary>Reads the stored losses once, and writes the waiting changes. Returns the error, if any.</summary>
@@ -80,10 +95,9 @@ internal sealed partial class LossRegistry(
         }
     }
 
-    void Apply(LossChange? change)
+    void Apply(LossChange change)
     {
-        if (change is not { Incident: var incident })
-            return;
+        var incident = change.Incident;
         _unwritten.RemoveAll(one => one.Kind is null && one.Incident.Key == incident.Key);
         _unwritten.Add(change);
         if (Synchronize() is { } fault && _unwritten.Count > 0 && change.Event is { } unwritten)

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Primacy.Analysis;
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Repair;
 using Primacy.Topology;
 
@@ -107,6 +108,9 @@ internal sealed record ClusterSnapshot
 
     /// <summary>The last undisputed primary, and the number of failovers.</summary>
     public PrimarySuccession Succession { get; init; } = PrimarySuccession.None;
+
+    /// <summary>The branches that are not abandoned yet.</summary>
+    public BranchTracker Branches { get; init; } = BranchTracker.None;
 
     /// <summary>The protection; null in the first second of a service, and without a service.</summary>
     public ProtectionState? Protection { get; init; }

@@ -34,7 +34,7 @@ internal sealed class DeliveryGroup(EquatableArray<ClusterLabel> labels, IEnumer
     [
         .. deliveries
             .OrderBy(one => one.Event.Incident.Phase is IncidentPhase.Resolved)
-            .ThenByDescending(one => one.Event.Incident.Code.Severity)
+            .ThenByDescending(one => one.Event.Incident.Verdict.Severity)
             .ThenBy(one => one.Event.Incident.Code)
             .ThenBy(one => one.Event.Incident.Since)
             .ThenBy(one => one.Event.Incident.Key, StringComparer.Ordinal),

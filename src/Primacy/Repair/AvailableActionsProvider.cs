@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Losses.Downloads;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Repair.Routers;

@@ -10,7 +10,7 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>Finds the current configuration of the servers in a plan, which a reload may have changed.</summary>
-internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null)
+internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null) : IServerLookup
 {
     /// <summary>An index of each version of the list, because a scrape looks up every cluster.</summary>
     readonly ConditionalWeakTable<IReadOnlyList<ClusterOptions>, ILookup<string, ClusterOptions>> _byName = [];

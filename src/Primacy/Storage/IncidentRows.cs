@@ -52,7 +52,7 @@ internal static class IncidentRows
 
     /// <summary>
     /// Returns the newest incidents first. Incidents that were withdrawn before they fired are not included, nor are
-    /// losses without notifications of their own.
+    /// pending losses.
     /// </summary>
     public static IReadOnlyList<Incident> Newest(
         SqliteConnection connection,
@@ -71,7 +71,7 @@ internal static class IncidentRows
                     OR ({includesOver} AND open_position IS NULL AND fired_at IS NOT NULL))
                 AND ({phase} IS NULL OR phase = {phase}) AND ({filter.Cluster} IS NULL OR cluster = {filter.Cluster})
                 AND (code = 'failover') = {filter.IsForFailovers}
-                AND (code <> 'lost-commits' OR (fired_at IS NOT NULL AND NOT json_extract(body, '$.loss.is_quiet')))
+                AND (code <> 'lost-commits' OR fired_at IS NOT NULL)
                 AND ({after} IS NULL
                     OR since < (SELECT since FROM incident WHERE key = {after})
                     OR (since = (SELECT since FROM incident WHERE key = {after}) AND key > {after}))

@@ -242,6 +242,17 @@ internal static class JournalSchema
                 PRIMARY KEY (cluster, met)
             ) STRICT, WITHOUT ROWID;
             """,
+        // Version 0.3 did not notify the loss of a split. As a pending one, it fires now.
+        """
+            CREATE TABLE branch (
+                cluster TEXT PRIMARY KEY,
+                body TEXT NOT NULL
+            ) STRICT, WITHOUT ROWID;
+            UPDATE incident SET phase = 'Pending', fired_at = NULL,
+                body = json_set(body, '$.phase', 'Pending', '$.fired_at', NULL)
+            WHERE code = 'lost-commits' AND open_position IS NOT NULL
+                AND CASE WHEN json_valid(body) THEN json_extract(body, '$.loss.is_quiet') END;
+            """,
     ];
 
     public static int Newest => FirstReleased + Migrations.Length;

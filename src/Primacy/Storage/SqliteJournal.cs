@@ -1,5 +1,7 @@
+using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
 using Primacy.Timelines;
@@ -90,6 +92,25 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
     }
 
     public IReadOnlyList<Incident> LoadLosses() => file.Read(IncidentRows.Losses);
+
+    public BranchTracker? LoadBranches(string cluster) =>
+        file.Read(connection =>
+            connection.Query($"SELECT body FROM branch WHERE cluster = {cluster}", row => row.GetString(0))
+                is [var body]
+                ? JsonSerializer.Deserialize(body, StorageJson.Default.StoredBranchTracker)?.ToTracker()
+                : null
+        );
+
+    public void SaveBranches(string cluster, BranchTracker branches)
+    {
+        var body = JsonSerializer.Serialize(branches.ToStored(), StorageJson.Default.StoredBranchTracker);
+        file.Write(connection =>
+        {
+            connection.Execute($"DELETE FROM branch WHERE cluster = {cluster}");
+            if (!branches.IsDerivable)
+                connection.Execute($"INSERT INTO branch (cluster, body) VALUES ({cluster}, {body})");
+        });
+    }
 
     public void Append(LossChange change)
     {

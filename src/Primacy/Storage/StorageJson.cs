@@ -18,6 +18,8 @@ namespace Primacy.Storage;
 [JsonSerializable(typeof(StoredIncident))]
 [JsonSerializable(typeof(IReadOnlyList<StoredMatcher>))]
 [JsonSerializable(typeof(StoredMutes))]
+[JsonSerializable(typeof(StoredBranchTracker))]
+[JsonSerializable(typeof(StoredSharedLoss[]))]
 [JsonSerializable(typeof(RowComparisonReport))]
 internal sealed partial class StorageJson : JsonSerializerContext;
 

@@ -120,7 +120,8 @@ internal sealed record StoredVerdict(
     IReadOnlyList<StoredEvidenceItem> Evidence,
     string? SubKind = null,
     StoredSplit? Split = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? Situation = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Situation = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsUnconfirmed = false
 )
 {
     /// <summary>Version 0.1 stored only the whole summary, which ends with the advice in these fixed words.</summary>

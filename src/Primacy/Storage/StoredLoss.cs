@@ -1,28 +1,78 @@
+using System.Text.Json.Serialization;
+using Primacy.Losses;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
 namespace Primacy.Storage;
 
+/// <param name="OnlyExport">The only export of version 0.3; null since then.</param>
 internal sealed record StoredLoss(
     string Instance,
     string Kept,
     uint? Timeline,
     string? Fork,
     string? Split,
-    bool IsQuiet,
     string? Reached,
-    bool EndsAbruptly,
     long? Commits,
-    bool IsExact,
+    [property: JsonPropertyName("is_exact")] bool IsCountedToEnd,
     IReadOnlyList<string> Holders,
     bool IsReadable,
     IReadOnlyList<StoredLostTable> Tables,
-    StoredLossExport? Export,
     string? Failure,
     IReadOnlyList<StoredLossMerge> Merges,
-    string? Outcome,
-    IReadOnlyList<string>? Databases = null
+    [property: JsonPropertyName("outcome")] string? OutcomeText,
+    IReadOnlyList<string>? Databases = null,
+    [property: JsonPropertyName("export"), JsonIgnore(Condition = WhenWritingNull)] StoredLossExport? OnlyExport = null,
+    IReadOnlyList<StoredLossExport>? Exports = null,
+    StoredLossRecording? Recording = null,
+    LossEnding? OutcomeKind = null,
+    string? System = null,
+    string? Lineage = null,
+    string? SeenAt = null,
+    string? CountedTo = null,
+    string? LastCommit = null,
+    bool? IsShutdownAtFork = null,
+    bool WasSynchronous = false,
+    CommitSetting LowestSetting = default
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);
 
-internal sealed record StoredLossExport(string? Host, string Path, long Commits, IReadOnlyList<string>? Gaps);
+internal sealed record StoredLossExport(
+    string? Host,
+    string Path,
+    long Commits,
+    IReadOnlyList<string>? Gaps,
+    string? Side = null,
+    bool IsOnReplica = false
+);
 
-internal sealed record StoredLossMerge(string Database, string At, long Carried, long Held, long Exported);
+internal sealed record StoredLossRecording(string? Replica, string Path, string? Obstacle);
+
+internal sealed record StoredLossMerge(
+    string Database,
+    string At,
+    long Carried,
+    long Held,
+    long Exported,
+    string? End = null
+);
+
+internal sealed record StoredBranchTracker(
+    IReadOnlyList<StoredLiveBranch> Branches,
+    uint? FirstTimeline,
+    IReadOnlyList<string> Histories
+);
+
+internal sealed record StoredLiveBranch(
+    string Instance,
+    string System,
+    uint? Timeline,
+    string? Lineage,
+    string? Reached,
+    string? SeenAt,
+    string? StartedAt
+);
+
+/// <summary>A loss in the Lease.</summary>
+/// <param name="At">The time of its last change.</param>
+internal sealed record StoredSharedLoss(string Replica, string Cluster, DateTimeOffset At, StoredLoss Loss);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Muting;
 using Primacy.Topology;
@@ -27,6 +28,23 @@ internal static partial class StoredMapper
     [MapPropertyFromSource(nameof(Verdict.Situation), Use = nameof(SituationOf))]
     [MapperIgnoreTarget(nameof(Verdict.LazyEvidence))]
     public static partial Verdict ToVerdict(this StoredVerdict stored);
+
+    [MapperIgnoreTarget(nameof(StoredLoss.OnlyExport))]
+    public static partial StoredLoss ToStored(this Loss loss);
+
+    [MapPropertyFromSource(nameof(Loss.Outcome), Use = nameof(OutcomeOf))]
+    [MapPropertyFromSource(nameof(Loss.Exports), Use = nameof(ExportsOf))]
+    public static partial Loss ToLoss(this StoredLoss stored);
+
+    public static partial StoredBranchTracker ToStored(this BranchTracker tracker);
+
+    public static BranchTracker ToTracker(this StoredBranchTracker stored) =>
+        new()
+        {
+            Branches = [.. stored.Branches.Select(ToBranch)],
+            FirstTimeline = stored.FirstTimeline is { } first ? new(first) : null,
+            Histories = [.. stored.Histories.Select(Lineage.Parse)],
+        };
 
     public static partial StoredMutes ToStored(this Mutes mutes);
 
@@ -165,6 +183,19 @@ internal static partial class StoredMapper
         NullIfEmpty(missing, one => new StoredMissingPrivilege(one.Description, one.Grant));
 
     static IReadOnlyList<string>? ToStored(EquatableArray<string> texts) => NullIfEmpty(texts, text => text);
+
+    [MapperIgnoreTarget(nameof(LiveBranch.IsWatched))]
+    [MapperIgnoreTarget(nameof(LiveBranch.Synchronous))]
+    [MapperIgnoreTarget(nameof(LiveBranch.Split))]
+    private static partial LiveBranch ToBranch(StoredLiveBranch stored);
+
+    private static partial LossExport ToExport(StoredLossExport stored);
+
+    static LossOutcome? OutcomeOf(StoredLoss stored) =>
+        stored.OutcomeText is { } text ? new(stored.OutcomeKind ?? LossEnding.Accepted, text) : null;
+
+    static EquatableArray<LossExport> ExportsOf(StoredLoss stored) =>
+        stored.OnlyExport is { } only ? [ToExport(only)] : [.. (stored.Exports ?? []).Select(ToExport)];
 
     static Lsn ToLsn(string text) => Lsn.Parse(text);
 

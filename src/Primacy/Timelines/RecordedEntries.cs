@@ -19,7 +19,7 @@ internal static class RecordedEntries
     /// <summary>Creates the entry for a state change of the incident.</summary>
     public static TimelineEntry Of(IncidentEvent incidentEvent)
     {
-        var (summary, severity) = (incidentEvent.Incident.Verdict.Summary, incidentEvent.Incident.Code.Severity);
+        var (summary, severity) = (incidentEvent.Incident.Verdict.Summary, incidentEvent.Incident.Verdict.Severity);
         var firing = severity is Severity.Critical ? ExplanationMark.Grave : ExplanationMark.Doubtful;
         var (text, mark) = incidentEvent.Kind switch
         {
@@ -28,7 +28,10 @@ internal static class RecordedEntries
             IncidentEventKind.Fired => ($"Firing: {summary}", firing),
             IncidentEventKind.Changed => ($"Findings changed: {summary}", firing),
             IncidentEventKind.Withdrawn => ("Ended while pending; no notification was due.", ExplanationMark.Good),
-            IncidentEventKind.Resolved => (incidentEvent.Incident.Loss?.Outcome ?? "Resolved.", ExplanationMark.Good),
+            IncidentEventKind.Resolved => (
+                incidentEvent.Incident.Loss?.Outcome?.Text ?? "Resolved.",
+                ExplanationMark.Good
+            ),
             _ => throw new UnreachableException(),
         };
         return Entry(incidentEvent.At, TimelineEntryKind.Phase, text, mark);

@@ -22,7 +22,7 @@ internal static class TimelineMarkdown
         foreach (var (name, value) in timeline.Facts())
             Row(text, name, value);
         Row(text, "State", timeline.IsOver ? "resolved" : $"open, as of {Instant(timeline.Until)}");
-        Row(text, "Severity", incident.Code.Severity is Severity.Critical ? "critical" : "warning");
+        Row(text, "Severity", incident.Verdict.Severity is Severity.Critical ? "critical" : "warning");
         Row(text, "Incident", incident.Key);
         Writes(text, incident.Verdict);
         Entries(text, timeline);

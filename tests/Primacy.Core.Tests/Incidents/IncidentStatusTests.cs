@@ -9,7 +9,7 @@ public sealed class IncidentStatusTests
 {
     const string Plan = "primacy plan orders";
     const string Choose = $"Choose: Choose the primary to keep: {Plan}";
-    const string Recover = "Recover: Get the rows back: primacy divergence orders --export DIR";
+    const string Recover = "Recover: Get the rows back: primacy recover orders";
 
     [Theory]
     [InlineData("a b", "a", $"Two primaries. Keep a. Plan: Fence b: {Plan}")]

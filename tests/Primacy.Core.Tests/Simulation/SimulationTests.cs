@@ -41,6 +41,26 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public void Ledger_violates_no_rule()
+    {
+        var runs = Enumerable.Range(Seed, Count / 4).Select(seed => new Ledger.LedgerHistory(seed)).ToList();
+
+        Assert.All(runs, run => run.Run());
+
+        string[] rare =
+        [
+            "fail-back",
+            "restore",
+            "failover in a split",
+            "three primaries",
+            "outage of 2",
+            "merge",
+            "undo",
+        ];
+        Assert.Empty(rare.Except(runs.SelectMany(run => run.Log)));
+    }
+
+    [Fact]
     public void Rapid_faults_violate_no_invariant() => Run("storm");
 
     [Fact]

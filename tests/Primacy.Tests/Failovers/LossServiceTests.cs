@@ -35,7 +35,7 @@ public sealed class LossServiceTests
         await service.RestartAsync();
 
         await service.PageShowsAsync("/metrics", "primacy_losses{cluster=\"orders\"} 1");
-        await service.PageShowsAsync("/api/v1/clusters", "primacy divergence orders --export DIR");
+        await service.PageShowsAsync("/api/v1/clusters", "primacy recover orders");
         await service.PageShowsAsync("/api/v1/incidents", "lost-commits");
         await Eventually.Holds(() => service.RoutesAsync("primary/node-2"), "clients are routed");
         var export = await service.CommandAsync("divergence", "--export", files["export"]);
@@ -47,7 +47,7 @@ public sealed class LossServiceTests
         var script = export.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
         await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         await service.NotifiedAsync("The merge has brought back");
-        await service.NotifiedAsync("unless the stand-in for pg_rewind is installed there");
+        await service.NotifiedAsync("unless the wrapper for pg_rewind is installed there");
         Assert.Equal(expected, await servers.QueryAsync(2, "SELECT sum(x)::text FROM t"));
     }
 

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 using Primacy.Analysis;
 using Primacy.Hosting;
 using Primacy.Incidents;
-using Primacy.Losses.Exporting;
+using Primacy.Losses;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
@@ -54,7 +54,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
     [InlineData(typeof(ReceiverWorker))]
     [InlineData(typeof(SendStage))]
     [InlineData(typeof(DiscoveryService))]
-    [InlineData(typeof(DivergenceMonitor))]
+    [InlineData(typeof(LossWorker))]
     [InlineData(typeof(SplitRecorder))]
     [InlineData(typeof(RepairService))]
     [InlineData(typeof(SystemdStatus))]

@@ -1,5 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Web.Pages;
 using Xunit;
@@ -18,7 +18,7 @@ public sealed class LossSectionTests
             .WithCount(7, isExact)
             .WithMerges([new("shop", now, Carried: 7, Held: 0, Exported: 7)]);
 
-        var section = LossSection.Of(LossTracker.Add([], "orders", merged, now)?.Incident);
+        var section = LossSection.Of(new LossLedger("orders", [], now).Add(merged).Incidents[0]);
 
         Assert.Equal(isExact ? Severity.None : Severity.Info, section?.Severity);
     }

@@ -45,6 +45,9 @@ internal sealed partial class LeaderElector(
     /// <summary>Further state that the replicas share; null if there is none.</summary>
     public ISharedState? SharedState { get; set; }
 
+    /// <summary>The losses that the replicas share; null if they do not.</summary>
+    public ISharedState? Losses { get; init; }
+
     /// <inheritdoc cref="LeadershipOptions.ReplicasPerCluster"/>
     public int? ReplicasPerCluster { get; init; }
 
@@ -129,6 +132,7 @@ internal sealed partial class LeaderElector(
             Replicas = seen.Replicas.Remove(_lease.Identity),
             Notifications = notifications.Merge(time.GetUtcNow()),
             SharedState = GetSharedState(seen),
+            Losses = Losses?.Wanted() ?? seen.Losses,
         };
         if (!await WriteAsync(released, isRenewal: false, cancellation))
             return false;
@@ -180,14 +184,23 @@ internal sealed partial class LeaderElector(
         var isRenewal = seen is null || _lease.ShouldRenew(now);
         var granted = GrantRequests(isRenewal ? Leading : Status);
         var log = notifications.Merge(time.GetUtcNow());
-        var record = (seen ?? new LeaseRecord()) with { Notifications = log, SharedState = GetSharedState(seen) };
+        var record = (seen ?? new LeaseRecord()) with
+        {
+            Notifications = log,
+            SharedState = GetSharedState(seen),
+            Losses = Losses?.Wanted() ?? seen?.Losses,
+        };
         var isHeartbeat = _lease.IsHeartbeatDue(now);
         if (isHeartbeat)
             record = _lease.WithHeartbeat(record, now);
         if (isRenewal)
             record = Renew(record);
         var isUnchanged =
-            !isRenewal && !isHeartbeat && log == seen!.Notifications && record.SharedState == seen.SharedState;
+            !isRenewal
+            && !isHeartbeat
+            && log == seen!.Notifications
+            && record.SharedState == seen.SharedState
+            && record.Losses == seen.Losses;
         // After a concurrent update or an error, the requests are decided again.
         foreach (var request in granted)
             _requests.Enqueue(request);
@@ -226,6 +239,7 @@ internal sealed partial class LeaderElector(
         if (record is not null)
         {
             SharedState?.Read(record.SharedState);
+            Losses?.Read(record.Losses);
             RaiseChanged(notifications.ApplyRemote(record.Notifications, time.GetUtcNow(), wasCurrent));
         }
         return record;

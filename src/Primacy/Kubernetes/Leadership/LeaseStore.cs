@@ -13,6 +13,7 @@ internal sealed class LeaseStore(KubernetesConnection connection, string name, s
     const string LogKey = "primacy/told";
     const string HeartbeatsKey = "primacy/replicas";
     const string MutesKey = "primacy/muted";
+    const string LossesKey = "primacy/losses";
     const string UnreachableKey = "primacy/unreachable";
 
     LeaseResource? _last;
@@ -132,6 +133,8 @@ internal sealed class LeaseStore(KubernetesConnection connection, string name, s
         };
         if (record.SharedState is { } shared)
             all[MutesKey] = shared;
+        if (record.Losses is { } losses)
+            all[LossesKey] = losses;
         return all;
     }
 
@@ -152,6 +155,7 @@ internal sealed class LeaseStore(KubernetesConnection connection, string name, s
                 .. (GetAnnotation(lease, UnreachableKey) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries),
             ],
             SharedState = GetAnnotation(lease, MutesKey),
+            Losses = GetAnnotation(lease, LossesKey),
             Version = lease.Metadata.ResourceVersion,
         };
 
@@ -211,6 +215,9 @@ internal sealed record LeaseRecord
 
     /// <summary>Further shared state, as written by <see cref="ISharedState"/>; null if there is none.</summary>
     public string? SharedState { get; init; }
+
+    /// <summary>The losses of all replicas; null if there were none.</summary>
+    public string? Losses { get; init; }
 
     /// <summary>The resource version, which makes updates conditional.</summary>
     public string? Version { get; init; }

@@ -1,9 +1,11 @@
+using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Primacy.Files;
 using Primacy.Repair;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Losses.Copies;
 
@@ -53,9 +55,26 @@ internal static class BranchDirectory
         try
         {
             var content = File.ReadAllBytes(Path.Combine(directory, BranchManifest.FileName));
-            return JsonSerializer.Deserialize(content, Json.BranchManifest);
+            var manifest = JsonSerializer.Deserialize(content, Json.BranchManifest);
+            return manifest?.IsValid() is true ? manifest : null;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or JsonException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the history of a recording; null if its file is missing or broken.</summary>
+    public static Lineage? ReadLineage(string directory, TimelineId timeline)
+    {
+        try
+        {
+            var file = Path.Combine(directory, HistoryFile.NameOf(timeline));
+            if (timeline.Value == 1)
+                return new(timeline, []);
+            return HistoryFile.Read(File.ReadAllText(file)) is { } switches ? Lineage.Of(timeline, switches) : null;
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
             return null;
         }
@@ -120,6 +139,9 @@ internal sealed record BranchManifest
     /// <summary>The state of a recording in progress.</summary>
     public const string Recording = "recording";
 
+    /// <summary>The state of a recording that has ended with the shutdown of its server.</summary>
+    public const string Complete = "complete";
+
     public const string RecordingReason = "The server is still streaming.";
 
     public const string CompleteReason = "The server shut down after sending all of its WAL.";
@@ -168,6 +190,22 @@ internal sealed record BranchManifest
     /// <summary>True if it was recorded without a split, because no standby received it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Precaution { get; init; }
+
+    /// <summary>The position after which it has no commit; null until it was read.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? LastCommit { get; init; }
+
+    /// <summary>The fork for which its scripts were last derived; null if unknown.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? DecodedFor { get; init; }
+
+    public bool IsValid() =>
+        SegmentBytes > 0
+        && ulong.TryParse(SystemIdentifier, CultureInfo.InvariantCulture, out _)
+        && Array.TrueForAll(
+            [Fork, From, HeldUpTo, LastCommit ?? From, DecodedFor ?? From],
+            one => Lsn.TryParse(one, out _)
+        );
 
     /// <summary>Returns the recorded server if it still is a primary. A restart keeps its WAL and timeline.</summary>
     public Member? FindPrimary(ClusterView view) =>

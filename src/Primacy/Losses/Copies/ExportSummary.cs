@@ -1,8 +1,8 @@
 using System.Text.Json;
 using Primacy.Files;
-using Primacy.Incidents;
 using Primacy.RowComparison;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Losses.Copies;
 
@@ -16,11 +16,38 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     /// <summary>True once the kept primary has its transactions.</summary>
     public bool Merged { get; init; }
 
-    public static ExportSummary Of(DataDivergence export)
+    /// <param name="view">Has the timelines of the sides; null if they are not members.</param>
+    public static ExportSummary Of(DataDivergence export, ClusterView? view = null)
     {
-        var report = RowComparisonReport.From("", null, export);
-        return new(export.At, [.. report.Sides.Select(side => SavedSide.Of(report, side))], [.. export.Gaps]);
+        var summary = Of(RowComparisonReport.From("", null, export), view);
+        return summary with { Sides = [.. summary.Sides.Select(side => side.With(export).Without([SavedSide.Repmgr]))] };
     }
+
+    public static ExportSummary Of(RowComparisonReport report, ClusterView? view) =>
+        new(
+            report.At,
+            [.. report.Sides.Select(side => SavedSide.Of(report, side).WithTimeline(view))],
+            [.. report.NotCovered]
+        );
+
+    public static bool Exists(string directory) => File.Exists(Path.Combine(directory, FileName));
+
+    /// <summary>Returns a copy for each side. A reading that has failed does not show that there is no commit.</summary>
+    public IEnumerable<SavedCopy> ToCopies(string directory, EquatableArray<TablePattern> bookkeeping) =>
+        from side in Sides.Select(one => one.Without([.. bookkeeping, SavedSide.Repmgr]))
+        select new SavedCopy(CopyKind.Export, new(side.Instance), directory, Lsn.Parse(side.Fork))
+        {
+            Timeline = side.Timeline is { } timeline ? new(timeline) : null,
+            IsOfStandby = side.Standby,
+            To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
+            Commits = side.Commits,
+            Tables = [.. side.Tables],
+            Databases = [.. side.Databases ?? []],
+            Gaps = [.. Gaps],
+            At = At,
+            IsShared = Sides.Length > 1,
+            IsMerged = Merged,
+        };
 
     /// <summary>Returns the summary in a directory; null if it is missing or broken.</summary>
     public static ExportSummary? Read(string directory)
@@ -29,7 +56,9 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
         {
             var content = File.ReadAllBytes(Path.Combine(directory, FileName));
             var summary = JsonSerializer.Deserialize(content, BranchJson.Default.ExportSummary);
-            return summary is { Sides: not null, Gaps: not null } ? summary : null;
+            return summary is { Sides: not null, Gaps: not null } && summary.Sides.All(SavedSide.IsValid)
+                ? summary
+                : null;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or JsonException)
         {
@@ -47,8 +76,28 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 /// <summary>The transactions of one server in an export.</summary>
 internal sealed record SavedSide(string Instance, string Fork, long Commits, LostTable[] Tables)
 {
+    /// <summary>The tables of repmgr, which get no script.</summary>
+    public static TablePattern Repmgr { get; } = new(null, "repmgr", null);
+
     /// <summary>The databases in which it changed rows or definitions; null unless all are known.</summary>
     public string[]? Databases { get; init; }
+
+    /// <summary>The position up to which its WAL was read; null before version 0.4.</summary>
+    public string? To { get; init; }
+
+    /// <summary>The timeline of its branch; null if unknown.</summary>
+    public uint? Timeline { get; init; }
+
+    /// <summary>True if the server was a standby.</summary>
+    public bool Standby { get; init; }
+
+    /// <summary>True if it has changed nothing but the rows of <see cref="Tables"/>.</summary>
+    public bool OnlyRows { get; init; }
+
+    public static bool IsValid(SavedSide? side) =>
+        side is { Instance: not null, Tables: not null }
+        && Lsn.TryParse(side.Fork, out _)
+        && Lsn.TryParse(side.To ?? side.Fork, out _);
 
     public static SavedSide Of(RowComparisonReport report, DivergedSideReport side)
     {
@@ -66,6 +115,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
             select (Rows: rows, HasRows: own.Inserted + own.Updated + own.Deleted > 0, own.Change);
         var databases = changes
             .Where(table => table.HasRows || table.Change is not null)
+            .Where(table => !Repmgr.Matches(table.Rows.Database, table.Rows.Name))
             .Select(table => table.Rows.Database)
             .Union(
                 (report.Definitions ?? [])
@@ -81,8 +131,42 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         )
         {
             Databases = report.Complete ? [.. databases] : null,
+            To = side.To,
+            OnlyRows =
+                report.Complete
+                && changes.All(table => table.Change is null)
+                && (report.Definitions ?? []).All(one => one.Instance != side.Instance),
         };
     }
 
-    public bool IsSameBranch(SavedSide other) => (Instance, Fork) == (other.Instance, other.Fork);
+    /// <summary>Leaves out tables. A side that has changed nothing else has no commit of a client.</summary>
+    public SavedSide Without(EquatableArray<TablePattern> bookkeeping)
+    {
+        var tables = Array.FindAll(Tables, table => !bookkeeping.Any(one => one.Matches(table.Database, table.Name)));
+        return this with { Tables = tables, Commits = OnlyRows && Tables.Length > 0 && tables is [] ? 0 : Commits };
+    }
+
+    /// <summary>Adds the changes that no script applies. Only they show the definitions in a recording.</summary>
+    public SavedSide With(DataDivergence export)
+    {
+        var unapplied = export.Unapplied.Where(one => one.Instance.Name == Instance).ToArray();
+        return this with
+        {
+            OnlyRows = OnlyRows && unapplied is [],
+            Databases = Databases?.Union(unapplied.Select(one => one.Database).OfType<string>()).ToArray(),
+        };
+    }
+
+    public SavedSide WithTimeline(ClusterView? view)
+    {
+        if (view?[new(Instance)] is not { } member)
+            return this;
+        var isStandby = member.LastKnown?.Role is ServerRole.Standby;
+        var diverged = view.DivergedMembers.FirstOrDefault(one => isStandby && one.Instance == member.Id);
+        return this with
+        {
+            Timeline = (diverged?.Timeline ?? member.KnownTimeline)?.Value,
+            Standby = diverged is not null,
+        };
+    }
 }

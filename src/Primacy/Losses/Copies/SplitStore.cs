@@ -50,6 +50,9 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     public SplitOptions Options => options;
 
+    /// <summary>Returns the losses of all clusters. The last copy of an open one is never deleted.</summary>
+    public Func<IEnumerable<Loss>> FindLosses { get; init; } = () => [];
+
     /// <summary>The directories that were deleted for space although they may have been the only copy.</summary>
     public ConcurrentQueue<string> Displaced { get; } = new();
 
@@ -67,28 +70,28 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         where Path.GetExtension(entry) != WalSegmentWriter.PartialSuffix
         select ($"{Path.GetFileName(root)}/{Path.GetFileName(entry)}", entry);
 
-    /// <summary>Returns the finished exports of a cluster.</summary>
-    public IEnumerable<(string Directory, ExportSummary Summary)> FindExports(string cluster) =>
-        FindEntries(cluster).SelectMany(entry => FindExport(entry.Path) is { } export ? new[] { export } : []);
-
-    /// <summary>Returns the export that an entry is, or that was decoded from it; null if there is none.</summary>
-    public static (string Directory, ExportSummary Summary)? FindExport(string entry) =>
-        ExportSummary.Read(entry) is { } own ? (entry, own)
-        : Path.Combine(entry, DecodedRows) is var rows && ExportSummary.Read(rows) is { } decoded ? (rows, decoded)
-        : null;
-
-    /// <summary>Notes that the kept primary has the first commits of a branch. Their exports may then go.</summary>
-    /// <exception cref="IOException">The note cannot be written.</exception>
-    public void MarkMerged(string cluster, InstanceId instance, Lsn fork, long commits)
+    /// <summary>Returns the subdirectories; none if the directory is gone, as an export may be at any moment.</summary>
+    public static string[] List(string directory)
     {
-        var merged = new SavedSide(instance.Name, fork.ToString(), commits, []);
-        lock (_gate)
+        try
         {
-            foreach (var (directory, summary) in FindExports(cluster))
-            {
-                if (!summary.Merged && summary.Sides.Any(side => side.IsSameBranch(merged) && side.Commits <= commits))
-                    (summary with { Merged = true }).Write(directory);
-            }
+            return Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return [];
+        }
+    }
+
+    public static void TryDelete(string path)
+    {
+        try
+        {
+            Directory.Delete(path, recursive: true);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // An operator has moved it, or it stays as a second copy.
         }
     }
 
@@ -105,7 +108,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
                 && (copy.Instance, copy.ServerStartedAt) == (recording.Instance, recording.ServerStartedAt)
                 && (
                     copy.BeganAt == recording.BeganAt
-                    || (recording.Why == BranchManifest.CompleteReason && copy.BeganAt >= _openedAt)
+                    || (recording.State is BranchManifest.Complete && copy.BeganAt >= _openedAt)
                 )
             )
                 BranchDirectory.WriteManifest(entry, copy with { Spare = true });
@@ -157,12 +160,12 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.
     /// </summary>
     public RecordedWal Find(InstanceId instance, WalServerInfo server) =>
-        new(FindSegments(instance, server, withPartial: false), server.SegmentBytes);
+        new(FindSegments(Entries, instance, server, withPartial: false), server.SegmentBytes);
 
     /// <summary>Returns the segments that a new recording need not copy again. Spare WAL may go at any time.</summary>
     public HashSet<Lsn> FindLasting(InstanceId instance, WalServerInfo server) =>
         [
-            .. FindSegments(instance, server, withPartial: false)
+            .. FindSegments(Entries, instance, server, withPartial: false)
                 .GroupBy(segment => Path.GetDirectoryName(segment.Value), segment => segment.Key)
                 .Where(entry => entry.Key is { } directory && !IsSpare(directory))
                 .SelectMany(starts => starts),
@@ -170,14 +173,19 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>Returns the recorded files of a postmaster, by the position of their start.</summary>
     /// <param name="withPartial">True to include the last segment of a recording, which ends with zeros.</param>
-    public Dictionary<Lsn, string> FindSegments(InstanceId instance, WalServerInfo server, bool withPartial)
+    public static Dictionary<Lsn, string> FindSegments(
+        IEnumerable<string> recordings,
+        InstanceId instance,
+        WalServerInfo server,
+        bool withPartial
+    )
     {
         var segments = new Dictionary<Lsn, string>();
         try
         {
             // A later recording has more of a segment than the one that it continues.
             var files =
-                from directory in Entries
+                from directory in recordings
                 let manifest = BranchDirectory.ReadManifest(directory)
                 where
                     manifest is not null
@@ -200,24 +208,31 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         return segments;
     }
 
-    /// <summary>Deletes spare WAL and the remains of downloads after the retention time.</summary>
+    /// <summary>Deletes spare WAL after the retention time.</summary>
     /// <exception cref="IOException">A directory cannot be deleted.</exception>
     public void DeleteExpired()
     {
         lock (_gate)
         {
-            foreach (var entry in Entries.Where(entry => IsOld(entry) && IsSpare(entry)))
+            foreach (var entry in Entries.Where(entry => IsSpare(entry) && IsExpired(entry)))
                 DeleteWal(entry);
-            foreach (var download in List(Root).Where(one => Path.GetFileName(one) is ['.', ..] && IsOld(one)))
-                Directory.Delete(download, recursive: true);
         }
+    }
+
+    /// <summary>Deletes the exports and downloads that an earlier process has not finished.</summary>
+    public void DeleteUnfinished()
+    {
+        var exports = Roots
+            .SelectMany(ListEntries)
+            .SelectMany(entry => new[] { entry, Path.Combine(entry, DecodedRows + WalSegmentWriter.PartialSuffix) })
+            .Where(path => Path.GetExtension(path) == WalSegmentWriter.PartialSuffix && Directory.Exists(path));
+        foreach (var path in exports.Concat(List(Root).Where(one => Path.GetFileName(one) is ['.', ..])))
+            TryDelete(path);
     }
 
     /// <summary>Leaves out the directories of downloads.</summary>
     static IEnumerable<string> ListEntries(string root) =>
         List(root).Where(cluster => Path.GetFileName(cluster) is not ['.', ..]).SelectMany(List);
-
-    static string[] List(string directory) => Directory.Exists(directory) ? Directory.GetDirectories(directory) : [];
 
     static long Measure(string directory) =>
         Directory.Exists(directory)
@@ -231,8 +246,11 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     static bool IsSpare(string entry) => BranchDirectory.ReadManifest(entry) is { Spare: true };
 
     /// <summary>WAL that is not spare has rows that no script has.</summary>
-    static bool IsMerged(string entry) =>
-        FindExport(entry) is { Summary.Merged: true } && BranchDirectory.ReadManifest(entry) is not { Spare: false };
+    bool IsMerged(string entry) =>
+        CopyCatalog.ReadEntry(entry).FindAll(copy => copy.Kind is CopyKind.Export) is [_, ..] exports
+        && exports.TrueForAll(copy => copy.IsMerged)
+        && !CopyPolicy.IsNeeded(exports, FindLosses())
+        && BranchDirectory.ReadManifest(entry) is not { Spare: false };
 
     /// <summary>Leaves the rows that were decoded from it. The manifest goes last, in case of a crash.</summary>
     static void DeleteWal(string entry)
@@ -243,9 +261,15 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             Directory.Delete(entry);
     }
 
-    bool IsOld(string entry) =>
-        time.GetUtcNow() - Directory.GetLastWriteTimeUtc(entry) > Retention
-        && BranchDirectory.ReadManifest(entry) is not { State: BranchManifest.Recording };
+    /// <summary>Returns the time of its data; null if that is unknown, or it is still being recorded.</summary>
+    static DateTimeOffset? TimeOf(string entry) =>
+        BranchDirectory.ReadManifest(entry) is { State: BranchManifest.Recording }
+            ? null
+            : CopyCatalog.ReadEntry(entry).Max(copy => (DateTimeOffset?)copy.At);
+
+    bool IsExpired(string entry) =>
+        time.GetUtcNow() - TimeOf(entry) > Retention
+        && !CopyPolicy.IsNeeded(CopyCatalog.ReadEntry(entry), FindLosses());
 
     /// <summary>As much as is used has to stay free, so that a repair can still keep its branch.</summary>
     string? FindShortage(long bytes, SpacePriority priority)
@@ -262,8 +286,11 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     bool TryDeleteOldest(SpacePriority priority)
     {
-        var entries = Roots.SelectMany(ListEntries).OrderBy(Directory.GetLastWriteTimeUtc).ToList();
-        if (entries.Find(IsSpare) is { } spare)
+        var entries = Roots.SelectMany(ListEntries).OrderBy(TimeOf).ToList();
+        if (
+            entries.Find(one => IsSpare(one) && !CopyPolicy.IsOnlyCopy(CopyCatalog.ReadEntry(one), FindLosses())) is
+            { } spare
+        )
         {
             DeleteWal(spare);
             return true;
@@ -273,10 +300,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             Directory.Delete(merged, recursive: true);
             return true;
         }
-        if (
-            priority is not SpacePriority.Split
-            || Entries.Where(IsOld).MinBy(Directory.GetLastWriteTimeUtc) is not { } old
-        )
+        if (priority is not SpacePriority.Split || Entries.Where(IsExpired).MinBy(TimeOf) is not { } old)
             return false;
         Directory.Delete(old, recursive: true);
         Displaced.Enqueue(old);

@@ -18,7 +18,7 @@ namespace Primacy.Losses.Exporting;
 /// <param name="logger">The log, which never contains values of rows.</param>
 internal sealed partial class DivergenceMonitor(
     SnapshotFeed feed,
-    ServerLookup lookup,
+    IServerLookup lookup,
     DivergenceReader reader,
     DivergenceHistory history,
     TimeProvider time,
@@ -26,8 +26,6 @@ internal sealed partial class DivergenceMonitor(
     SplitRowExport? export = null
 ) : IAsyncDisposable
 {
-    static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
-
     /// <summary>Limits one reading, whatever the amount of WAL.</summary>
     static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
@@ -49,19 +47,15 @@ internal sealed partial class DivergenceMonitor(
     /// <inheritdoc cref="SplitRowExport.Describe"/>
     public string? DescribeExports(string cluster, string incident) => export?.Describe(cluster, incident);
 
-    /// <summary>Reads the diverged clusters until it is cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Starts reading the diverged clusters whose pause is over.</summary>
+    public void StartDue()
     {
-        using var timer = new PeriodicTimer(PollInterval, time);
-        while (await timer.WaitForNextTickAsync(cancellation))
+        foreach (var snapshot in feed.Newest.Values.Where(snapshot => snapshot.Incidents.Count > 0))
         {
-            foreach (var snapshot in feed.Newest.Values.Where(snapshot => snapshot.Incidents.Count > 0))
-            {
-                if (snapshot.FindSplit()?.IsBeingCompared(snapshot.View.At) is true)
-                    continue;
-                if (DivergedServers.Of(snapshot.View).Count > 0 && IsDue(snapshot))
-                    _ = Start(snapshot, TimeSpan.Zero);
-            }
+            if (snapshot.FindSplit()?.IsBeingCompared(snapshot.View.At) is true)
+                continue;
+            if (DivergedServers.Of(snapshot.View).Count > 0 && IsDue(snapshot))
+                _ = Start(snapshot, TimeSpan.Zero);
         }
     }
 
@@ -203,7 +197,7 @@ internal sealed partial class DivergenceMonitor(
             async Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation)
             {
                 var sides = servers.Select(server => (server.instance, server.Settings!)).ToArray();
-                return (await reader.ReadAsync(sides, directory, cancellation)).WithGapsOf(snapshot.View);
+                return await ExportWriter.CompareAsync(reader, sides, snapshot.View, directory, cancellation);
             }
         }
         catch (OperationCanceledException) when (deadline.HasExpired)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
+using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Rows;
 
@@ -13,7 +14,8 @@ namespace Primacy.Losses.Exporting;
 /// <param name="root">The directory of all exports.</param>
 internal sealed class LoserRowExport(
     string root,
-    ServerLookup lookup,
+    SnapshotFeed feed,
+    IServerLookup lookup,
     DivergenceReader reader,
     SplitRowExport exports,
     TimeProvider time
@@ -83,7 +85,7 @@ internal sealed class LoserRowExport(
             result = next;
         }
         foreach (var path in replaced.Skip(result.IsComplete ? 0 : 1).OfType<string>())
-            TryDelete(path);
+            SplitStore.TryDelete(path);
         return result;
     }
 
@@ -96,17 +98,18 @@ internal sealed class LoserRowExport(
         var path = Path.Combine(root, BranchDirectory.Sanitize(loser.Cluster), name);
         try
         {
-            var result = await SplitRowExport.WriteAsync(
-                path,
+            var writer = ExportWriter.OutsideBudget(path, Path.GetDirectoryName(root)!, time) with
+            {
+                View = feed.Newest.GetValueOrDefault(loser.Cluster)?.View,
+            };
+            var result = await writer.WriteAsync(
                 (files, stop) => reader.ExportAsync((loser.Instance, losers), (keep.Instance, keeps), files, stop),
-                () => EnsureSpace(Path.GetDirectoryName(root)!),
-                time,
                 cancellation
             );
             exports.Note(loser.Cluster, result);
             if (result.Sides.Count > 0)
                 return new(path, [.. result.Gaps]);
-            TryDelete(path);
+            SplitStore.TryDelete(path);
             return new(null, [.. result.Gaps]);
         }
         // Whatever has failed, the rows count as not saved.
@@ -114,26 +117,6 @@ internal sealed class LoserRowExport(
         {
             const string TimedOut = "The export was not finished in time. Run 'primacy divergence --export'.";
             return new(null, [fault is OperationCanceledException ? TimedOut : fault.Message]);
-        }
-    }
-
-    public static void EnsureSpace(string stateDirectory)
-    {
-        if ((ulong)new DriveInfo(stateDirectory).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes)
-            throw new BranchStorageException(
-                $"The rest of the disk of {stateDirectory} is reserved for the journal and for WAL."
-            );
-    }
-
-    public static void TryDelete(string path)
-    {
-        try
-        {
-            Directory.Delete(path, recursive: true);
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            // An operator has moved it, or it stays as a second copy.
         }
     }
 

@@ -1,14 +1,12 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Analysis;
-using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
+using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
-using Primacy.Rows.Merging;
-using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;
 
@@ -17,17 +15,13 @@ namespace Primacy.Losses.Exporting;
 /// </summary>
 internal sealed partial class SplitRowExport(
     SplitStore store,
-    RepairPolicy policy,
+    IServerLookup lookup,
+    SnapshotFeed feed,
     TimeProvider time,
     ILogger<SplitRowExport> logger
 )
 {
-    static readonly TimeSpan SpaceInterval = TimeSpan.FromMilliseconds(100);
-
     readonly ConcurrentDictionary<string, (string Incident, DataDivergence Result, string Path)> _latest = new();
-
-    /// <summary>What the last complete export of each server has.</summary>
-    readonly ConcurrentDictionary<(string Cluster, InstanceId Instance), DivergedSide> _exported = new();
 
     /// <summary>The fenced server of each cluster that a repair has exported completely.</summary>
     readonly ConcurrentDictionary<string, DivergedSide> _losers = new();
@@ -36,10 +30,12 @@ internal sealed partial class SplitRowExport(
     /// Checks whether the rows of a cluster are kept as current as the load allows. Its HA manager may rewind a side
     /// that is not fenced at any moment.
     /// </summary>
-    public bool IsContinuous(string cluster) => IsEnabled(cluster) && policy.GetMode(cluster) is RepairMode.Protect;
+    public bool IsContinuous(string cluster) =>
+        IsEnabled(cluster) && lookup.FindCluster(cluster)?.Repair is RepairMode.Protect;
 
     public bool IsEnabled(string cluster) =>
-        store.Options.BytesMax > 0 && (store.Options.ExportsRows ?? policy.GetMode(cluster) is RepairMode.Protect);
+        store.Options.BytesMax > 0
+        && (store.Options.ExportsRows ?? lookup.FindCluster(cluster)?.Repair is RepairMode.Protect);
 
     /// <summary>Exports the rows if that is configured and they have changed. Errors are logged.</summary>
     /// <param name="counted">The result of the latest reading without rows.</param>
@@ -58,7 +54,7 @@ internal sealed partial class SplitRowExport(
             !IsEnabled(cluster)
             || counted.Tables.Count == 0
             || IsLoserSaved(cluster, counted)
-            || (hasFormer && Covers(former.Result, counted) && CountCommits(former.Result) == CountCommits(counted))
+            || (hasFormer && Replaces(former.Result, counted))
         )
             return;
         var path = Path.Combine(
@@ -68,11 +64,15 @@ internal sealed partial class SplitRowExport(
         try
         {
             store.EnsureSpace(1);
-            var result = await WriteAsync(path, ExportAsync, () => store.EnsureSpace(0), time, cancellation);
+            var writer = new ExportWriter(path, () => store.EnsureSpace(0), time)
+            {
+                View = feed.Newest.GetValueOrDefault(cluster)?.View,
+            };
+            var result = await writer.WriteAsync(ExportAsync, cancellation);
             _latest[cluster] = (incident, result, path);
             Note(cluster, result);
             LogExported(hasFormer ? LogLevel.Debug : LogLevel.Information, cluster, path);
-            if (hasFormer && Covers(result, former.Result) && Directory.Exists(former.Path))
+            if (hasFormer && Replaces(result, former.Result) && Directory.Exists(former.Path))
                 Directory.Delete(former.Path, recursive: true);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or BranchStorageException)
@@ -88,36 +88,17 @@ internal sealed partial class SplitRowExport(
         {
             var at = time.GetUtcNow();
             var written = await export(directory, stop);
-            DateScripts(directory, at, "was exported during the split");
+            ExportWriter.AddWarning(directory, "was exported during the split", HumanReadable.Utc(at));
             return written with { At = at };
         }
     }
 
-    /// <summary>Gives scripts the time of their data, by which a download finds the newest ones.</summary>
-    /// <param name="staleness">Why they may lack later commits; null if there are none.</param>
-    public static void DateScripts(ExportDirectory directory, DateTimeOffset at, string? staleness)
-    {
-        var note = $"\\echo 'This script {staleness}. It may lack what was committed after {HumanReadable.Utc(at)}.'";
-        foreach (var script in MergeScript.FindAll(new(directory.Path)))
-        {
-            if (staleness is not null)
-                File.AppendAllLines(script.FullName, [note]);
-            script.LastWriteTimeUtc = at.UtcDateTime;
-        }
-    }
-
-    /// <summary>Notes an export that was saved, so that a recording of the same rows gets no second script.</summary>
+    /// <summary>Notes the export of a fenced server, after which both sides need not be exported again.</summary>
     public void Note(string cluster, DataDivergence export)
     {
-        foreach (var side in export.IsComplete ? export.Sides : [])
-            _exported[(cluster, side.Instance)] = side;
         if (export is { IsComplete: true, Sides: [var loser] })
             _losers[cluster] = loser;
     }
-
-    /// <summary>Returns how many commits of a server since a fork are in a complete export.</summary>
-    public long CountExported(string cluster, InstanceId instance, Lsn fork) =>
-        _exported.GetValueOrDefault((cluster, instance)) is { } side && side.Fork == fork ? side.Commits : 0;
 
     /// <summary>Returns a sentence about the exports of an incident; null if none are configured.</summary>
     public string? Describe(string cluster, string incident) =>
@@ -131,46 +112,10 @@ internal sealed partial class SplitRowExport(
         && _losers.TryGetValue(cluster, out var saved)
         && counted.Sides.Any(side => side with { To = saved.To } == saved);
 
-    static long CountCommits(DataDivergence result) => result.Sides.Sum(side => side.Commits);
-
-    /// <summary>Checks that one result has all sides of another one, and no further gaps.</summary>
-    static bool Covers(DataDivergence one, DataDivergence other) =>
-        !one.Gaps.Except(other.Gaps).Any()
-        && other.Sides.All(side => one.Sides.Any(own => (own.Instance, own.Fork) == (side.Instance, side.Fork)));
-
-    /// <summary>Runs an export as long as a check of the space passes.</summary>
-    public static Task<DataDivergence> WriteAsync(
-        string path,
-        Func<ExportDirectory, CancellationToken, Task<DataDivergence>> export,
-        Action ensureSpace,
-        TimeProvider time,
-        CancellationToken cancellation
-    ) =>
-        ExportDirectory.WriteAsync(
-            path,
-            async directory =>
-            {
-                using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-                var run = export(directory, stop.Token);
-                try
-                {
-                    do
-                    {
-                        await Task.WhenAny(run, Task.Delay(SpaceInterval, time, CancellationToken.None));
-                        ensureSpace();
-                    } while (!run.IsCompleted);
-                    var result = await run;
-                    // A rewind may follow at once.
-                    DurableFile.SyncTree(directory.Path);
-                    ExportSummary.Of(result).Write(directory.Path);
-                    return result;
-                }
-                finally
-                {
-                    await stop.CancelAsync();
-                    await ((Task)run).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                }
-            }
+    static bool Replaces(DataDivergence newer, DataDivergence older) =>
+        CopyPolicy.Replaces(
+            [.. ExportSummary.Of(newer).ToCopies("", [])],
+            [.. ExportSummary.Of(older).ToCopies("", [])]
         );
 
     [LoggerMessage(Message = "{Cluster}: the changed rows are in {Directory}")]

@@ -193,7 +193,7 @@ internal sealed class BranchRecording : IBranchRecording
         try
         {
             if (result.Fault is not { } reason)
-                _archive.End("complete", BranchManifest.CompleteReason);
+                _archive.End(BranchManifest.Complete, BranchManifest.CompleteReason);
             else if (_blockedAt is { } position)
                 _archive.End(Blocked, DescribeBlocked(position));
             else

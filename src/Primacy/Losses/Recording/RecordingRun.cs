@@ -10,7 +10,7 @@ namespace Primacy.Losses.Recording;
 internal sealed partial class RecordingRun(
     SplitRecording recording,
     SnapshotFeed feed,
-    ServerLookup lookup,
+    IServerLookup lookup,
     TimeProvider time,
     ILogger logger
 ) : IAsyncDisposable
@@ -35,10 +35,13 @@ internal sealed partial class RecordingRun(
     /// <summary>True if it has ended because its server had vanished. One that returns gets a new recording.</summary>
     public bool IsServerGone { get; private set; }
 
+    /// <summary>True if the server has removed the next WAL, so that only a new recording can go on.</summary>
+    public bool IsOvertaken { get; private set; }
+
     ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
 
-    /// <param name="ended">Gets the directory when the recording has ended.</param>
-    public void Start(Action<string> ended) => _run = Task.Run(() => RunAsync(ended));
+    /// <param name="ended">Is called when the recording has ended, if it has any WAL.</param>
+    public void Start(Action ended) => _run = Task.Run(() => RunAsync(ended));
 
     public async ValueTask DisposeAsync()
     {
@@ -47,7 +50,7 @@ internal sealed partial class RecordingRun(
         _stop.Dispose();
     }
 
-    async Task RunAsync(Action<string> ended)
+    async Task RunAsync(Action ended)
     {
         using var files = recording;
         using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
@@ -58,7 +61,7 @@ internal sealed partial class RecordingRun(
         {
             IsServerGone = !await RecordWithRetriesAsync(_stop.Token);
             if (!IsServerGone)
-                (state, why) = ("complete", BranchManifest.CompleteReason);
+                (state, why) = (BranchManifest.Complete, BranchManifest.CompleteReason);
             await stopEarlier.CancelAsync();
         }
         catch (Exception) when (_stop.IsCancellationRequested) { }
@@ -66,6 +69,7 @@ internal sealed partial class RecordingRun(
         catch (Exception fault)
         {
             Failure = why = fault.Message;
+            IsOvertaken = recording.Directory is not null && ReplicationErrors.IsWalRemoved(fault);
             LogEnded(_target.Cluster, _target.Instance, why);
         }
         timer.Dispose();
@@ -78,8 +82,8 @@ internal sealed partial class RecordingRun(
         {
             LogEnded(_target.Cluster, _target.Instance, fault.Message);
         }
-        if (recording.Directory is { } directory)
-            ended(directory);
+        if (recording.Directory is not null)
+            ended();
         else if (IsServerGone)
             LogEnded(_target.Cluster, _target.Instance, "it was gone before any WAL had arrived");
     }

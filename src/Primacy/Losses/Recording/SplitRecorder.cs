@@ -14,13 +14,13 @@ namespace Primacy.Losses.Recording;
 /// </summary>
 internal sealed partial class SplitRecorder(
     SnapshotFeed feed,
-    ServerLookup lookup,
-    RepairPolicy policy,
+    IServerLookup lookup,
+    Func<bool> isLeader,
     SplitStore store,
     SplitRowExport rows,
-    RecordedRowExport recordedRows,
+    EndedRecordings ended,
     UnreplicatedWalTracker unreplicated,
-    RepairNotifier notifier,
+    Action<Incident, RepairProgress> notify,
     TimeProvider time,
     ILogger<SplitRecorder> logger
 )
@@ -37,37 +37,45 @@ internal sealed partial class SplitRecorder(
     /// <summary>The split that was recorded last, and has taken the space of older data.</summary>
     Incident? _latest;
 
-    /// <summary>Of several replicas only one records, because a server has few WAL senders.</summary>
-    bool IsActive => store.Options.BytesMax > 0 && policy.IsLeader;
+    /// <summary>The timestamp of the last clean-up; null before the first step.</summary>
+    long? _expiredAt;
 
-    /// <summary>Records until it is cancelled.</summary>
-    public async Task RunAsync(CancellationToken stoppingToken)
+    /// <summary>Of several replicas only one records, because a server has few WAL senders.</summary>
+    bool IsActive => store.Options.BytesMax > 0 && isLeader();
+
+    /// <summary>Starts and ends recordings, and returns the time until the next call.</summary>
+    public async Task<TimeSpan> StepAsync()
     {
-        CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
-        CleanUp(recordedRows.AddUnfinished);
-        var expiredAt = time.GetTimestamp();
-        while (!stoppingToken.IsCancellationRequested)
+        if (_expiredAt is not { } expiredAt)
         {
-            var interval = PollInterval;
-            foreach (var snapshot in feed.Newest.Values)
-            {
-                var exportsRows = rows.IsEnabled(snapshot.Cluster);
-                if (exportsRows && snapshot.View.Members.Count > 1)
-                    interval = ShortPollInterval;
-                if (exportsRows || _recordings.Count > 0 || snapshot.FindSplit() is not null)
-                    await UpdateAsync(snapshot, exportsRows);
-            }
-            foreach (var target in _recordings.Keys.Where(IsOver).ToArray())
-                await StopAsync(target);
-            ReportDisplaced();
-            if (time.GetElapsedTime(expiredAt) >= ExpiryInterval)
-            {
-                expiredAt = time.GetTimestamp();
-                CleanUp(store.DeleteExpired);
-                unreplicated.Prune(feed);
-            }
-            await Task.Delay(interval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
+            CleanUp(store.DeleteUnfinished);
+            CleanUp(ended.AddStored);
+            _expiredAt = time.GetTimestamp();
         }
+        else if (time.GetElapsedTime(expiredAt) >= ExpiryInterval)
+        {
+            _expiredAt = time.GetTimestamp();
+            CleanUp(store.DeleteExpired);
+            unreplicated.Prune(feed);
+        }
+        var interval = PollInterval;
+        foreach (var snapshot in feed.Newest.Values)
+        {
+            var exportsRows = rows.IsEnabled(snapshot.Cluster);
+            if (exportsRows && snapshot.View.Members.Count > 1)
+                interval = ShortPollInterval;
+            if (exportsRows || _recordings.Count > 0 || snapshot.FindSplit() is not null)
+                await UpdateAsync(snapshot, exportsRows);
+        }
+        foreach (var target in _recordings.Keys.Where(IsOver).ToArray())
+            await StopAsync(target);
+        ReportDisplaced();
+        return interval;
+    }
+
+    public async Task StopAllAsync()
+    {
         foreach (var target in _recordings.Keys.ToArray())
             await StopAsync(target);
     }
@@ -110,7 +118,7 @@ internal sealed partial class SplitRecorder(
         else
             LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
         var run = _recordings[target] = new RecordingRun(recording, feed, lookup, time, logger);
-        run.Start(recordedRows.Add);
+        run.Start(() => ended.Add(target.Cluster));
     }
 
     ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
@@ -119,7 +127,8 @@ internal sealed partial class SplitRecorder(
         !IsActive
         || FindView(target)?[target.Instance] is not { } member
         || (
-            _recordings[target] is { HasEnded: true } run && (run.IsServerGone || member.KnownStart != target.StartedAt)
+            _recordings[target] is { HasEnded: true } run
+            && (run.IsServerGone || run.IsOvertaken || member.KnownStart != target.StartedAt)
         );
 
     async Task StopAsync(RepairTarget target)
@@ -160,7 +169,7 @@ internal sealed partial class SplitRecorder(
             incident.Code is VerdictCode.MultiplePrimaries
                 ? $"Save the rows: primacy divergence {incident.Cluster} --export DIR"
                 : "Restore the replication before any failover";
-        notifier.Notify(incident.Cluster, incident.Key, new(text, next));
+        notify(incident, new(text, next));
     }
 
     void CleanUp(Action act)

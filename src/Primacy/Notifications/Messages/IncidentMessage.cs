@@ -60,10 +60,10 @@ internal sealed record IncidentMessage
 
     public bool IsResolved => Incident.Phase is IncidentPhase.Resolved;
 
-    public bool IsCritical => Incident.Code.Severity is Primacy.Analysis.Severity.Critical;
+    public bool IsCritical => Incident.Verdict.Severity is Primacy.Analysis.Severity.Critical;
 
     /// <summary>Either critical or warning.</summary>
-    public string Severity => Incident.Code.SeverityLabel;
+    public string Severity => Incident.Verdict.SeverityLabel;
 
     /// <summary>The color of the message in a chat, as RGB: green, red or amber.</summary>
     public int Color =>
@@ -191,7 +191,7 @@ internal sealed record IncidentMessage
                 FactKind.Cause
             );
         yield return Detail("Cluster", incident.Cluster);
-        yield return Detail("Severity", incident.Code.SeverityLabel);
+        yield return Detail("Severity", incident.Verdict.SeverityLabel);
         yield return Detail("Incident", incident.Key);
     }
 

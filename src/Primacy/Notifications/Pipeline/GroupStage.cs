@@ -59,7 +59,7 @@ internal sealed class GroupStage(GroupingOptions? options, Func<string, Equatabl
             + options.WaitOf(
                 isUrgent: !delivery.IsRepeat
                     && incident.Phase is not IncidentPhase.Resolved
-                    && incident.Code.Severity is Severity.Critical
+                    && incident.Verdict.Severity is Severity.Critical
             );
     }
 
@@ -73,7 +73,7 @@ internal sealed class GroupStage(GroupingOptions? options, Func<string, Equatabl
         {
             "cluster" => incident.Cluster,
             "verdict" => incident.Code.Slug,
-            "severity" => incident.Code.SeverityLabel,
+            "severity" => incident.Verdict.SeverityLabel,
             _ => labelsOf(incident.Cluster).FirstOrDefault(label => label.Name == name)?.Value ?? "",
         };
 }

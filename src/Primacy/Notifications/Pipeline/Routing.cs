@@ -70,7 +70,7 @@ internal sealed class Routing(
     IEnumerable<AlertRoute> RoutesTo(string receiver, Incident incident) =>
         routes.Where(route =>
             route.Receivers.Contains(receiver)
-            && route.Matches(incident.Code, incident.Cluster, LabelsOf(incident.Cluster))
+            && route.Matches(incident.Verdict, incident.Cluster, LabelsOf(incident.Cluster))
         );
 }
 
@@ -92,9 +92,9 @@ internal sealed record AlertRoute
     /// <summary>Interval at which notifications of firing incidents are repeated; null for never.</summary>
     public TimeSpan? RepeatInterval { get; init; }
 
-    public bool Matches(VerdictCode code, string cluster, EquatableArray<ClusterLabel> labels) =>
-        (code is VerdictCode.Failover ? Verdicts.Count > 0 : code.Severity >= MinimumSeverity)
-        && (Verdicts.Count == 0 || Verdicts.Contains(code))
+    public bool Matches(Verdict verdict, string cluster, EquatableArray<ClusterLabel> labels) =>
+        (verdict.Code is VerdictCode.Failover ? Verdicts.Count > 0 : verdict.Severity >= MinimumSeverity)
+        && (Verdicts.Count == 0 || Verdicts.Contains(verdict.Code))
         && (Clusters.Count == 0 || Clusters.Any(glob => glob.Matches(cluster)))
         && Labels.All(wanted => labels.Any(label => label.Name == wanted.Name && wanted.Value.Matches(label.Value)));
 }

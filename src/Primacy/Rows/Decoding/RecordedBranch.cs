@@ -20,8 +20,8 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
 
     readonly DatabaseReader _databases = new(Timeout, time, null);
 
-    /// <summary>Returns how many commits since a fork a complete export of the running server has.</summary>
-    public Func<Lsn, long> CountExported { get; init; } = _ => 0;
+    /// <summary>The position before which commits belong to another loss, even if the primary lacks them.</summary>
+    public Lsn ForkMin { get; init; }
 
     /// <summary>True if the presumed fork is only a guess, so that the timeline histories decide.</summary>
     public bool IsForkUnknown { get; init; }
@@ -41,7 +41,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     {
         await using var kept = new ComparedServer(primary.Instance, primary.Settings, Timeout, time);
         var proven = await FindForkAsync(kept, cancellation);
-        var fork = proven ?? presumedFork;
+        var fork = Lsn.Max(proven ?? presumedFork, ForkMin);
         var survey = new BranchSurvey(fork);
         if (recorded.Start > fork)
             Gaps.Add($"The WAL between {fork} and {recorded.Start} was not recorded.");
@@ -138,7 +138,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         return fork <= presumedFork || IsForkUnknown ? fork : null;
     }
 
-    /// <summary>Returns null if no script can be written, or if an earlier one has all rows.</summary>
+    /// <summary>Returns null if no script can be written.</summary>
     async Task<BranchReader?> ReadBranchAsync(ComparedServer kept, Lsn fork, Lsn end, CancellationToken cancellation)
     {
         kept.LimitTo(recorded.Start);
@@ -150,13 +150,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         Gaps.AddRange(branch.FindGaps());
         if (branch.Changes.HasChangedDatabases)
             Gaps.Add($"{recorded.Instance} has created, moved or dropped a database.");
-        if (branch is not { HasAllCommits: true, Changes.Log: { IsFull: false } log })
+        if (branch is not { HasAllCommits: true, Changes.Log.IsFull: false })
         {
             Gaps.Add("There is no merge script, because not all transactions could be read.");
             return null;
         }
-        var exported = CountExported(fork);
-        return log.Files.Any(file => file.Value.Transactions[^1] >= exported) ? branch : null;
+        return branch;
     }
 
     void WriteChanges(

@@ -59,7 +59,7 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
     public IEnumerable<DivergedTable> CountRows() =>
         from relation in side.Database.Relations
         let rows = FindRows(relation)
-        where relation is { IsTable: true, IsOfRepmgr: false } && rows is not null
+        where relation.IsTable && rows is not null
         orderby (relation.Schema, relation.Name)
         select new DivergedTable
         {

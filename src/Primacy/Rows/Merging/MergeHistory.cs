@@ -1,5 +1,4 @@
 using System.Globalization;
-using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -38,7 +37,7 @@ internal static class MergeHistory
                 if (await QueryAsync(database, ResultSql(fork, timeline)) is not [var row])
                     continue;
                 var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
-                merges.Add(new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3])));
+                merges.Add(new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4]));
             }
             // The database was dropped or refuses the role, so its merge remains unknown.
             catch (ServerErrorException) { }
@@ -57,9 +56,10 @@ internal static class MergeHistory
     static string ResultSql(Lsn fork, TimelineId? timeline)
     {
         var branch = $"fork={fork} timeline={(timeline is { } known ? $"(?:{known.Value:X8})?" : "[0-9A-F]*")}";
-        const string Result = "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)";
+        const string Result =
+            "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end=([0-9A-F]{1,8}/[0-9A-F]{1,8}))?";
         return $"""
-            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8
+            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5]
               FROM pg_namespace AS n, pg_database AS d,
                    regexp_matches(obj_description(n.oid, 'pg_namespace'), 'database=' || d.oid || ' {branch} {Result}', 'g')
                    WITH ORDINALITY AS run (field, number)

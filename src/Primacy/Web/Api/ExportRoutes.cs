@@ -1,16 +1,20 @@
+using Primacy.Losses;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
+using Primacy.Losses.Downloads;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>The download of saved rows and WAL.</summary>
+/// <summary>The download of saved rows and WAL, and the result of their merge.</summary>
 internal sealed partial class ExportRoutes(
     ClusterLookup clusters,
     SavedData saved,
+    LossRegistry losses,
+    LossEvidenceReader evidence,
     RepairLog log,
     ILogger<ExportRoutes> logger
 )
@@ -28,16 +32,34 @@ internal sealed partial class ExportRoutes(
         {
             ContentType = ContentType,
         }
+            .Takes(
+                ApiParameter.Query("loss", "The key of a loss, to get only the scripts or the WAL of its best copy.")
+            )
             .Requires(Permission.Approve)
+            .Fails(409)
             .Responds(
                 (ExportRoutes routes, ApiRequest request) =>
-                    routes.DownloadAsync(request.Context, request.Cluster, request.Actor)
+                    routes.DownloadAsync(request.Context, request.Cluster, request.Actor, request.Query("loss"))
+            ),
+        new ApiOperation(
+            "POST",
+            "/api/v1/clusters/{name}/losses/refresh",
+            "refreshLosses",
+            "Read the result of a merge or an undo from the primary, and get the open losses."
+        )
+            .Requires(Permission.Approve)
+            .Returns(
+                (ExportRoutes routes, ApiRequest request) =>
+                    routes.RefreshAsync(request.Cluster, request.Context.RequestAborted)
             ),
     ];
 
-    public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor)
+    /// <param name="loss">The key of one loss; null for all that is saved.</param>
+    public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor, string? loss = null)
     {
         var snapshot = clusters.Get(cluster);
+        if (loss is not null && losses.Of(cluster).All(one => one.Key != loss))
+            throw new RequestException(404, $"{cluster} has no loss '{loss}'. /api/v1/losses lists the open ones.");
         try
         {
             log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
@@ -52,7 +74,14 @@ internal sealed partial class ExportRoutes(
         response.Headers.ContentDisposition = $"attachment; filename={Uri.EscapeDataString(cluster)}.tar.gz";
         try
         {
-            await saved.WriteAsync(snapshot, response.Body, context.RequestAborted);
+            if (loss is null)
+                await saved.WriteAsync(snapshot, response.Body, context.RequestAborted);
+            else if (!await saved.TryWriteLossAsync(snapshot, loss, response.Body, context.RequestAborted))
+            {
+                response.Headers.ContentDisposition = default;
+                var summary = losses.Of(cluster).First(one => one.Key == loss).Verdict.Summary;
+                throw new RequestException(409, $"This service has no copy of the loss. {summary}");
+            }
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException && !response.HasStarted)
         {
@@ -60,6 +89,19 @@ internal sealed partial class ExportRoutes(
             throw new RequestException(503, $"The rows cannot be exported: {fault.Message}");
         }
         return TypedResults.Empty;
+    }
+
+    async Task<IReadOnlyList<LossReport>> RefreshAsync(string cluster, CancellationToken cancellation)
+    {
+        try
+        {
+            await evidence.RefreshAsync(clusters.Get(cluster), cancellation);
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            throw new RequestException(503, $"The primary cannot be read: {ConnectionErrors.Describe(fault)}.");
+        }
+        return LossReport.Of(losses.Of(cluster).Where(one => one.ResolvedAt is null));
     }
 
     [LoggerMessage(

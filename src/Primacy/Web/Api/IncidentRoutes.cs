@@ -127,7 +127,7 @@ internal sealed record IncidentReport
             Cluster = incident.Cluster,
             Verdict = incident.Code.Slug,
             SubKind = incident.Verdict.SubKind?.Slug,
-            Severity = incident.Code.Severity.Word,
+            Severity = incident.Verdict.Severity.Word,
             Phase = incident.Phase.Word,
             Summary = incident.Verdict.Summary,
             Since = incident.Since,

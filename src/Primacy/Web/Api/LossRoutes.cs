@@ -1,5 +1,6 @@
 using Primacy.Incidents;
 using Primacy.Losses;
+using Primacy.Losses.Downloads;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Messages;
@@ -29,12 +30,12 @@ internal sealed class LossRoutes(LossRegistry losses, IRepairStore audit, TimePr
     {
         if (MuteValidation.FindErrors("comment", comment).FirstOrDefault() is { } error)
             throw new RequestException(422, error);
-        if (losses.All.FirstOrDefault(one => one.Key == key) is not { Loss: { Outcome: null } open } incident)
+        if (losses.All.FirstOrDefault(one => one.Key == key) is not { ResolvedAt: null } incident)
             throw new RequestException(404, $"There is no open loss '{key}'. /api/v1/losses lists them.");
         audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.dismiss", key, comment), null);
         var reason = TextSanitizer.ToSingleLine(comment, TextSanitizer.ReasonLengthMax);
-        var outcome = $"{LossDescription.AmountOf(open)} Dismissed by {actor.Name}: {reason}";
-        return LossReport.Of([losses.Update(incident, loss => loss with { Outcome = outcome })])[0];
+        var ledger = losses.Change(incident.Cluster, one => one.Dismiss(key, $"Dismissed by {actor.Name}: {reason}"));
+        return LossReport.Of(ledger.Incidents.Where(one => one.Key == key))[0];
     }
 
     IReadOnlyList<LossReport> List(string? cluster) =>
@@ -55,6 +56,8 @@ internal sealed record DismissalBody(string Incident, string Comment);
 /// <param name="Bytes">The WAL that was observed after the fork.</param>
 /// <param name="Holders">The members that still have the branch.</param>
 /// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
+/// <param name="Script">The name of the lost side's script in each database of the export; null if unknown.</param>
+/// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -71,7 +74,10 @@ internal sealed record LossReport(
     string? ExportPath,
     IReadOnlyList<LostTable> Tables,
     IReadOnlyList<LossMerge> Merges,
-    StateReport State
+    StateReport State,
+    string? Script = null,
+    string? RecordingHost = null,
+    string? RecordingPath = null
 )
 {
     /// <summary>Describes losses, newest first.</summary>
@@ -97,6 +103,9 @@ internal sealed record LossReport(
                 loss.Export?.Path,
                 [.. loss.Tables],
                 [.. loss.Merges],
-                StateReport.From(IncidentStatus.Of(incident))
+                StateReport.From(IncidentStatus.Of(incident)),
+                loss.Export?.Side is { } side ? SavedData.ScriptNameOf(side) : null,
+                loss.Recording?.Replica,
+                loss.Recording?.Path
             );
 }

@@ -1,5 +1,4 @@
-using Primacy.Failovers;
-using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications.Messages;
@@ -44,9 +43,14 @@ internal sealed class RescueRoutes(
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
         var result = rescue.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Commits}.";
+        if (!losses.LedgerOf(view.Cluster).Admits(rescue, view))
+            throw new RequestException(
+                409,
+                $"No history of {view.Cluster} has this fork, and another such report is open."
+            );
+        // The ledger keeps the report even if the journal is full, because it is not repeated.
+        losses.Change(view.Cluster, ledger => ledger.AddRescue(rescue with { System = view.System }, view));
         audit.Save(new AuditEntry(time.GetUtcNow(), request.Actor, "loss.rescue", view.Cluster, result), null);
-        if (AbandonedBranches.OfRescue(rescue, losses.Of(view.Cluster), view) is { } loss)
-            losses.Add(view.Cluster, loss);
         return LossReport.Of(losses.Of(view.Cluster).Where(one => one.ResolvedAt is null));
     }
 
@@ -63,12 +67,7 @@ internal sealed class RescueRoutes(
                 $"Several clusters have the system identifier {system}, and the fork selects none."
             );
 
-        bool HasBranch(ClusterView view) =>
-            LossTracker.Find(losses.Of(view.Cluster), rescue) is not null
-            || (
-                rescue is { Timeline: { } timeline, Fork: { } fork }
-                && view.Primaries.Any(one => view.HistoryOf(one)?.SwitchPointOf(timeline) == fork)
-            );
+        bool HasBranch(ClusterView view) => losses.LedgerOf(view.Cluster).Knows(rescue, view);
     }
 
     static Loss Read(RescueRequest body)
@@ -83,10 +82,10 @@ internal sealed class RescueRoutes(
         return new(new(host), new("the primary"), new((uint)timeline), ReadFork(body.Fork))
         {
             Commits = body.Commits,
-            IsExact = body.Error is null && gaps.Count == 0,
+            IsCountedToEnd = body.Error is null && gaps.Count == 0,
             Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
             Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
-            Export = body.Commits is > 0 and var commits ? new(host, Clean(body.Path), commits, gaps) : null,
+            Exports = body.Commits is > 0 and var commits ? [new(host, Clean(body.Path), commits, gaps)] : [],
             Failure = body.Error is null
                 ? null
                 : $"The rescue on {host} failed: {Clean(body.Error).TrimEnd('.')}.{kept}",

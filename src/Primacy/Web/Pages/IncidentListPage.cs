@@ -43,7 +43,7 @@ internal sealed class IncidentListEntry(Incident incident, Mute? mute, DateTimeO
         VerdictLabels.Of(incident.Code) + (VerdictLabels.KindOf(incident.Verdict) is { } kind ? $", {kind}" : "");
 
     /// <summary>warning, critical or, once resolved, over.</summary>
-    public string Tone => incident.Phase is IncidentPhase.Resolved ? "over" : incident.Code.Severity.Word;
+    public string Tone => incident.Phase is IncidentPhase.Resolved ? "over" : incident.Verdict.Severity.Word;
 
     public string State => incident.Phase.Word;
 

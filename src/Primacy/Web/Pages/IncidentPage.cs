@@ -40,9 +40,9 @@ internal sealed record IncidentPage(IncidentTimeline Timeline, int RequestedPart
 
     public string State => Incident.Phase.Word;
 
-    public string Tone => Timeline.IsOver ? "none" : Incident.Code.Severity.Word;
+    public string Tone => Timeline.IsOver ? "none" : Incident.Verdict.Severity.Word;
 
-    public string Icon => Timeline.IsOver ? "✓" : VerdictLabels.IconOf(Incident.Code.Severity);
+    public string Icon => Timeline.IsOver ? "✓" : VerdictLabels.IconOf(Incident.Verdict.Severity);
 
     public static string Cut(string text) => TextSanitizer.ToSingleLine(text, ObservedEntries.TextMax);
 

@@ -24,7 +24,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     /// <summary>A loss that was dismissed, or may be larger than its merge, is not shown as a success.</summary>
     public Severity Severity =>
-        IsOpen ? Incident.Code.Severity
+        IsOpen ? Incident.Verdict.Severity
         : Loss is { IsMerged: true, IsExact: true } ? Severity.None
         : Severity.Info;
 
@@ -53,7 +53,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     public int OmittedGaps => Math.Max(0, (Loss.Export?.Gaps.Count ?? 0) - GapsMax);
 
     /// <summary>True if the service has the rows, or can export them now.</summary>
-    public bool OffersDownload => IsOpen && (Loss.Export is { } export ? export.Host is null : Loss.IsReadable);
+    public bool OffersDownload => IsOpen && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [("detected", RepairStepState.Done), ("rows saved", StateOfExport), ("merged", StateOfMerge)];

@@ -69,7 +69,7 @@ internal sealed record OpenIncidentLine(
 
     public string Label => VerdictLabels.Of(Incident.Code);
 
-    public string Tone => Incident.Code.Severity.Word;
+    public string Tone => Incident.Verdict.Severity.Word;
 
     public string IncidentUrl => Links.ToIncident(Key);
 

@@ -2,7 +2,7 @@ using Microsoft.Data.Sqlite;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
+using Primacy.Losses.Downloads;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Xunit;
@@ -89,7 +89,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             var script = $"state/rows/orders/{name}/shop/merge.db1.sql";
             Write(script, "-- Carries the transactions of db1");
             Write($"state/rows/orders/{name}/shop/merge.a_table.db1.sql", "DELETE FROM merge.a_table");
-            File.SetLastWriteTimeUtc(_directory[script], new DateTime(2026, 3, day, 0, 0, 0, DateTimeKind.Utc));
+            var at = new DateTimeOffset(2026, 3, day, 0, 0, 0, TimeSpan.Zero);
+            new ExportSummary(at, [new("db1", $"0/{day}", 1, [])], []).Write(_directory[$"state/rows/orders/{name}"]);
         }
 
         var run = await DownloadAsync("approve");
@@ -129,7 +130,6 @@ public sealed class ExportDownloadTests : IAsyncLifetime
                 Write($"state/{directory}/shop/merge.{side.Instance}.sql", "-- Carries the transactions of one side");
             new ExportSummary(default, sides[..count], []).Write(_directory[$"state/{directory}"]);
         }
-        File.SetLastWriteTimeUtc(_directory["state/rows/orders/db1-T/shop/merge.db1.sql"], DateTime.UnixEpoch);
 
         var run = await DownloadAsync("approve");
 
@@ -168,6 +168,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         var saved = new SavedData(
             _directory["state"],
             new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System),
+            null!,
+            null!,
             null!,
             null!,
             null!,

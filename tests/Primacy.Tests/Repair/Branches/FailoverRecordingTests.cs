@@ -208,14 +208,14 @@ public sealed class FailoverRecordingTests : IDisposable
         var earlier = Directory.CreateDirectory($"{Path.GetDirectoryName(service.ConfigFile)}/state/rows/orders/db1-T");
         var script = $"{earlier.CreateSubdirectory("shop")}/merge.db1.sql";
         await File.WriteAllTextAsync(script, "-- Carries the transactions of db1", Cancellation);
-        earlier.LastWriteTimeUtc -= TimeSpan.FromHours(1);
+        new ExportSummary(default, [new("db1", "0/10", 5, [])], []).Write(earlier.FullName);
 
         await servers.Lab.KillAsync(1, Cancellation);
         await servers.Lab.PromoteAsync(2, Cancellation);
         await Eventually.Holds(() => service.Primaries is ["node-2"], "the failover is seen");
         var run = await service.CommandAsync("divergence", "--export", _files["export"]);
 
-        Assert.Contains("stale: It is from an incident before node-2", run.Error, StringComparison.Ordinal);
+        Assert.Contains("stale: No open loss has these transactions", run.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("psql", run.Error, StringComparison.Ordinal);
     }
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Repair;
@@ -14,15 +15,20 @@ public sealed class SplitStoreTests : IDisposable
 {
     readonly TemporaryDirectory _state = new();
     readonly FakeTimeProvider _time = new(TimeProvider.System.GetUtcNow());
+    readonly List<Loss> _losses = [];
     readonly SplitStore _store;
     readonly SplitRowExport _export;
 
     public SplitStoreTests()
     {
-        _store = new SplitStore(_state.Path, new SplitOptions { BytesMax = 10_000, ExportsRows = true }, _time);
+        _store = new SplitStore(_state.Path, new SplitOptions { BytesMax = 10_000, ExportsRows = true }, _time)
+        {
+            FindLosses = () => _losses,
+        };
         _export = new SplitRowExport(
             _store,
-            new RepairPolicy(new ServerLookup(() => [])),
+            new ServerLookup(() => []),
+            new(),
             _time,
             NullLogger<SplitRowExport>.Instance
         );
@@ -77,9 +83,10 @@ public sealed class SplitStoreTests : IDisposable
     [Fact]
     public void EnsureSpace_StoreIsFull_DeletesSpareWalAndThenOldData()
     {
-        var (loser, decoded) = (Record("loser", isSpare: false), Record("decoded", isSpare: true));
+        var loser = Record("loser", isSpare: false);
+        _time.Advance(TimeSpan.FromDays(2));
+        var decoded = Record("decoded", isSpare: true);
         File.WriteAllText(Path.Combine(Directory.CreateDirectory($"{decoded}/rows").FullName, "t.jsonl"), "rows");
-        Directory.SetLastWriteTimeUtc(loser, _time.GetUtcNow().UtcDateTime.AddDays(-2));
 
         _store.EnsureSpace(5_000);
         Assert.Empty(Directory.GetFiles(decoded));
@@ -101,13 +108,38 @@ public sealed class SplitStoreTests : IDisposable
         new ExportSummary(default, [new("db1", "0/10", 5, [])], []).Write(rows);
         _time.Advance(TimeSpan.FromDays(30));
 
-        _store.MarkMerged("orders", new("db1"), new Lsn(0x10), 4);
-        _store.MarkMerged("orders", new("db1"), new Lsn(0x20), 5);
         Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(5_000, SpacePriority.Split));
 
-        _store.MarkMerged("orders", new("db1"), new Lsn(0x10), 5);
+        new ExportSummary(default, [new("db1", "0/10", 5, [])], []) { Merged = true }.Write(rows);
         _store.EnsureSpace(5_000);
         Assert.False(Directory.Exists(rows));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void LastCopyOfAnOpenLoss_IsDeletedNeitherForAgeNorForSpace(bool isSpare)
+    {
+        var wal = Record("db1", isSpare);
+        _losses.Add(new(new("db1"), new("db2"), new(1), new(0)));
+        _time.Advance(TimeSpan.FromDays(30));
+
+        _store.DeleteExpired();
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000, SpacePriority.Split));
+
+        Assert.True(Directory.Exists(wal));
+    }
+
+    [Fact]
+    public void DeleteUnfinished_DeletesWhatAKilledExportHasLeft()
+    {
+        var wal = Record("db1", isSpare: false);
+        string[] remains = [$"{wal}/rows.partial", _state["rows/orders/db1-T.partial"], _state["splits/.download-1"]];
+        Array.ForEach(remains, path => Directory.CreateDirectory(path));
+
+        _store.DeleteUnfinished();
+
+        Assert.Equal([wal], remains.Append(wal).Where(Directory.Exists));
     }
 
     [Fact]
@@ -126,7 +158,7 @@ public sealed class SplitStoreTests : IDisposable
         var branch = Directory.CreateDirectory(_state["branches/orders/db1-1"]).FullName;
         BranchDirectory.WriteManifest(branch, recording with { BeganAt = _time.GetUtcNow().AddHours(hours) });
 
-        _store.MarkExported(recording with { Why = BranchManifest.CompleteReason });
+        _store.MarkExported(recording with { State = BranchManifest.Complete });
         Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(10_001));
 
         Assert.Equal(isKept, Directory.Exists(branch));
@@ -150,7 +182,7 @@ public sealed class SplitStoreTests : IDisposable
                 HeldUpTo = "0/0",
                 SegmentBytes = 4_000,
                 BeganAt = default,
-                WrittenAt = default,
+                WrittenAt = _time.GetUtcNow(),
                 State = "incomplete",
                 Why = "",
                 Spare = isSpare,

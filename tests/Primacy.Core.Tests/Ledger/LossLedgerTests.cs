@@ -1,29 +1,31 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.Scenarios;
 using Primacy.Topology;
 using Xunit;
 
-namespace Primacy.Failovers;
+namespace Primacy.Ledger;
 
 /// <summary>The incident of an abandoned branch, from the polls that find it to its end.</summary>
-public sealed class LossTests
+public sealed class LossLedgerTests
 {
     const string Old = "a primary tl=3 lsn=0/5000";
     const string Ahead = "a primary tl=3 lsn=0/5200";
     const string Promoted = "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed";
+    const string History = "lineage b tl=4 from=3@0/5000";
 
     static readonly LostTable Orders = new("shop", "public.orders", 7, 0, 0);
 
-    readonly PollingSequence _cluster = new("a,b,c");
-    readonly List<string> _notified = [];
-    PrimarySuccession _succession = PrimarySuccession.None;
-    EquatableArray<Incident> _losses;
+    readonly PolledLedger _cluster = new();
 
-    public LossTests() => Poll(Old, "b standby of=a", "c standby of=a");
+    public LossLedgerTests() => Poll(Old, "b standby of=a", "c standby of=a");
 
-    Loss Newest => Assert.IsType<Loss>(_losses[^1].Loss);
+    EquatableArray<Incident> Incidents => _cluster.Ledger.Incidents;
+
+    string[] Notified =>
+        [.. _cluster.Notified.Select(one => $"{one.Kind}: {IncidentStatus.Of(one.Incident).Headline}")];
+
+    Loss Newest => Assert.IsType<Loss>(Incidents[^1].Loss);
 
     [Theory]
     [InlineData(Ahead, 3, "Fired: At least 512 bytes of the WAL of a is missing on b.")]
@@ -32,14 +34,14 @@ public sealed class LossTests
     {
         FailOver(last);
         Wait(seconds - 1);
-        Assert.Empty(_notified);
+        Assert.Empty(Notified);
 
         Wait(1);
-        Assert.StartsWith("primacy rescue", IncidentStatus.Of(_losses[0]).Command, StringComparison.Ordinal);
+        Assert.StartsWith("primacy rescue", IncidentStatus.Of(Incidents[0]).Command, StringComparison.Ordinal);
         Poll("a standby of=b started=1s");
 
-        Assert.Equal([expected], _notified);
-        Assert.StartsWith("primacy dismiss", IncidentStatus.Of(_losses[0]).Command, StringComparison.Ordinal);
+        Assert.Equal([expected], Notified);
+        Assert.StartsWith("primacy dismiss", IncidentStatus.Of(Incidents[0]).Command, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -50,7 +52,15 @@ public sealed class LossTests
         FailOver(Ahead);
         var code = needsRejoin ? VerdictCode.StandbyOnLosingBranch : VerdictCode.NoPrimary;
 
-        var status = IncidentStatus.Of("orders", _losses[0].Verdict with { Code = code, Summary = "Fault." }, _losses);
+        var status = IncidentStatus.Of(
+            "orders",
+            Incidents[0].Verdict with
+            {
+                Code = code,
+                Summary = "Fault.",
+            },
+            Incidents
+        );
 
         Assert.Equal((expected, needsRejoin), (status.Headline, status.Action is NextAction.Recover));
     }
@@ -74,7 +84,7 @@ public sealed class LossTests
         FailOver($"{Ahead} {setting}", other);
         Wait(30);
 
-        Assert.Equal(isSilent, _notified is []);
+        Assert.Equal(isSilent, Notified is []);
     }
 
     [Fact]
@@ -90,8 +100,8 @@ public sealed class LossTests
     {
         FailOver(Old);
 
-        Assert.Null(Newest.WithShutdownAtFork().Outcome);
-        Assert.NotNull((Newest with { Reached = new(0x4F88) }).WithShutdownAtFork().Outcome);
+        Assert.Null((Newest with { IsShutdownAtFork = true }).FindOutcome());
+        Assert.NotNull((Newest with { Reached = new(0x4F88), IsShutdownAtFork = true }).FindOutcome());
     }
 
     [Theory]
@@ -111,11 +121,11 @@ public sealed class LossTests
     {
         Poll("a refused", "b standby", "c standby");
         Rescue(7);
-        Poll(Promoted);
+        Poll(Promoted, History);
         Wait(3);
 
-        Assert.Single(_losses);
-        Assert.Equal(["Fired: 7 transactions of a are missing on b."], _notified);
+        Assert.Single(Incidents);
+        Assert.Equal(["Fired: 7 transactions of a are missing on b."], Notified);
     }
 
     [Fact]
@@ -126,9 +136,9 @@ public sealed class LossTests
         Dismiss();
 
         Rescue(7);
-        Assert.Single(_losses);
+        Assert.Single(Incidents);
         Rescue(8);
-        Assert.Equal((2, null), (_losses.Count, Newest.Outcome));
+        Assert.Equal((2, null), (Incidents.Count, Newest.Outcome));
     }
 
     [Theory]
@@ -150,23 +160,23 @@ public sealed class LossTests
 
         Assert.Equal(
             isClosed,
-            Newest.WithMerges([new(database, _cluster.Now, carried, held, exported)]).Outcome is not null
+            Newest.WithMerges([new(database, _cluster.Now, carried, held, exported)]).FindOutcome() is not null
         );
     }
 
     [Theory]
     [InlineData("a")]
     [InlineData("b")]
-    public void Split_AfterAFailover_LeavesOneQuietLossOfTheStoppedSide(string stopped)
+    public void Split_AfterAFailover_NotifiesOneLossOfTheStoppedSide(string stopped)
     {
         FailOver(Old, "c refused");
-        Poll($"{Ahead} started=1s");
+        Poll($"{Ahead} started=1s", "lineage a");
 
         for (var i = 0; i < 20; i++)
             Assert.IsType<Detection.Absent>(Poll($"{stopped} refused").Assessment.Of(VerdictCode.OutdatedPrimary));
 
-        Assert.Equal(stopped, Assert.Single(_losses, one => one.Phase is IncidentPhase.Firing).Loss?.Instance.Name);
-        Assert.Empty(_notified);
+        Assert.Equal(stopped, Assert.Single(Incidents, one => one.Phase is IncidentPhase.Firing).Loss?.Instance.Name);
+        Assert.Single(Notified);
     }
 
     [Theory]
@@ -180,9 +190,9 @@ public sealed class LossTests
             Restart();
         Assert.Null(Newest.Outcome);
 
-        Poll("b standby of=a started=2s");
+        Poll("b standby of=a started=2s", "lineage a");
 
-        Assert.Equal("b", Assert.Single(_losses, one => one.ResolvedAt is null).Loss?.Instance.Name);
+        Assert.Equal("b", Assert.Single(Incidents, one => one.ResolvedAt is null).Loss?.Instance.Name);
     }
 
     [Theory]
@@ -197,10 +207,10 @@ public sealed class LossTests
             Restart();
 
         Poll("a refused");
-        Poll($"{Promoted} started=2s");
+        Poll($"{Promoted} started=2s", History);
         Wait(30);
 
-        Assert.StartsWith("Fired: ", Assert.Single(_notified), StringComparison.Ordinal);
+        Assert.StartsWith("Fired: ", Assert.Single(Notified), StringComparison.Ordinal);
         Assert.Equal(("a", "b", new Lsn(0x5200)), (Newest.Instance.Name, Newest.Kept.Name, Newest.Reached));
     }
 
@@ -213,59 +223,99 @@ public sealed class LossTests
         var (first, again) = (Newest.WithCount(7, isExact: true), Newest with { Reached = new(reached) });
         Dismiss();
 
-        Assert.Equal(hasGrown, LossTracker.Add(_losses, "orders", again, _cluster.Now) is not null);
+        Assert.Equal(hasGrown, _cluster.Ledger.Add(again).Incidents.Count == 2);
         Assert.Equal(hasGrown, !first.With(again).IsExact);
     }
 
-    [Theory]
-    [InlineData("public.heartbeat", true)]
-    [InlineData("other.public.*", true)]
-    [InlineData("shop.public.*", false)]
-    public void Split_CommitsAfterTheLastCount_AreNotifiedFromTheRecording(string bookkeeping, bool isNotified)
+    [Fact]
+    public void SynchronousFailover_RecordingHasACommit_OpensAgainAsCritical()
     {
-        var side = new Loss(new("b"), new("a"), new TimelineId(4), new Lsn(0x5000))
-        {
-            Split = "split",
-            IsQuiet = true,
-            Commits = 0,
-            Outcome = "No commit was counted.",
-        };
-        Apply(LossTracker.Add(_losses, "orders", side, _cluster.Now));
-        Assert.True(LossTracker.AwaitsRecording(_losses, _losses[0], _cluster.Now));
+        Poll($"{Old} sync-names=b");
+        FailOver($"{Old} sync-names=b");
+        Assert.NotNull(Newest.Outcome);
 
-        var exported = side.WithExport(new(null, "rows", 7, []), [Orders]);
-        if (
-            LossTracker.Reopen(exported, [Assert.IsType<Wal.TablePattern>(Wal.TablePattern.Parse(bookkeeping))]) is
-            { } reopened
-        )
-            Apply(LossTracker.Add(_losses, "orders", reopened, _cluster.Now));
+        var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", default)
+        {
+            Timeline = new(3),
+            To = new(0x5100),
+            LastCommit = new(0x5100),
+        };
+        _cluster.Apply(_cluster.Ledger.WithCopies([wal], _cluster.View, _cluster.Branches));
         Wait(3);
 
-        Assert.Equal(isNotified ? ["Fired: At least 7 transactions of b are missing on a."] : [], _notified);
-        Assert.NotEqual(isNotified, LossTracker.AwaitsRecording(_losses, _losses[0], _cluster.Now));
+        var alert = Assert.Single(_cluster.Notified).Incident.Verdict;
+        Assert.Equal(Severity.Critical, alert.Severity);
+        Assert.Contains("its client may have repeated it", alert.Summary, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData(null, true)]
-    [InlineData(0, true)]
-    [InlineData(2, false)]
-    public void Split_ResolvedWithoutAnAmount_ItsFirstCountIsNotified(int? counted, bool isNotified)
+    [InlineData("a refused", true)]
+    [InlineData("a timed-out", false)]
+    public void SynchronousFailover_AfterMinutes_IsProvenOnlyIfThePrimaryWasDown(string former, bool isProven)
     {
-        var side = new Loss(new("b"), new("a"), new TimelineId(4), new Lsn(0x5000))
-        {
-            Split = "split",
-            IsQuiet = true,
-            Commits = counted,
-        };
-        Apply(LossTracker.Add(_losses, "orders", side, _cluster.Now));
+        Poll($"{Old} sync-names=b");
+        Poll(former, "b standby", "c standby");
+        for (var i = 0; i < 4; i++)
+            Wait(30);
 
-        foreach (var commits in (int[])[7, 8])
-        {
-            var exported = Newest.WithExport(new(null, "rows", commits, []), [Orders]);
-            Apply(LossTracker.Update(_losses[0], exported, _cluster.Now, mayFire: false));
-        }
+        Poll("a refused", Promoted, History);
 
-        Assert.Equal(isNotified ? ["Fired: At least 7 transactions of b are missing on a."] : [], _notified);
+        Assert.Equal(isProven, Newest.WasSynchronous);
+    }
+
+    [Theory]
+    [InlineData("", "written=62m wal=0s", true)]
+    [InlineData("", "written=61m wal=0s", false)]
+    [InlineData("", "written=62m wal=61m", false)]
+    [InlineData("archive", "written=62m wal=0s", false)]
+    public void FormerPrimary_Streams_IsAProofOnlyWithItsOwnFiles(string setting, string files, bool isProven)
+    {
+        FailOver(Old);
+        Wait(120);
+
+        Poll($"a standby of=b started=62m {setting}", $"lineage a tl=4 from=3@0/5000 {files}@0/0");
+
+        Assert.Equal(isProven, Newest.Outcome is not null);
+        Assert.All(_cluster.Notified, one => Assert.Equal(Severity.Warning, one.Incident.Verdict.Severity));
+    }
+
+    [Theory]
+    [InlineData("tl=3 lsn=0/5100", false)]
+    [InlineData("tl=4 lsn=0/5100 recovered=0/5080", false)]
+    [InlineData("tl=3 lsn=0/4100", true)]
+    [InlineData("tl=4 lsn=0/5100 recovered=0/4100", true)]
+    public void Primary_StartsAgain_IsALossOnlyWithLessWal(string state, bool isLoss)
+    {
+        Poll("a refused", "b standby", "c standby");
+        Poll($"a primary {state} started=62m");
+        Wait(5);
+        Wait(30);
+
+        Assert.Equal(isLoss, Notified is [_]);
+    }
+
+    [Fact]
+    public void Reports_WithoutAKnownFork_CloseNothing_AndOpenOneAlertAtMost()
+    {
+        FailOver(Old);
+        var empty = new Loss(new("host"), new("b"), new(3), null) { Commits = 0, IsCountedToEnd = true };
+        var invented = empty with { Timeline = new(77), Commits = 1 };
+
+        var ledger = _cluster.Ledger.AddRescue(empty, _cluster.View).AddRescue(invented, _cluster.View);
+
+        Assert.Equal([null, null], ledger.Losses.Select(one => one.Outcome));
+        Assert.False(ledger.Admits(invented with { Timeline = new(78) }, _cluster.View));
+        Assert.True(ledger.Admits(empty with { Fork = new(0x5000) }, _cluster.View));
+    }
+
+    [Fact]
+    public void Dismissal_AtAnotherReplica_ClosesTheLoss()
+    {
+        FailOver(Ahead);
+        var other = _cluster.Ledger;
+        Dismiss();
+
+        Assert.Equal(Newest.Outcome, other.AddShared(Newest.AsSharedBy("r1")).Losses[0].Outcome);
     }
 
     /// <summary>A loss is stored before the poll that has found it is published.</summary>
@@ -274,25 +324,27 @@ public sealed class LossTests
     [InlineData(Ahead)]
     public void View_FromBeforeTheFailover_NeitherClosesTheLossNorForgetsItsCopy(string earlier)
     {
-        var before = Poll(earlier).View;
+        var (before, branches) = (Poll(earlier).View, _cluster.Branches);
         _cluster.Now += TimeSpan.FromMilliseconds(200);
         FailOver(Ahead);
 
-        Assert.Equal(Newest, Newest.WithView(before, new("a"), _losses[0].Since));
+        Assert.Empty(_cluster.Ledger.Observe(before, branches).Changes);
     }
 
     void FailOver(string last, string other = "c standby of=b")
     {
         Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");
-        Poll("a refused", Promoted, other);
+        Poll("a refused", Promoted, other, History);
+        _cluster.Apply(
+            _cluster.Ledger.Update(Incidents[^1].Key, loss => loss with { LowestSetting = CommitSetting.Remote })
+        );
     }
 
-    void Dismiss() =>
-        Apply(LossTracker.Update(_losses[^1], Newest with { Outcome = "Dismissed." }, _cluster.Now, mayFire: false));
+    void Dismiss() => _cluster.Apply(_cluster.Ledger.Dismiss(Incidents[^1].Key, "Dismissed."));
 
     void Restart()
     {
-        _succession = PrimarySuccession.From(_cluster.State);
+        _cluster.Restart();
         Poll();
     }
 
@@ -307,39 +359,12 @@ public sealed class LossTests
         var rescue = new Loss(new("host"), new("b"), new TimelineId(3), new Lsn(0x5000))
         {
             Commits = commits,
-            IsExact = true,
+            IsCountedToEnd = true,
             Tables = [Orders],
             Databases = [Orders.Database],
         };
-        if (AbandonedBranches.OfRescue(rescue, _losses, Poll().View) is { } loss)
-            Apply(LossTracker.Add(_losses, "orders", loss, _cluster.Now));
+        _cluster.Apply(_cluster.Ledger.AddRescue(rescue, _cluster.View));
     }
 
-    ClusterStep Poll(params string[] lines)
-    {
-        var step = _cluster.Look(lines);
-        _succession = _succession.After(step).Next;
-        var found = step
-            .Events.SelectMany(one => AbandonedBranches.OfSplit(one.Incident))
-            .Concat(_succession.Abandoned);
-        foreach (var loss in found)
-            Apply(LossTracker.Add(_losses, "orders", loss, step.View.At));
-        foreach (var incident in step.State.Incidents.Any(one => one.IsFiringSplit) ? [] : _losses)
-        {
-            var loss = Assert
-                .IsType<Loss>(incident.Loss)
-                .WithView(step.View, _succession.Primary?.Instance, incident.Since);
-            Apply(LossTracker.Update(incident, loss, step.View.At, mayFire: true));
-        }
-        return step;
-    }
-
-    void Apply(LossChange? change)
-    {
-        if (change is null)
-            return;
-        _losses = [.. _losses.Where(one => one.Key != change.Incident.Key), change.Incident];
-        if (change.Event is { IsNotified: true })
-            _notified.Add($"{change.Kind}: {IncidentStatus.Of(change.Incident).Headline}");
-    }
+    ClusterStep Poll(params string[] lines) => _cluster.Poll(lines);
 }

@@ -1,0 +1,199 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// Finds every abandoned branch of a cluster. It follows each primary that was observed, and each timeline that a
+/// history shows, until another primary has replaced it. How that happened does not matter.
+/// </summary>
+internal sealed record BranchTracker
+{
+    /// <summary>The time to wait for the history of a new primary, which has the exact fork.</summary>
+    static readonly TimeSpan HistoryTimeout = TimeSpan.FromSeconds(5);
+
+    public static BranchTracker None { get; } = new();
+
+    public EquatableArray<LiveBranch> Branches { get; init; }
+
+    /// <summary>The oldest timeline that had a primary when the cluster was first seen. Earlier forks are ignored.</summary>
+    public TimelineId? FirstTimeline { get; init; }
+
+    /// <summary>The histories whose forks are accounted for, without those that another one contains.</summary>
+    public EquatableArray<Lineage> Histories { get; init; }
+
+    /// <summary>The only primary, if no other one has a claim; otherwise null.</summary>
+    public InstanceId? Undisputed { get; private init; }
+
+    /// <summary>The start of the wait for a history; null if nothing waits.</summary>
+    public DateTimeOffset? WaitingSince { get; private init; }
+
+    /// <summary>True if <see cref="From"/> would restore it, so that it need not be stored.</summary>
+    public bool IsDerivable => Histories is [] && Branches is [] or [{ Timeline.Value: 1 }];
+
+    /// <summary>Continues from the last known primaries, if no tracker was stored.</summary>
+    public static BranchTracker From(ClusterState state)
+    {
+        var isDisputed = state.Incidents.Any(one =>
+            one.Code is VerdictCode.MultiplePrimaries or VerdictCode.OutdatedPrimary
+        );
+        var primaries = state
+            .LastKnown.Instances.Where(one => one is { Role: ServerRole.Primary, SameServerAs: null })
+            .Where(one => one.System == state.LastKnown.System)
+            .OrderByDescending(one => one.SeenAt)
+            .Take(isDisputed ? int.MaxValue : 1)
+            .Select(one =>
+                LiveBranch.Of(one) with
+                {
+                    Lineage = one.Timeline is { Value: 1 } first ? new(first, []) : null,
+                }
+            )
+            .ToEquatableArray();
+        return new() { Branches = primaries, FirstTimeline = primaries.Min(one => one.Timeline) };
+    }
+
+    /// <summary>Checks whether a step is due although nothing has changed.</summary>
+    public bool IsWaitOver(DateTimeOffset now) => (now - WaitingSince)?.Duration() >= HistoryTimeout;
+
+    /// <summary>Checks for a change beyond positions, which the last known state has, too.</summary>
+    public bool DiffersFrom(BranchTracker stored) =>
+        !(IsDerivable && stored.IsDerivable)
+        && (
+            Histories != stored.Histories
+            || !Branches.Select(IdentityOf).SequenceEqual(stored.Branches.Select(IdentityOf))
+        );
+
+    /// <summary>Checks whether the branch of a loss has a primary again, whose fate is not decided.</summary>
+    public bool IsLive(Loss loss) =>
+        Undisputed is null && Branches.Any(one => one.Instance == loss.Instance && one.Timeline == loss.Timeline);
+
+    /// <summary>Returns the tracker after a step, and the branches that are abandoned now.</summary>
+    /// <param name="before">The state before the step, which has the last position of a replaced primary.</param>
+    /// <param name="undisputed">The only primary, if no other one has a claim.</param>
+    public (BranchTracker Next, EquatableArray<Loss> Abandoned) After(
+        LastKnownCluster before,
+        ClusterStep step,
+        InstanceId? undisputed
+    )
+    {
+        var view = step.View;
+        var split = step.State.Incidents.FirstOrDefault(one => one.Code is VerdictCode.MultiplePrimaries);
+        var newest = split ?? step.Events.Select(one => one.Incident).LastOrDefault(one => one.Verdict.Split is { });
+        var next = WithoutOtherSystems(step);
+        next = next with
+        {
+            Branches = [.. next.Branches.Select(branch => Refresh(branch, before, view))],
+            FirstTimeline = next.FirstTimeline ?? view.Primaries.Min(one => one.State?.Timeline),
+            Undisputed = undisputed,
+            WaitingSince = null,
+        };
+        next = view.Primaries.Aggregate(next, (tracker, primary) => tracker.WithPrimary(view, primary));
+        var branches = next.Branches.Select(branch => WithSplit(branch, newest)).ToList();
+        List<Loss> abandoned = [];
+        foreach (var branch in branches.FindAll(one => !view.Primaries.Any(primary => Writes(primary, one))))
+        {
+            var continuing = view.Primaries.FirstOrDefault(primary => branch.IsContinuedBy(view, primary));
+            var heir = continuing ?? (undisputed is { } id ? view[id] : FindHeir(branch, view, split));
+            if (heir is null)
+                continue;
+            if (AwaitsHistory(view, heir))
+            {
+                next = next with { WaitingSince = WaitingSince ?? view.At };
+                continue;
+            }
+            branches.Remove(branch);
+            if (continuing is null)
+                abandoned.Add(branch.AbandonFor(view, heir));
+        }
+        if (undisputed is not null && branches is [var kept])
+            branches = [kept with { Split = null }];
+        return (next with { Branches = [.. branches] }, [.. abandoned]);
+    }
+
+    static LiveBranch IdentityOf(LiveBranch branch) =>
+        new(branch.Instance, branch.System, branch.Timeline) { Lineage = branch.Lineage, StartedAt = branch.StartedAt };
+
+    bool AwaitsHistory(ClusterView view, Member primary) =>
+        view.HistoryOf(primary) is null && Lineage.Of(view, primary) is null && !IsWaitOver(view.At);
+
+    /// <summary>A cluster that was created again, or upgraded in place, has new timelines and has lost nothing.</summary>
+    BranchTracker WithoutOtherSystems(ClusterStep step)
+    {
+        if (step.View.System is not { } system || Branches.Count == 0 || Branches.Any(one => one.System == system))
+            return this;
+        var replaced = Branches.Where(one =>
+            one.System != step.State.DeletedSystem && step.View.Primaries.All(primary => primary.Id != one.Instance)
+        );
+        return new() { Branches = [.. replaced] };
+    }
+
+    /// <summary>Adds or updates the branch of a primary, and adds the ancestors that were never observed.</summary>
+    BranchTracker WithPrimary(ClusterView view, Member primary)
+    {
+        if (primary.LastKnown is not { } known)
+            return this;
+        var others = Branches.Where(one => !one.IsWrittenBy(known)).ToList();
+        var own = Branches.FirstOrDefault(one => one.IsWrittenBy(known)) ?? LiveBranch.Of(known);
+        own = own.At(known) with
+        {
+            Lineage = Lineage.Of(view, primary) ?? own.Lineage,
+            IsWatched = true,
+            Synchronous = SynchronousCommits.After(own.Synchronous, primary.State, view.At),
+        };
+        if (own.Lineage is not { Switches.Count: > 0 } lineage || Histories.Contains(lineage))
+            return this with { Branches = [.. others, own] };
+        var unobserved =
+            from left in lineage.Switches
+            where left.Parent >= FirstTimeline && !Histories.Any(one => one.Switches.Contains(left))
+            let parent = lineage.Before(left)
+            where !others.Exists(one => one.Timeline == left.Parent && (one.Lineage ?? parent) == parent)
+            select new LiveBranch(new($"timeline {left.Parent}"), known.System, left.Parent) { Lineage = parent };
+        return this with
+        {
+            Branches = [.. others, .. unobserved, own],
+            Histories = [.. Histories.Where(one => one.Switches.Except(lineage.Switches).Any()), lineage],
+        };
+    }
+
+    /// <summary>
+    /// Finds a failover within one side of a split: a primary that has left the branch after its last answer, and is
+    /// not in conflict with it.
+    /// </summary>
+    static Member? FindHeir(LiveBranch branch, ClusterView view, Incident? split) =>
+        split is null || split.Verdict.Subjects.Contains(branch.Instance)
+            ? null
+            : view.Primaries.FirstOrDefault(primary =>
+                primary.State is { IsFenced: false }
+                && !(primary.LastKnown?.RoleSince <= branch.SeenAt)
+                && Lineage.Of(view, primary) is { } lineage
+                && lineage.Switches.Any(left => lineage.Before(left) == branch.Lineage)
+            );
+
+    static bool Writes(Member primary, LiveBranch branch) =>
+        primary.LastKnown is { } known && branch.IsWrittenBy(known);
+
+    static LiveBranch Refresh(LiveBranch branch, LastKnownCluster before, ClusterView view)
+    {
+        if (before.Instances.FirstOrDefault(branch.IsWrittenBy) is { } last && last.Lsn >= branch.Reached)
+            branch = branch.At(last) with { Synchronous = branch.Synchronous?.ConfirmedAt(last.SeenAt) };
+        return view[branch.Instance] is { } member && view.IsDown(member)
+            ? branch with
+            {
+                Synchronous = branch.Synchronous?.ConfirmedAt(view.At),
+            }
+            : branch;
+    }
+
+    static LiveBranch WithSplit(LiveBranch branch, Incident? split) =>
+        split?.Verdict.Split?.Sides.FirstOrDefault(one =>
+            one.Instance == branch.Instance && one.Timeline == branch.Timeline
+        )
+            is { } side
+            ? branch with
+            {
+                Split = new(split.Key, side, split.Verdict.Subjects),
+            }
+            : branch;
+}

@@ -1,0 +1,238 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// The losses of one cluster: an entry for each abandoned branch, followed as an incident. Every method returns the
+/// next ledger, with the changes to store and to notify.
+/// </summary>
+/// <param name="Incidents">The open and closed incidents, oldest first. An entry that opens again gets a new one.</param>
+internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incidents, DateTimeOffset Now)
+{
+    /// <summary>The time in which a recording ends, so that the first notification can have its count.</summary>
+    static readonly TimeSpan CertainDelay = TimeSpan.FromSeconds(3);
+
+    /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>
+    static readonly TimeSpan PossibleDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>The further time for evidence that is being read.</summary>
+    static readonly TimeSpan ReadingDelay = TimeSpan.FromSeconds(10);
+
+    /// <summary>An older recording without an entry had one, which the journal no longer keeps.</summary>
+    static readonly TimeSpan OrphanAgeMax = TimeSpan.FromDays(7);
+
+    public EquatableArray<LossChange> Changes { get; private init; }
+
+    /// <summary>The newest incident of each branch.</summary>
+    public IEnumerable<(Incident Incident, Loss Loss)> Entries
+    {
+        get
+        {
+            foreach (var incident in Incidents)
+            {
+                if (incident.Loss is { } loss && (loss.Outcome is null || (Find(loss) ?? incident).Key == incident.Key))
+                    yield return (incident, loss);
+            }
+        }
+    }
+
+    public IReadOnlyList<Loss> Losses => [.. Entries.Select(entry => entry.Loss)];
+
+    /// <summary>Returns the newest incident about a branch, open or closed; null if there is none.</summary>
+    public Incident? Find(Loss account) => Incidents.LastOrDefault(one => one.Loss?.IsSameBranch(account) is true);
+
+    /// <summary>Adds an account of an abandoned branch to its entry, or opens one.</summary>
+    public LossLedger Add(Loss account)
+    {
+        if (Find(account) is { Loss: { Outcome.Kind: not LossEnding.Restored } or { Outcome: null } } known)
+            return Update(known.Key, loss => loss.With(account));
+        // A second promotion from the same timeline shows that timeline again, and says nothing new about it.
+        var isKnown =
+            account is { Reached: null, Lineage: { } lineage, Commits: null }
+            && Losses.Any(one =>
+                one.Lineage == lineage && one.IsOfSystem(account.System) && one.Fork > account.Fork && !IsRestored(one)
+            );
+        return isKnown ? this : Open(account);
+    }
+
+    /// <summary>Adds evidence to an entry, which may close it or open it again.</summary>
+    public LossLedger Update(string key, Func<Loss, Loss> change)
+    {
+        if (
+            Entries.FirstOrDefault(one => one.Incident.Key == key) is not ({ } incident, { } before)
+            || IsRestored(before)
+        )
+            return this;
+        var loss = change(before);
+        if (loss == before)
+            return this;
+        if (before.Outcome is not { } outcome)
+            return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
+        // A person has accepted only what was known at that time.
+        var hasGrown = loss.Commits > (before.Commits ?? 0) || loss.Bytes > before.Bytes;
+        var staysClosed = loss.FindOutcome() is not null || (outcome.Kind is LossEnding.Accepted && !hasGrown);
+        return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
+    }
+
+    /// <param name="reason">Who accepts the loss and why, as a sentence.</param>
+    public LossLedger Dismiss(string key, string reason) =>
+        Update(
+            key,
+            loss =>
+                loss with
+                {
+                    Outcome = loss.Outcome ?? new(LossEnding.Accepted, $"{LossDescription.AmountOf(loss)} {reason}"),
+                }
+        );
+
+    /// <summary>Adds what the members show to the open entries.</summary>
+    public LossLedger Observe(ClusterView view, BranchTracker branches)
+    {
+        var ledger = this;
+        // An entry is stored before the view that has led to it is published.
+        foreach (var incident in Incidents.Where(one => one.ResolvedAt is null && one.Since <= view.At))
+        {
+            if (incident.Loss is not { } loss || branches.IsLive(loss) || !loss.IsOfSystem(view.System))
+                continue;
+            if (branches.Undisputed is { } id && view[id] is { } primary)
+                ledger = ledger.CompareWithPrimary(incident.Key, loss, view, primary);
+            ledger = ledger.Update(incident.Key, one => one.WithView(view));
+        }
+        return ledger;
+    }
+
+    /// <summary>Gives each entry its copies. Saved commits that the primary lacks get an entry if they have none.</summary>
+    public LossLedger WithCopies(IReadOnlyList<SavedCopy> copies, ClusterView view, BranchTracker branches)
+    {
+        var ledger = this;
+        if (branches is { Undisputed: { } id, WaitingSince: null } && view[id] is { } primary)
+        {
+            foreach (var wal in copies.Where(one => one.Kind is CopyKind.Wal && Now - one.At < OrphanAgeMax))
+            {
+                var fork = wal.Lineage?.FindFork(Lineage.Of(view, primary));
+                if (wal.System == view.System && wal.LastCommit > fork && !ledger.Losses.Any(wal.IsOf))
+                    ledger = ledger.Add(
+                        new(wal.Instance, id, wal.Timeline, fork)
+                        {
+                            System = wal.System,
+                            Lineage = wal.Lineage,
+                            Reached = wal.To,
+                        }
+                    );
+            }
+        }
+        return ledger
+            .Entries.Where(entry => !branches.IsLive(entry.Loss))
+            .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)));
+    }
+
+    /// <summary>Notifies the entries whose time for evidence is over.</summary>
+    /// <param name="readingSince">The start of a reading that may change the notification; null if there is none.</param>
+    public LossLedger Fire(BranchTracker branches, DateTimeOffset? readingSince = null)
+    {
+        var ledger = this;
+        foreach (var incident in Incidents.Where(one => one.Phase is IncidentPhase.Pending))
+        {
+            if (incident.Loss is not { } loss || branches.IsLive(loss))
+                continue;
+            var delay = loss.IsCertain ? CertainDelay : PossibleDelay;
+            var isAwaited = (Now - readingSince)?.Duration() < ReadingDelay;
+            // The alert of a split ends when its entry opens, and counted commits must not be without one.
+            var followsSplit = loss is { Split: not null, IsCounted: true, Export: not null };
+            if (followsSplit || ((Now - incident.Since).Duration() >= delay && !isAwaited))
+                ledger = ledger.Put(
+                    incident with
+                    {
+                        Phase = IncidentPhase.Firing,
+                        FiredAt = Now,
+                        LastSeen = Now,
+                    },
+                    IncidentEventKind.Fired
+                );
+        }
+        return ledger;
+    }
+
+    static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
+
+    /// <summary>A later primary may have all of a branch, or a part of it.</summary>
+    LossLedger CompareWithPrimary(string key, Loss loss, ClusterView view, Member primary)
+    {
+        if (loss.IsContinuedBy(view, primary))
+            return Restore($"{primary.Id} is the primary again, and has its commits.");
+        var fork = loss.Lineage?.FindFork(Lineage.Of(view, primary));
+        if (!(fork > loss.Fork))
+            return this;
+        var rest = new Loss(loss.Instance, primary.Id, loss.Timeline, fork)
+        {
+            System = loss.System,
+            Lineage = loss.Lineage,
+            Reached = loss.Reached,
+            SeenAt = loss.SeenAt,
+            Holders = loss.Holders,
+        };
+        return Restore($"{primary.Id} is the primary now, and has the WAL of {loss.Instance} up to {fork}.").Add(rest);
+
+        LossLedger Restore(string text) => Update(key, one => one with { Outcome = new(LossEnding.Restored, text) });
+    }
+
+    LossLedger Open(Loss loss)
+    {
+        var since = Now;
+        while (Incidents.Any(one => one.Key == Incident.KeyOf(Cluster, VerdictCode.LostCommits, since)))
+            since += TimeSpan.FromMilliseconds(1);
+        loss = loss with { Outcome = loss.FindOutcome() };
+        var opened = new Incident
+        {
+            Key = Incident.KeyOf(Cluster, VerdictCode.LostCommits, since),
+            Cluster = Cluster,
+            Verdict = LossDescription.VerdictOf(loss),
+            Loss = loss,
+            Phase = IncidentPhase.Pending,
+            Since = since,
+            LastSeen = Now,
+        };
+        return loss.Outcome is null ? Put(opened, IncidentEventKind.Opened) : Store(opened, loss);
+    }
+
+    LossLedger Store(Incident open, Loss loss)
+    {
+        var isFiring = open.Phase is IncidentPhase.Firing;
+        var verdict = LossDescription.VerdictOf(loss);
+        // Receivers identify an alert by its labels, so it ends with the severity that they know, and never drops.
+        if (isFiring && (loss.Outcome is not null || !open.Verdict.IsUnconfirmed))
+            verdict = verdict with { IsUnconfirmed = open.Verdict.IsUnconfirmed };
+        var next = open with { Loss = loss, Verdict = verdict, LastSeen = Now };
+        if (loss.Outcome is not null)
+            return Put(
+                next with
+                {
+                    Phase = IncidentPhase.Resolved,
+                    ResolvedAt = Now,
+                },
+                isFiring ? IncidentEventKind.Resolved : IncidentEventKind.Withdrawn
+            );
+        // The receivers of a split have had its notifications, and the command stays the same.
+        var hasNews = verdict.Severity != open.Verdict.Severity || (loss.Split is null && loss.News != open.Loss?.News);
+        return Put(next, isFiring && hasNews ? IncidentEventKind.Changed : null);
+    }
+
+    LossLedger Put(Incident incident, IncidentEventKind? kind) =>
+        this with
+        {
+            Incidents = Incidents.Any(one => one.Key == incident.Key)
+                ? [.. Incidents.Select(one => one.Key == incident.Key ? incident : one)]
+                : [.. Incidents, incident],
+            Changes = [.. Changes, new(incident, kind)],
+        };
+}
+
+/// <summary>A newer state of the incident of a loss.</summary>
+/// <param name="Kind">Its event; null if it is only stored.</param>
+internal sealed record LossChange(Incident Incident, IncidentEventKind? Kind)
+{
+    public IncidentEvent? Event => Kind is { } kind ? new(kind, Incident.LastSeen, Incident) : null;
+}

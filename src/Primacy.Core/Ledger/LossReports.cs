@@ -1,0 +1,94 @@
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>Adds to the ledger what others report: a rescue on a member's host, or another replica of Primacy.</summary>
+internal static class LossReports
+{
+    /// <summary>A replica whose last sight of a branch is older by more than this has missed its return.</summary>
+    static readonly TimeSpan ClockTolerance = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Checks that a rescue is about a known fork. It may arrive before the failover is seen, so one report at a time
+    /// is accepted without that.
+    /// </summary>
+    public static bool Admits(this LossLedger ledger, Loss rescue, ClusterView view) =>
+        ledger.Knows(rescue, view) || !ledger.Losses.Any(one => one is { Outcome: null, Reached: null, Lineage: null });
+
+    /// <summary>Checks whether an entry, or the history of a primary, has the fork of a rescue.</summary>
+    public static bool Knows(this LossLedger ledger, Loss rescue, ClusterView view) =>
+        ledger.Find(rescue) is not null
+        || (
+            rescue is { Timeline: { } timeline, Fork: { } fork }
+            && view.Primaries.Any(one => view.HistoryOf(one)?.SwitchPointOf(timeline) == fork)
+        );
+
+    /// <summary>
+    /// Adds a rescue as evidence: it lowers no count, and replaces no copy. It may be that of a standby, which has only
+    /// a part of the branch. So its count is exact only if all members but the former primary are running.
+    /// </summary>
+    public static LossLedger AddRescue(this LossLedger ledger, Loss rescue, ClusterView view)
+    {
+        var known = ledger.Find(rescue)?.Loss;
+        var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id).ToArray();
+        var instance =
+            known is { Reached: not null } ? known.Instance
+            : stopped is [var only] ? only
+            : rescue.Instance;
+        var wasPrimary = known is { Reached: not null } || (view[instance] is { } member && view.WasPrimary(member));
+        var isExact =
+            rescue is { IsCountedToEnd: true, Fork: not null } && wasPrimary && stopped.All(one => one == instance);
+        // A complete rescue without commits does not indicate a loss.
+        if (rescue is { Commits: 0, IsCountedToEnd: true } && !isExact)
+            return ledger;
+        return ledger.Add(rescue with { Instance = instance, IsCountedToEnd = isExact });
+    }
+
+    /// <summary>Returns a loss as other replicas get it: its copies have the name of this replica.</summary>
+    public static Loss AsSharedBy(this Loss loss, string replica) =>
+        loss with
+        {
+            Exports =
+            [
+                .. loss
+                    .Exports.Where(one => !one.IsOnReplica)
+                    .Select(one => one with { Host = one.Host ?? replica, IsOnReplica = one.Host is null })
+                    .Select(one => one with { Gaps = [.. one.Gaps.Take(1)] }),
+            ],
+            Recording = loss.Recording is { Replica: null } wal ? wal with { Replica = replica } : null,
+            // Each replica reads these from the servers, and the Lease is limited in size.
+            Holders = [],
+            Tables = [],
+            Merges = [],
+            IsReadable = false,
+        };
+
+    /// <summary>Adds the entry of another replica. Its dismissal applies if it covers all that is counted here.</summary>
+    public static LossLedger AddShared(this LossLedger ledger, Loss shared)
+    {
+        var known =
+            ledger.Find(shared)
+            ?? ledger.Incidents.LastOrDefault(one => shared.Fork is null && one.Loss?.Branch == shared.Branch);
+        if (known is null)
+            return shared.Outcome is null ? ledger.Add(shared) : ledger;
+        return ledger.Update(
+            known.Key,
+            loss =>
+            {
+                var isAccepted = shared.Outcome?.Kind is LossEnding.Accepted && !(loss.Commits > (shared.Commits ?? 0));
+                // Replicas probe at different moments, so another position does not show that a branch has grown.
+                var account = shared with
+                {
+                    Reached = loss.Reached ?? shared.Reached,
+                    SeenAt = null,
+                    Split = null,
+                    Failure = loss.Failure ?? shared.Failure,
+                };
+                if (shared.SeenAt + ClockTolerance < loss.SeenAt)
+                    return loss.With(account with { IsCountedToEnd = false });
+                return loss.With(account) with { Outcome = loss.Outcome ?? (isAccepted ? shared.Outcome : null) };
+            }
+        );
+    }
+}

@@ -1,0 +1,147 @@
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>Decides which copy of a branch is the best, which is stale, and which may be deleted.</summary>
+internal static class CopyPolicy
+{
+    /// <summary>
+    /// Returns the export with the most commits. Among equal ones, that of this service needs no other host, and then
+    /// fewer gaps decide.
+    /// </summary>
+    public static LossExport? FindBest(IEnumerable<LossExport> exports) => exports.MaxBy(RankOf);
+
+    /// <summary>Returns the best export among copies of one branch; null if there is none.</summary>
+    public static SavedCopy? FindBest(IEnumerable<SavedCopy> copies) =>
+        copies
+            .Where(one => one is { Kind: CopyKind.Export, Commits: > 0 })
+            .MaxBy(one => (RankOf(one.ToExport()), !one.IsShared, one.At));
+
+    /// <summary>Returns the place of the best copy that has something to merge.</summary>
+    public static LossSource FindSource(this Loss loss)
+    {
+        if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Commits - export.Commits)
+            return export switch
+            {
+                { Host: null } => LossSource.Service,
+                { IsOnReplica: true } => LossSource.Replica,
+                _ => LossSource.Host,
+            };
+        return loss.FindUnexportedWal() switch
+        {
+            { Replica: null } => LossSource.Service,
+            _ when loss.IsReadable => LossSource.Service,
+            not null => LossSource.Replica,
+            _ when loss.LocalExport is not null && loss.Merges.Any(merge => merge.Held > 0) => LossSource.Service,
+            _ => loss.Holders.Count > 0 ? LossSource.StoppedMember : LossSource.None,
+        };
+    }
+
+    /// <summary>Returns the recording of a loss if it may have commits that are neither exported nor merged.</summary>
+    public static LossRecording? FindUnexportedWal(this Loss loss) =>
+        loss.Commits is null
+        || loss.HasUncountedCommit
+        || (!loss.IsCountMerged && loss.Commits > (loss.Export?.Commits ?? 0))
+            ? loss.Recording
+            : null;
+
+    /// <summary>Checks that an export has all of an older one, which may then be deleted.</summary>
+    public static bool Replaces(IReadOnlyList<SavedCopy> newer, IReadOnlyList<SavedCopy> older) =>
+        older.All(old =>
+            newer.Any(one => IsSameBranch(one, old) && one.Commits >= old.Commits && !one.Gaps.Except(old.Gaps).Any())
+        );
+
+    /// <summary>Checks whether an open loss has one of these copies, so that only a person may delete them.</summary>
+    public static bool IsNeeded(IEnumerable<SavedCopy> copies, IEnumerable<Loss> losses) =>
+        losses.Any(loss => loss.Outcome is null && copies.Any(copy => copy.IsOf(loss)));
+
+    /// <summary>Checks whether an open loss has commits in this WAL that none of its exports has.</summary>
+    public static bool IsOnlyCopy(IEnumerable<SavedCopy> wal, IEnumerable<Loss> losses) =>
+        IsNeeded(wal, losses.Where(loss => loss.LocalExport is null || loss.FindUnexportedWal() is not null));
+
+    /// <summary>Checks that the primary has every lost side of one export.</summary>
+    public static bool IsMerged(IEnumerable<SavedCopy> sides, IEnumerable<Loss> losses)
+    {
+        var lost = losses.Where(loss => sides.Any(side => side.Commits > 0 && side.IsOf(loss))).ToList();
+        return lost.Count == 0
+            ? sides.Any(side => side.IsMerged)
+            : lost.TrueForAll(loss => loss is { Outcome: not null, IsMerged: true });
+    }
+
+    /// <summary>
+    /// Returns the exports to merge: the best of each open loss. In a split, or without an open loss, it adds the
+    /// newest directory that is not stale.
+    /// </summary>
+    public static List<SavedCopy> Recommend(IReadOnlyList<SavedCopy> copies, IReadOnlyList<Loss> losses, bool isSplit)
+    {
+        var open = losses.Where(loss => loss.Outcome is null).ToList();
+        var best = open.Select(loss => FindBest(copies.Where(copy => copy.IsOf(loss)))).OfType<SavedCopy>().ToList();
+        if (!isSplit && open.Count > 0 && open.TrueForAll(loss => loss.Fork is not null))
+            return best;
+        var newest =
+            copies
+                .Where(copy => copy is { Kind: CopyKind.Export, Commits: > 0 })
+                .Where(copy => FindStaleness(copy.Path, copies, losses) is null)
+                .GroupBy(copy => copy.Path)
+                .MaxBy(sides => sides.First().At)
+                ?.ToList()
+            ?? [];
+        var lost = newest.FindAll(side => losses.Any(side.IsOf));
+        return [.. best.Union(isSplit || lost.Count == 0 ? newest : lost)];
+    }
+
+    /// <summary>Returns why the scripts in a directory are not the ones to run; null if they may be.</summary>
+    public static string? FindStaleness(string path, IReadOnlyList<SavedCopy> copies, IReadOnlyList<Loss> losses)
+    {
+        var sides = copies.Where(copy => copy.Path == path && copy.Kind is CopyKind.Export).ToList();
+        if (IsMerged(sides, losses))
+            return "Its transactions were merged.";
+        foreach (var side in sides)
+        {
+            if (FindBest(copies.Where(other => IsSameBranch(side, other))) is { } best && best != side)
+                return best.Commits > side.Commits
+                    ? $"It has {side.Commits} of the {best.Commits} saved transactions of {side.Instance}."
+                    : $"Another export has the same transactions of {side.Instance}.";
+        }
+        return sides.Exists(side => losses.LastOrDefault(side.IsOf)?.Outcome?.Kind is LossEnding.Restored)
+            ? "The primary has its branch again."
+            : null;
+    }
+
+    /// <summary>
+    /// Returns the fork after which the commits of saved WAL are lost: that of its entry, or else that with the primary
+    /// which shares most of its history. From an earlier fork, a script would repeat what that primary has.
+    /// </summary>
+    public static Lsn? FindFork(SavedCopy wal, IEnumerable<Loss> losses, ClusterView view) =>
+        losses.LastOrDefault(loss => loss is { Outcome: null, Lineage: not null } && wal.IsOf(loss))?.Fork
+        ?? view.Primaries.Max(one => wal.Lineage?.FindFork(Lineage.Of(view, one)));
+
+    /// <summary>Returns the primary that shares most of a history, and so has the definitions of its tables.</summary>
+    public static Member? FindNearestPrimary(Lineage? lineage, ClusterView view) =>
+        view.Primaries.MaxBy(one =>
+            (lineage?.FindFork(Lineage.Of(view, one)) ?? default, one.State is { IsFenced: false })
+        );
+
+    static bool IsSameBranch(SavedCopy one, SavedCopy other) =>
+        one.Instance == other.Instance
+        && one.From == other.From
+        && (one.Timeline is null || other.Timeline is null || one.Timeline == other.Timeline);
+
+    static (long, bool, int) RankOf(LossExport export) => (export.Commits, export.Host is null, -export.Gaps.Count);
+}
+
+/// <summary>The places from which the rows of a loss come back.</summary>
+internal enum LossSource
+{
+    None,
+
+    /// <summary>This service has an export or WAL, or can read a running member.</summary>
+    Service,
+
+    /// <summary>Another replica of Primacy has an export or WAL.</summary>
+    Replica,
+
+    /// <summary>A rescue has left an export on the host of a member.</summary>
+    Host,
+    StoppedMember,
+}

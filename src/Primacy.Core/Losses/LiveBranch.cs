@@ -1,0 +1,136 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses;
+
+/// <summary>The WAL of a primary, from its first sign until it is known to be abandoned.</summary>
+/// <param name="Instance">Its primary; a name for the timeline if only a history shows that it had one.</param>
+internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, TimelineId? Timeline)
+{
+    public Lineage? Lineage { get; init; }
+
+    /// <inheritdoc cref="Loss.Reached"/>
+    public Lsn? Reached { get; init; }
+
+    /// <inheritdoc cref="Loss.SeenAt"/>
+    public DateTimeOffset? SeenAt { get; init; }
+
+    /// <summary>The start time of its last postmaster.</summary>
+    public DateTimeOffset? StartedAt { get; init; }
+
+    /// <summary>True if this process has observed it, so that no failover was missed since.</summary>
+    public bool IsWatched { get; init; }
+
+    public SynchronousCommits? Synchronous { get; init; }
+
+    /// <summary>Its part in a split that is not settled yet; null if there is none.</summary>
+    public BranchInSplit? Split { get; init; }
+
+    public static LiveBranch Of(LastKnownState primary) =>
+        new LiveBranch(primary.Instance, primary.System, primary.Timeline).At(primary);
+
+    public LiveBranch At(LastKnownState primary) =>
+        this with
+        {
+            Instance = primary.Instance,
+            Reached = primary.Lsn,
+            SeenAt = primary.SeenAt,
+            StartedAt = primary.StartedAt,
+        };
+
+    /// <summary>Checks for the same postmaster on the same timeline.</summary>
+    public bool IsWrittenBy(LastKnownState server) =>
+        server.Role is ServerRole.Primary
+        && server.Instance == Instance
+        && server.StartedAt == StartedAt
+        && server.Timeline == Timeline;
+
+    /// <summary>Checks whether a running primary has all of it, after a restart or a new name.</summary>
+    public bool IsContinuedBy(ClusterView view, Member primary)
+    {
+        if (primary.State is not { } state || state.System != System)
+            return false;
+        var lineage = Lineage.Of(view, primary);
+        if (Reached is not { } reached)
+            return lineage == Lineage;
+        if (primary.Id != Instance)
+            return state.StartedAt == StartedAt && state.Timeline == Timeline && view[Instance] is null;
+        // A crash cuts off an unfinished record, whose written part ends with a page.
+        if (state.Timeline == Timeline)
+            return Lineage?.FindFork(lineage) is null
+                && (state.Lsn >= reached || reached.Value % WalReader.PageBytes == 0);
+        // Patroni restarts a primary as a standby, and promotes it at the end of its own WAL.
+        return IsWatched
+            && Split is null
+            && state is { WasStreaming: false, RecoveryEnd: { } end }
+            && end >= reached
+            && state.Timeline?.Value == Timeline?.Value + 1
+            && view.HistoryOf(primary)?.Switches is not [.., { IsAtTarget: true }]
+            && (Lineage?.FindFork(lineage) ?? end) >= reached;
+    }
+
+    /// <summary>Returns what another primary lacks. The server may have written more after its last answer.</summary>
+    public Loss AbandonFor(ClusterView view, Member primary)
+    {
+        var ofHistories = primary.State?.System == System ? Lineage?.FindFork(Lineage.Of(view, primary)) : null;
+        var fork = Split?.FindFork(primary.Id, ofHistories) ?? ofHistories ?? InferFork(view, primary);
+        // A standby that was restarted for its promotion has not streamed, and its history may not be readable.
+        var end = fork ?? (primary.LastKnown?.OtherRoleSeenAt >= SeenAt ? primary.State?.RecoveryEnd : null);
+        var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id);
+        var loss = new Loss(Instance, primary.Id, Timeline, fork)
+        {
+            Lineage = fork is not null && fork == ofHistories ? Lineage : null,
+            System = System,
+            Reached = Reached,
+            SeenAt = SeenAt,
+            Holders = Reached is null ? [.. stopped] : [Instance],
+            WasSynchronous = Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
+        };
+        return Split?.AddTo(loss) ?? loss;
+    }
+
+    /// <summary>Returns the fork without two different histories; null if it is unknown.</summary>
+    Lsn? InferFork(ClusterView view, Member primary)
+    {
+        if (primary.State is not { } state || state.System != System || Timeline is not { } timeline)
+            return null;
+        if (view.HistoryOf(primary)?.SwitchPointOf(timeline) is { } left)
+            return left;
+        // An older copy of the data directory was started in its place.
+        if (state.Timeline == timeline)
+            return primary.Id == Instance ? state.RecoveryEnd ?? state.Lsn : state.PromotionLsn;
+        // There may have been further promotions while Primacy was down.
+        return state.Timeline?.Value == timeline.Value + 1 ? state.PromotionLsn : null;
+    }
+}
+
+/// <summary>The last analysis of a split in which a branch was a side.</summary>
+/// <param name="Key">The key of its incident.</param>
+/// <param name="Primaries">All of its sides.</param>
+internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<InstanceId> Primaries)
+{
+    /// <summary>Returns the fork that was found for this primary, unless the histories show the better one.</summary>
+    public Lsn? FindFork(InstanceId kept, Lsn? ofHistories) =>
+        Side.IsExact
+        && Primaries.Contains(kept)
+        && (ofHistories is null || (Primaries.Count == 2 && Side.Fork < ofHistories))
+            ? Side.Fork
+            : null;
+
+    /// <summary>Adds its count, unless that began at the fork with a third primary.</summary>
+    public Loss AddTo(Loss loss)
+    {
+        if (!Primaries.Contains(loss.Kept))
+            return loss;
+        loss = loss with { Split = Key };
+        if (
+            (loss.Fork is not null && loss.Fork != Side.Fork)
+            || (Side.NothingLost ? 0 : Side.ClientCommits) is not { } commits
+        )
+            return loss;
+        var isFinal = Side is { AcceptsWrites: false, IsCountBehind: false };
+        var to = isFinal || commits == 0 ? Lsn.Max(Side.Lsn, loss.Fork ?? default) : (Lsn?)null;
+        return loss.WithCount(commits, isFinal && Side.Lsn >= loss.Reached, to: to);
+    }
+}

@@ -1,0 +1,77 @@
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>A copy of a part of a branch, in the state directory or on a running member.</summary>
+/// <param name="Instance">The member that it was read from.</param>
+/// <param name="Path">Its directory, which the sides of a split may share; empty on a member.</param>
+/// <param name="From">The start of saved WAL, and otherwise the fork.</param>
+internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path, Lsn From)
+{
+    /// <inheritdoc cref="Loss.System"/>
+    public SystemIdentifier? System { get; init; }
+
+    /// <summary>The timeline of the branch; null in exports before version 0.4.</summary>
+    public TimelineId? Timeline { get; init; }
+
+    /// <summary>The history of saved WAL, and of an export that was decoded from it; otherwise null.</summary>
+    public Lineage? Lineage { get; init; }
+
+    /// <summary>True if the member was a standby, so that another one may have written the branch.</summary>
+    public bool IsOfStandby { get; init; }
+
+    /// <summary>The position up to which it was read; null if unknown.</summary>
+    public Lsn? To { get; init; }
+
+    /// <summary>True if its server had stopped writing at <see cref="To"/>.</summary>
+    public bool ReachesEnd { get; init; }
+
+    /// <summary>In saved WAL, the position after which there is no commit; null until it was read.</summary>
+    public Lsn? LastCommit { get; init; }
+
+    /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
+    public long Commits { get; init; }
+
+    /// <summary>The changed tables, without bookkeeping.</summary>
+    public EquatableArray<LostTable> Tables { get; init; }
+
+    /// <inheritdoc cref="Loss.Databases"/>
+    public EquatableArray<string> Databases { get; init; }
+
+    /// <summary>The parts that it lacks, or for saved WAL why it has no script, one sentence each.</summary>
+    public EquatableArray<string> Gaps { get; init; }
+
+    /// <summary>The time up to which it has the commits.</summary>
+    public DateTimeOffset At { get; init; }
+
+    /// <summary>True if its directory has the other side, too.</summary>
+    public bool IsShared { get; init; }
+
+    /// <summary>True if its directory is marked as merged, which outlasts the entry in the ledger.</summary>
+    public bool IsMerged { get; init; }
+
+    public LossExport ToExport() => new(null, Path, Commits, Gaps) { Side = Instance.Name };
+
+    /// <summary>Checks whether it has the branch of a loss. A script is only right for the fork it was made for.</summary>
+    public bool IsOf(Loss loss)
+    {
+        if (!loss.IsOfSystem(System) || (Lineage is not null && loss.Lineage is not null && Lineage != loss.Lineage))
+            return false;
+        var isOfWriter = Timeline is null
+            ? Instance == loss.Instance || loss.Holders.Contains(Instance)
+            : Timeline == loss.Timeline && (Instance == loss.Instance || IsOfStandby || loss.Reached is null);
+        return isOfWriter && (Kind is CopyKind.Wal ? !(To < loss.Fork) : From == loss.Fork);
+    }
+}
+
+internal enum CopyKind
+{
+    /// <summary>Recorded segments, from which scripts can be derived at any time.</summary>
+    Wal,
+
+    /// <summary>Merge scripts.</summary>
+    Export,
+
+    /// <summary>Transactions that were only counted.</summary>
+    Count,
+}

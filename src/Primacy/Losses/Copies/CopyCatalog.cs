@@ -1,0 +1,85 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using Primacy.Monitoring;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses.Copies;
+
+/// <summary>Lists the copies in the state directory, for the ledger, downloads and the budget.</summary>
+internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRegistry losses, SnapshotFeed feed)
+{
+    /// <summary>Keeps an older listing from replacing a newer one in the ledger.</summary>
+    readonly Lock _gate = new();
+
+    /// <summary>The reason why the last attempt to decode a recording has failed, by its directory.</summary>
+    public ConcurrentDictionary<string, string> Obstacles { get; } = new();
+
+    /// <summary>Gives the ledger of a cluster its copies, and marks the exports that are merged.</summary>
+    /// <exception cref="IOException">The state directory cannot be read or written.</exception>
+    public IReadOnlyList<SavedCopy> Synchronize(string cluster)
+    {
+        lock (_gate)
+        {
+            var copies = store.FindEntries(cluster).SelectMany(entry => Read(cluster, entry.Path)).ToList();
+            if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
+                return copies;
+            var ledger = losses.Change(cluster, one => one.WithCopies(copies, snapshot.View, snapshot.Branches));
+            foreach (var sides in copies.Where(one => one.Kind is CopyKind.Export).GroupBy(one => one.Path))
+            {
+                var isMerged = CopyPolicy.IsMerged(sides, ledger.Losses);
+                if (isMerged != sides.First().IsMerged && ExportSummary.Read(sides.Key) is { } summary)
+                    (summary with { Merged = isMerged }).Write(sides.Key);
+            }
+            return copies;
+        }
+    }
+
+    /// <summary>Returns the copies in a directory, without the bookkeeping of their cluster.</summary>
+    public IEnumerable<SavedCopy> Read(string cluster, string entry) =>
+        from copy in ReadEntry(entry, lookup.FindCluster(cluster)?.Bookkeeping ?? [])
+        select Obstacles.GetValueOrDefault(copy.Path) is { } obstacle ? copy with { Gaps = [obstacle] } : copy;
+
+    /// <summary>
+    /// Returns the copies in a directory: a recording and what was decoded from it, the sides of an export, or those of
+    /// each pair of three primaries.
+    /// </summary>
+    public static List<SavedCopy> ReadEntry(string entry, EquatableArray<TablePattern> bookkeeping = default)
+    {
+        var parts = SplitStore
+            .List(entry)
+            .Where(part => Path.GetExtension(part) != WalSegmentWriter.PartialSuffix && ExportSummary.Exists(part));
+        var exports = parts
+            .DefaultIfEmpty(entry)
+            .SelectMany(part => ExportSummary.Read(part)?.ToCopies(part, bookkeeping) ?? []);
+        if (BranchDirectory.ReadManifest(entry) is not { } manifest)
+            return [.. exports];
+        var wal = ReadWal(entry, manifest);
+        return
+        [
+            wal,
+            .. exports.Select(one =>
+                one with
+                {
+                    System = wal.System,
+                    Timeline = wal.Timeline,
+                    Lineage = wal.Lineage,
+                    To = one.To ?? wal.To,
+                }
+            ),
+        ];
+    }
+
+    public static SavedCopy ReadWal(string entry, BranchManifest manifest) =>
+        new(CopyKind.Wal, new(manifest.Instance), entry, Lsn.Parse(manifest.From))
+        {
+            System = new(ulong.Parse(manifest.SystemIdentifier, CultureInfo.InvariantCulture)),
+            Timeline = new(manifest.Timeline),
+            Lineage = BranchDirectory.ReadLineage(entry, new(manifest.Timeline)),
+            To = manifest.State is BranchManifest.Recording ? null : Lsn.Parse(manifest.HeldUpTo),
+            ReachesEnd = manifest.State is BranchManifest.Complete,
+            LastCommit = manifest.LastCommit is { } last ? Lsn.Parse(last) : null,
+            Gaps = [.. ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.Gaps ?? []],
+            At = manifest.WrittenAt,
+        };
+}

@@ -1,0 +1,272 @@
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Recording;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.RowComparison;
+using Primacy.Rows;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Downloads;
+
+/// <summary>The rows and WAL in the state directory, as users fetch them.</summary>
+internal sealed class SavedData(
+    string stateDirectory,
+    SplitStore store,
+    CopyCatalog catalog,
+    LossRegistry losses,
+    IServerLookup lookup,
+    DivergenceReader reader,
+    EndedRecordings recordings,
+    TimeProvider time
+)
+{
+    /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
+    public const string Current = "current";
+
+    /// <summary>The file in a directory of a download that states why its scripts are not the ones to run.</summary>
+    public const string StaleFile = "stale.txt";
+
+    /// <summary>The file of a download that lists the scripts to run, by their paths in it.</summary>
+    public const string ScriptsFile = "scripts.txt";
+
+    static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
+    public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";
+
+    /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
+    public string? FindShortage()
+    {
+        try
+        {
+            var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
+            if (limit > 0 && taken > limit - taken)
+                return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
+                    + "Fetch them with 'primacy divergence CLUSTER --export DIR' and delete them there, "
+                    + "or raise 'maxMiB' of 'splits'.";
+            var used = store.MeasureAll();
+            var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
+            return used <= free
+                ? null
+                : $"Saved rows and WAL take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. Fetch them "
+                    + "with 'primacy divergence CLUSTER --export DIR' and delete them there, or enlarge the volume.";
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // A directory was replaced meanwhile. The next check measures again.
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Writes all that is saved of a cluster as a compressed tar archive. If servers are diverged, their rows are
+    /// exported for it, as the directory "current". If they do not fit, that has only the reason.
+    /// </summary>
+    public async Task WriteAsync(ClusterSnapshot snapshot, Stream output, CancellationToken cancellation)
+    {
+        var work = NameWorkDirectory();
+        var current = Path.Combine(work, Current);
+        try
+        {
+            var failure = await TryCompareAsync(snapshot.View, current, cancellation);
+            if (!Directory.Exists(current))
+                failure ??= await WaitForDecodingAsync(snapshot.Cluster, cancellation);
+            await DownloadArchive.WriteAsync(output, snapshot.Cluster, FillAsync, cancellation);
+
+            async Task FillAsync(DownloadArchive archive)
+            {
+                if (failure is { })
+                    await archive.AddTextAsync($"{Current}/{ExportDirectory.GapsFile}", failure);
+                await AddAllAsync(archive, snapshot, current);
+            }
+        }
+        finally
+        {
+            SplitStore.TryDelete(work);
+        }
+    }
+
+    /// <summary>
+    /// Writes the best copy of one loss that this service has or can make: the scripts of the lost side, or else the WAL.
+    /// Returns false, without any output, if there is none.
+    /// </summary>
+    /// <param name="key">The key of its incident.</param>
+    public async Task<bool> TryWriteLossAsync(
+        ClusterSnapshot snapshot,
+        string key,
+        Stream output,
+        CancellationToken cancellation
+    )
+    {
+        var (cluster, work) = (snapshot.Cluster, NameWorkDirectory());
+        try
+        {
+            await WaitForDecodingAsync(cluster, cancellation);
+            var saved = catalog.Synchronize(cluster);
+            if (FindLoss() is not { } loss)
+                return false;
+            await ExportMissingAsync(loss, snapshot.View, work, cancellation);
+            var copies = catalog
+                .Read(cluster, work)
+                .Concat(saved)
+                .Where(copy => copy.Kind is CopyKind.Export && copy.IsOf(loss))
+                .ToList();
+            losses.Change(
+                cluster,
+                ledger => ledger.Update(key, one => copies.Aggregate(one, LossEvidence.WithCountOf))
+            );
+            var files = CopyPolicy.FindBest(copies) is { } best
+                ? ListExport(best)
+                : ListWal(FindLoss()?.FindUnexportedWal());
+            if (files.Count > 0)
+                await DownloadArchive.WriteAsync(output, cluster, FillAsync, cancellation);
+            return files.Count > 0;
+
+            async Task FillAsync(DownloadArchive archive)
+            {
+                foreach (var (name, path) in files)
+                    await archive.AddFileAsync(name, path);
+            }
+        }
+        finally
+        {
+            SplitStore.TryDelete(work);
+        }
+
+        Loss? FindLoss() => losses.Of(cluster).FirstOrDefault(one => one.Key == key)?.Loss;
+    }
+
+    static IEnumerable<string> ListScripts(SavedCopy export) =>
+        from database in SplitStore.List(export.Path)
+        from script in MergeScript.FindAll(new(database))
+        where script.Name == ScriptNameOf(export.Instance.Name)
+        select script.FullName;
+
+    static Dictionary<string, string> ListExport(SavedCopy export) =>
+        Directory
+            .GetFiles(export.Path)
+            .Concat(ListScripts(export))
+            .ToDictionary(file => Path.GetRelativePath(export.Path, file));
+
+    /// <summary>Includes the segments of the recordings that it continues.</summary>
+    static Dictionary<string, string> ListWal(LossRecording? recording) =>
+        recording is { Replica: null, Path: var path }
+            ? Directory
+                .GetFiles(path)
+                .Where(file => Path.GetExtension(file) is ".json" or ".history")
+                .Concat(new RecordingDecoder(path).Segments.Values)
+                .ToDictionary(file => Path.GetFileName(file))
+            : [];
+
+    string NameWorkDirectory() => Path.Combine(store.Root, $".download-{Guid.NewGuid():N}");
+
+    async Task AddAllAsync(DownloadArchive archive, ClusterSnapshot snapshot, string current)
+    {
+        List<SavedCopy> copies = [.. catalog.Synchronize(snapshot.Cluster), .. catalog.Read(snapshot.Cluster, current)];
+        var entries = losses.LedgerOf(snapshot.Cluster).Losses;
+        var recommended = CopyPolicy.Recommend(
+            copies,
+            entries,
+            snapshot.FindSplit() is not null || Directory.Exists(current)
+        );
+        List<string> scripts = [];
+        foreach (var (name, path) in store.FindEntries(snapshot.Cluster).Prepend((Current, current)))
+        {
+            // Nothing of it is lost so far.
+            if (BranchDirectory.ReadManifest(path) is { Precaution: true } wal && wal.FindPrimary(snapshot.View) is { })
+                continue;
+            if (!await archive.AddDirectoryAsync(name, path))
+                continue;
+            var own = copies.FindAll(one =>
+                one.Kind is CopyKind.Export && (one.Path == path || Path.GetDirectoryName(one.Path) == path)
+            );
+            var best = own.FindAll(recommended.Contains);
+            scripts.AddRange(best.SelectMany(ListScripts).Select(file => $"{name}/{Path.GetRelativePath(path, file)}"));
+            if (name != Current && best is [] && own is [var first, ..])
+                await archive.AddTextAsync(
+                    $"{name}/{StaleFile}",
+                    CopyPolicy.FindStaleness(first.Path, copies, entries) ?? "No open loss has these transactions."
+                );
+            if (catalog.Obstacles.GetValueOrDefault(path) is { } obstacle)
+                await archive.AddTextAsync($"{name}/{ExportDirectory.GapsFile}", obstacle);
+        }
+        if (scripts.Count > 0)
+            await archive.AddTextAsync(ScriptsFile, string.Join('\n', scripts));
+    }
+
+    /// <summary>Returns a sentence if the rows of the last failover are not ready in time.</summary>
+    async Task<string?> WaitForDecodingAsync(string cluster, CancellationToken cancellation)
+    {
+        var startedAt = time.GetTimestamp();
+        while (recordings.IsPending(cluster))
+        {
+            if (time.GetElapsedTime(startedAt) > DecodingTimeout)
+                return "The WAL of the former primary is not decoded yet. Repeat the export later.";
+            recordings.Add(cluster);
+            await Task.Delay(PollInterval, time, cancellation);
+        }
+        return null;
+    }
+
+    /// <summary>Exports what running members and saved WAL may have beyond the saved exports of a loss.</summary>
+    async Task ExportMissingAsync(Loss loss, ClusterView view, string work, CancellationToken cancellation)
+    {
+        if (FindServers(view, view.Primaries is [var only] ? [only.Id] : [loss.Kept]) is not [var primary])
+            return;
+        var running = loss.Holders.Where(one => loss.IsReadable && view[one] is { State: not null });
+        foreach (var (number, holder) in FindServers(view, running).Index())
+            await TryAsync(
+                $"member-{number}",
+                writer =>
+                    (writer with { View = view }).WriteAsync(
+                        (files, stop) => reader.ExportAsync(holder, primary, files, stop),
+                        cancellation
+                    )
+            );
+        if (loss.FindUnexportedWal() is { Replica: null } wal)
+            await TryAsync(
+                "wal",
+                writer => new RecordingDecoder(wal.Path).ExportAsync(primary, loss.Fork, writer, cancellation)
+            );
+
+        // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
+        async Task TryAsync(string name, Func<ExportWriter, Task> export)
+        {
+            var writer = ExportWriter.OutsideBudget(Path.Combine(work, name), stateDirectory, time);
+            await Task.Run(() => export(writer), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
+        }
+    }
+
+    /// <summary>Returns why the rows could not be written; null if they were, or if no servers are diverged.</summary>
+    async Task<string?> TryCompareAsync(ClusterView view, string path, CancellationToken cancellation)
+    {
+        if (FindServers(view, DivergedServers.Of(view)) is not { Length: > 1 } sides)
+            return null;
+        try
+        {
+            var writer = ExportWriter.OutsideBudget(path, stateDirectory, time) with { View = view };
+            await writer.WriteAsync(
+                (files, stop) => ExportWriter.CompareAsync(reader, sides, view, files, stop),
+                cancellation
+            );
+            return null;
+        }
+        catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)
+        {
+            return $"The current rows were not exported. {fault.Message}";
+        }
+    }
+
+    (InstanceId, ConnectionSettings)[] FindServers(ClusterView view, IEnumerable<InstanceId> names) =>
+        [
+            .. from name in names
+            let server = lookup.FindInstance(view.Cluster, name)
+            where server is not null
+            select (name, server.Connection),
+        ];
+}

@@ -1,0 +1,167 @@
+using Primacy.Evidence;
+using Primacy.Losses.Copies;
+using Primacy.Postgres;
+using Primacy.RowComparison;
+using Primacy.Rows.Decoding;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Reading;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses.Exporting;
+
+/// <summary>Reads a directory of saved WAL, together with the recordings beside it that it continues.</summary>
+internal sealed class RecordingDecoder
+{
+    readonly string _directory;
+    readonly BranchManifest _manifest;
+    readonly WalServerInfo _server;
+    readonly Lsn _start;
+
+    /// <exception cref="IOException">The directory is not a recording.</exception>
+    public RecordingDecoder(string directory)
+    {
+        _directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory));
+        _manifest =
+            BranchDirectory.ReadManifest(_directory)
+            ?? throw new IOException($"{Path.Combine(directory, BranchManifest.FileName)} is missing or damaged.");
+        _server = new WalServerInfo
+        {
+            StartedAt = _manifest.ServerStartedAt,
+            SegmentBytes = _manifest.SegmentBytes,
+            System = _manifest.SystemIdentifier,
+            Timeline = new TimelineId(_manifest.Timeline),
+            // After a kill, the files have more than the manifest states. Damage before their end is not their end.
+            FlushedLsn = Lsn.Max(Lsn.Parse(_manifest.HeldUpTo), FindWrittenEnd()),
+        };
+        var beside = SplitStore.List(Path.GetDirectoryName(_directory) ?? _directory);
+        Segments = SplitStore.FindSegments(beside, new(_manifest.Instance), _server, withPartial: true);
+        _start = Lsn.Parse(_manifest.From);
+        while (Segments.TryGetValue(new(_start.Value - _server.SegmentBytes), out var file) && !Path.HasExtension(file))
+            _start = new(_start.Value - _server.SegmentBytes);
+    }
+
+    /// <summary>The files by the position of their start.</summary>
+    public Dictionary<Lsn, string> Segments { get; }
+
+    /// <summary>Derives the merge scripts of a recording, on any machine.</summary>
+    /// <param name="primary">The primary that lacks its commits.</param>
+    /// <param name="target">A new directory.</param>
+    public static Task<DataDivergence> ExportAsync(
+        string directory,
+        ConnectionSettings primary,
+        string target,
+        TimeProvider time,
+        CancellationToken cancellation
+    ) =>
+        new RecordingDecoder(directory).ExportAsync(
+            (new("the primary"), primary),
+            null,
+            new ExportWriter(target, () => { }, time),
+            cancellation
+        );
+
+    /// <summary>Returns the manifest with the end and the last commit. Damaged WAL may have one at its very end.</summary>
+    public BranchManifest Survey(CancellationToken cancellation)
+    {
+        var (wal, reader) = (new RecordedWal(Segments, _server.SegmentBytes), new WalReader(_start));
+        var end = _server.FlushedLsn;
+        var lastCommit = _start;
+        ReadTo(end);
+        var isIntact = reader.Error is null && reader.Position >= _server.FlushedLsn;
+        // The last record may end with zeros, and a later recording may continue this one.
+        ReadTo(new(ulong.MaxValue));
+        return _manifest with { HeldUpTo = end.ToString(), LastCommit = (isIntact ? lastCommit : end).ToString() };
+
+        void ReadTo(Lsn limit)
+        {
+            while (reader.Error is null && wal.TryReadInto(reader, limit))
+            {
+                cancellation.ThrowIfCancellationRequested();
+                while (reader.Read() is WalReadResult.Record)
+                {
+                    var record = reader.Current;
+                    end = Lsn.Max(end, record.End);
+                    if (
+                        record.ResourceManager is ResourceManager.Transaction
+                        && TransactionEnd.TryRead(record, out var found)
+                        && found.IsCommit
+                    )
+                        lastCommit = record.End;
+                }
+            }
+        }
+    }
+
+    /// <summary>Writes the export. Its gaps include the end of a recording that was cut off.</summary>
+    /// <param name="fork">The start of the loss, if the primary may have left its history even earlier.</param>
+    public Task<DataDivergence> ExportAsync(
+        (InstanceId, ConnectionSettings) primary,
+        Lsn? fork,
+        ExportWriter writer,
+        CancellationToken cancellation
+    )
+    {
+        var (instance, timeline) = (new InstanceId(_manifest.Instance), new TimelineId(_manifest.Timeline));
+        var lineage =
+            BranchDirectory.ReadLineage(_directory, timeline)
+            ?? throw new IOException(
+                $"{Path.Combine(_directory, HistoryFile.NameOf(timeline))} is missing or damaged."
+            );
+        var recorded = new RecordedServer(
+            instance,
+            _server,
+            lineage.Switches,
+            new(Segments, _server.SegmentBytes),
+            _start
+        );
+        var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), writer.Time)
+        {
+            // Earlier releases have noted an unknown fork as the start.
+            IsForkUnknown = _manifest.ForkUnknown || _manifest.Fork == _manifest.From,
+            ForkMin = fork ?? default,
+        };
+        var cutOff =
+            _manifest.State is BranchManifest.Complete
+                ? null
+                : $"What {instance} committed after the end of its recording is missing. {_manifest.Why}";
+        return (writer with { CutOff = cutOff }).WriteAsync(DecodeAsync, cancellation);
+
+        async Task<DataDivergence> DecodeAsync(ExportDirectory files, CancellationToken stop)
+        {
+            var decoded = await Task.Run(() => branch.ExportAsync(primary, files, stop), stop);
+            if (cutOff is not null)
+                ExportWriter.AddWarning(files, "is from a recording that was cut off", $"{_server.FlushedLsn}");
+            return decoded with { At = _manifest.WrittenAt };
+        }
+    }
+
+    /// <summary>Returns the position after the last byte of its own files that is not zero.</summary>
+    Lsn FindWrittenEnd()
+    {
+        var (path, start) = Directory
+            .GetFiles(_directory)
+            .Select(file =>
+                (
+                    file,
+                    Start: WalSegmentWriter.ParseFileName(
+                        Path.GetFileNameWithoutExtension(file),
+                        _manifest.SegmentBytes
+                    )
+                )
+            )
+            .OrderBy(segment => segment.Start)
+            .LastOrDefault();
+        if (start is not { Value: var first })
+            return default;
+        using var last = File.OpenHandle(path);
+        var piece = new byte[64 << 10];
+        for (var offset = (long)_manifest.SegmentBytes - piece.Length; offset >= 0; offset -= piece.Length)
+        {
+            var written = piece.AsSpan(0, RandomAccess.Read(last, piece, offset)).LastIndexOfAnyExcept((byte)0) + 1;
+            if (written > 0)
+                return new(first + (ulong)(offset + written));
+        }
+        return new(first);
+    }
+}

@@ -1,0 +1,155 @@
+using Primacy.Evidence;
+using Primacy.Incidents;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Rows.Merging;
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>Asks the servers about the losses of a cluster: shutdowns, settings, counts and merges.</summary>
+internal sealed class LossEvidenceReader(
+    LossRegistry losses,
+    IServerLookup lookup,
+    DivergenceMonitor divergences,
+    TimeProvider time
+)
+{
+    /// <summary>The settings of roles and databases are replicated, so the former primary had the same.</summary>
+    const string SettingsSql = """
+        SELECT bool_or(value ~* '^(off|false|no|0)$'), bool_or(value ~* '^local$')
+          FROM (SELECT current_setting('synchronous_commit')
+                 UNION ALL
+                SELECT split_part(item, '=', 2) FROM pg_catalog.pg_db_role_setting, unnest(setconfig) AS item
+                 WHERE item ~* '^synchronous_commit=') AS settings (value)
+        """;
+
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>The time after a merge in which its undo is noticed without a request.</summary>
+    static readonly TimeSpan UndoTime = TimeSpan.FromDays(1);
+
+    /// <summary>The time after a proof in which settings and late exports are still compared with it.</summary>
+    static readonly TimeSpan ReviewTime = TimeSpan.FromMinutes(5);
+
+    public static bool IsWanted(Incident incident, DateTimeOffset now) =>
+        incident.Loss?.Outcome?.Kind switch
+        {
+            null => true,
+            LossEnding.Merged => now - incident.ResolvedAt < UndoTime,
+            LossEnding.NothingLost => now - incident.ResolvedAt < ReviewTime,
+            _ => false,
+        };
+
+    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the primary does not answer.</remarks>
+    public Task ReadAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
+        ReadAsync(snapshot, one => IsWanted(one, time.GetUtcNow()), cancellation);
+
+    /// <summary>Includes all merged losses, because a merge or an undo has just ended.</summary>
+    public Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
+        ReadAsync(snapshot, one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged, cancellation);
+
+    async Task ReadAsync(ClusterSnapshot snapshot, Func<Incident, bool> isWanted, CancellationToken cancellation)
+    {
+        var view = snapshot.View;
+        var counts = FindCounts(snapshot).ToArray();
+        foreach (var (incident, loss) in losses.LedgerOf(view.Cluster).Entries.Where(one => isWanted(one.Incident)))
+        {
+            var primary = view.Primaries is [var only]
+                ? only
+                : view.Primaries.FirstOrDefault(one => one.Id == loss.Kept);
+            if (
+                snapshot.Branches.IsLive(loss)
+                || primary is null
+                || FindConnection(view, primary.Id) is not { } settings
+            )
+                continue;
+            using var deadline = new Deadline(Timeout, time, cancellation);
+            Update(one => counts.Where(count => count.IsOf(one)).Aggregate(one, LossEvidence.WithCountOf));
+            if (loss is { LowestSetting: CommitSetting.Unknown, Split: null })
+            {
+                var lowest = await ReadSettingAsync(settings, deadline.Token);
+                Update(one => one with { LowestSetting = lowest });
+            }
+            if (await ReadShutdownAsync(loss, view, primary, deadline.Token) is { } isShutdown)
+                Update(one => one with { IsShutdownAtFork = isShutdown });
+            if (
+                loss is { Fork: { } fork, Outcome: null or { Kind: LossEnding.Merged } }
+                && (loss.IsCertain || incident.FiredAt is { })
+            )
+            {
+                var merges = await MergeHistory.ReadAsync(
+                    settings,
+                    DatabasesOf(loss),
+                    fork,
+                    loss.Timeline,
+                    deadline.Token
+                );
+                Update(one => one.WithMerges([.. merges]));
+            }
+
+            void Update(Func<Loss, Loss> change) =>
+                losses.Change(view.Cluster, ledger => ledger.Update(incident.Key, change));
+        }
+    }
+
+    /// <summary>Returns none, which means all, if further databases may have lost rows.</summary>
+    static string[] DatabasesOf(Loss loss) =>
+        loss switch
+        {
+            { Outcome: not null } => [.. loss.Merges.Select(merge => merge.Database)],
+            { IsExact: true } => [.. loss.Databases],
+            _ => [],
+        };
+
+    /// <summary>A former primary that runs as a standby has the whole branch, and adds nothing to it.</summary>
+    IEnumerable<SavedCopy> FindCounts(ClusterSnapshot snapshot)
+    {
+        if (divergences.GetLatest(snapshot) is not { } report)
+            return [];
+        var bookkeeping = lookup.FindCluster(snapshot.Cluster)?.Bookkeeping ?? [];
+        return from copy in ExportSummary.Of(report, snapshot.View).ToCopies("", bookkeeping)
+            let known = snapshot.View[copy.Instance]?.LastKnown
+            select copy with
+            {
+                Kind = CopyKind.Count,
+                ReachesEnd = report.Complete && known is { Role: ServerRole.Standby } && report.At > known.RoleSince,
+            };
+    }
+
+    static async Task<CommitSetting> ReadSettingAsync(ConnectionSettings primary, CancellationToken cancellation)
+    {
+        await using var session = await PostgresConnection.OpenAsync(primary, Timeout, cancellation);
+        return await session.QueryRowAsync(SettingsSql) switch
+        {
+            ["t", _] => CommitSetting.Off,
+            [_, "t"] => CommitSetting.Local,
+            _ => CommitSetting.Remote,
+        };
+    }
+
+    /// <summary>Returns null if the record before the fork does not matter, or cannot be read.</summary>
+    async Task<bool?> ReadShutdownAsync(Loss loss, ClusterView view, Member primary, CancellationToken stop)
+    {
+        if (loss is not { Outcome: null, MayBeSwitchover: true, IsShutdownAtFork: null, Fork: { } fork })
+            return null;
+        // The primary's record is the last one of the branch only if its history leaves that very timeline there.
+        if (
+            loss.Timeline is { } timeline
+            && view.HistoryOf(primary)?.SwitchPointOf(timeline) == fork
+            && FindConnection(view, primary.Id) is { } kept
+            && await ShutdownEvidence.ReadWalAsync(primary.Id, kept, fork, time, stop) is { } isShutdown
+        )
+            return isShutdown;
+        var isProven =
+            view[loss.Instance] is { State.Upstream.IsStreaming: true }
+            && FindConnection(view, loss.Instance) is { } former
+            && await ShutdownEvidence.ReadControlFileAsync(former, fork, time, stop);
+        return isProven ? true : null;
+    }
+
+    ConnectionSettings? FindConnection(ClusterView view, InstanceId instance) =>
+        lookup.FindInstance(view.Cluster, instance)?.Connection;
+}

@@ -1,0 +1,200 @@
+using Primacy.Incidents;
+using Primacy.Losses;
+using Xunit;
+
+namespace Primacy.Ledger;
+
+/// <summary>A loss never shrinks, and is only exact or closed with a proof.</summary>
+public sealed class LossEvidenceTests
+{
+    static readonly Loss Unknown = new(new("a"), new("b"), new(3), null);
+    static readonly Loss Observed = Unknown with { Fork = new(0x5000), Reached = new(0x5200) };
+    static readonly LostTable Orders = new("shop", "public.orders", 7, 0, 0);
+
+    [Fact]
+    public void TwoAccounts_InEitherOrder_KeepWhatEachKnows()
+    {
+        var one = Unknown with { Fork = new(0x5000), Reached = new(0x5200), Holders = [new("a")], Split = "split" };
+        var other = Unknown with { Reached = new(0x5100), Holders = [new("c")], Commits = 7, Failure = "No space." };
+        var expected = one with { Commits = 7, Failure = "No space." };
+
+        Assert.Equal(expected with { Holders = [new("a"), new("c")] }, one.With(other));
+        Assert.Equal(expected with { Holders = [new("c"), new("a")] }, other.With(one));
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(7, false)]
+    public void AccountThatFindsNothing_ClosesNoCountedLoss(int commits, bool isClosed)
+    {
+        var combined = (Unknown with { Commits = commits }).With(Unknown.WithCount(0, isExact: true));
+
+        Assert.Equal(isClosed, combined.FindOutcome() is not null);
+    }
+
+    [Theory]
+    [InlineData(false, 0, true, 7, false)]
+    [InlineData(false, 7, false, 7, false)]
+    [InlineData(false, 7, true, 7, true)]
+    [InlineData(true, 7, false, 7, true)]
+    [InlineData(true, 9, false, 9, false)]
+    public void CountAfterSeven_IsExactOnlyIfTheLargestWas(
+        bool wasExact,
+        long count,
+        bool isExact,
+        long total,
+        bool endsExact
+    )
+    {
+        var loss = Unknown.WithCount(7, wasExact, [Orders]).WithCount(count, isExact);
+
+        Assert.Equal(Unknown with { Commits = total, IsCountedToEnd = endsExact, Tables = [Orders] }, loss);
+    }
+
+    [Fact]
+    public void ExactCount_IsALowerBoundAgain_AfterTheServerHasReturnedAsAPrimary() =>
+        Assert.False(Observed.WithCount(7, isExact: true).With(Observed with { Reached = new(0x5300) }).IsExact);
+
+    [Theory]
+    [InlineData(true, true, "")]
+    [InlineData(false, true, " More may be on a: rescue its rows before a rewind.")]
+    [InlineData(false, false, " Commits that the export lacks cannot be ruled out.")]
+    public void Merge_ClosesALossWithItsLastDatabase_AndSaysWhatMayRemain(bool isExact, bool hasCopy, string rest)
+    {
+        var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
+        LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, Exported: 7);
+
+        Assert.Null(loss.WithMerges([shop]).FindOutcome());
+        Assert.Equal(
+            $"The merge has brought back 7 transactions of a.{rest}",
+            loss.WithMerges([shop, shop with { Database = "billing", Carried = 3 }]).FindOutcome()?.Text
+        );
+    }
+
+    [Theory]
+    [InlineData("shop", 7, true)]
+    [InlineData("shop billing", 7, false)]
+    [InlineData("", 7, false)]
+    [InlineData("shop", 9, false)]
+    public void Merge_OfFewerCommitsThanCounted_ClosesALossOnlyIfNoOtherDatabaseCanHaveTheRest(
+        string databases,
+        long laterCount,
+        bool isClosed
+    )
+    {
+        var loss = Unknown
+            .WithCount(7, isExact: false, [Orders], [.. databases.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
+            .WithCount(laterCount, isExact: true);
+
+        var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, laterCount)]);
+
+        Assert.Equal(isClosed, merged.FindOutcome() is not null);
+        Assert.Equal(
+            databases.Contains("billing", StringComparison.Ordinal),
+            LossDescription
+                .VerdictOf(merged)
+                .Evidence.Any(one => one.Text.Contains("billing", StringComparison.Ordinal))
+        );
+    }
+
+    [Theory]
+    [InlineData(true, false, "")]
+    [InlineData(false, true, "Run 'primacy rescue' on the host of a")]
+    [InlineData(false, false, "Look for DIR.rescue on a")]
+    public void Merge_OfALowerBound_StillHasANextStep(bool isExact, bool hasCopy, string next)
+    {
+        var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
+
+        var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 7, Held: 0, Exported: 7)]);
+
+        Assert.Equal(
+            next,
+            (LossDescription.StatusOf("orders", merged with { Outcome = merged.FindOutcome() }).Next ?? "").Split(',')[
+                0
+            ]
+        );
+    }
+
+    [Theory]
+    [InlineData("0/5100", false)]
+    [InlineData("0/5200", true)]
+    public void Merge_ClosesALoss_OnlyIfItCoversTheObservedWal(string end, bool isClosed) =>
+        Assert.Equal(isClosed, Observed.WithMerges([new("shop", default, 7, 0, 7, end)]).IsMerged);
+
+    [Fact]
+    public void Rescue_WithMoreCommits_IsNamedBesideTheOwnExport_AndReachesNoCommand()
+    {
+        var recorded = Observed.WithCopies([Export("a", 3)]);
+
+        var rescued = recorded.With(Observed with { Commits = 9, Exports = [new("host", "$(x)", 9, [])] });
+
+        Assert.NotEqual(recorded.News, rescued.News);
+        Assert.Equal(("$(x)", "rows"), (rescued.Export?.Path, rescued.LocalExport?.Path));
+        Assert.Equal("primacy recover orders --from DIR", LossDescription.StatusOf("orders", rescued).Command);
+    }
+
+    [Fact]
+    public void SavedWal_ThatCannotBeDecoded_IsNamedWithItsObstacle()
+    {
+        var wal = Export("a", 3) with
+        {
+            Kind = CopyKind.Wal,
+            Path = "wal",
+            LastCommit = new(0x5100),
+            Gaps = ["No space."],
+        };
+
+        var status = LossDescription.StatusOf("orders", Observed.WithCopies([wal]));
+
+        Assert.Equal("Its WAL is saved in wal on the host of Primacy. No space.", status.Detail);
+        Assert.Equal("primacy recover orders", status.Command);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void SavedWal_WithoutACommit_IsAProofOnlyIfItReachesTheEnd(bool reachesEnd)
+    {
+        var wal = Export("a", 3) with { Kind = CopyKind.Wal, LastCommit = new(0x4000), ReachesEnd = reachesEnd };
+
+        var loss = Observed.WithCopies([wal]);
+
+        Assert.Equal((false, reachesEnd), (loss.IsCertain, loss.FindOutcome() is not null));
+    }
+
+    [Fact]
+    public void SynchronousCommitOff_MakesEveryCountALowerBound() =>
+        Assert.Null((Observed with { LowestSetting = CommitSetting.Off }).WithCount(0, isExact: true).FindOutcome());
+
+    [Fact]
+    public void SharedExport_IsMerged_OnlyWhenEachLostSideIs()
+    {
+        SavedCopy[] sides = [Export("a", 3), Export("c", 4)];
+        var merged = Observed.WithMerges([new("shop", default, 7, 0, 7)]);
+        Loss[] losses =
+        [
+            merged with
+            {
+                Outcome = merged.FindOutcome(),
+            },
+            Observed with
+            {
+                Instance = new("c"),
+                Timeline = new(4),
+            },
+        ];
+
+        Assert.True(CopyPolicy.IsMerged(sides, losses[..1]));
+        Assert.False(CopyPolicy.IsMerged(sides, losses));
+        Assert.Equal([sides[1]], CopyPolicy.Recommend(sides, losses, isSplit: false));
+    }
+
+    static SavedCopy Export(string instance, uint timeline) =>
+        new(CopyKind.Export, new(instance), "rows", new(0x5000))
+        {
+            Timeline = new(timeline),
+            To = new(0x5200),
+            Commits = 7,
+            Tables = [Orders],
+        };
+}
