@@ -47,8 +47,13 @@ internal sealed record PrimarySuccession
         );
         if (IsSplit(state))
             return None;
-        return state.Incidents.Any(one => one.Code is VerdictCode.OutdatedPrimary)
-            ? new() { Primary = primaries.MaxBy(one => (one.Timeline?.Value, one.SeenAt)) }
+        return state.Incidents.FirstOrDefault(one => one.Code is VerdictCode.OutdatedPrimary) is { } outdated
+            ? new()
+            {
+                Primary = primaries.MaxBy(one =>
+                    (!outdated.Verdict.Subjects.Contains(one.Instance), one.Timeline?.Value, one.SeenAt)
+                ),
+            }
             : new() { Primary = primaries.MaxBy(one => one.SeenAt) };
     }
 

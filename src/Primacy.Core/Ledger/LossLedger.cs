@@ -33,7 +33,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         {
             foreach (var incident in Incidents)
             {
-                if (incident.Loss is { } loss && (loss.Outcome is null || (Find(loss) ?? incident).Key == incident.Key))
+                if (incident.Loss is { } loss && IsNewest(incident, loss))
                     yield return (incident, loss);
             }
         }
@@ -62,7 +62,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     public LossLedger Update(string key, Func<Loss, Loss> change)
     {
         if (
-            Entries.FirstOrDefault(one => one.Incident.Key == key) is not ({ } incident, { } before)
+            Incidents.FirstOrDefault(one => one.Key == key) is not { Loss: { } before } incident
+            || !IsNewest(incident, before)
             || IsRestored(before)
         )
             return this;
@@ -73,7 +74,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
         // A person has accepted only what was known at that time.
         var hasGrown = loss.Commits > (before.Commits ?? 0) || loss.Bytes > before.Bytes;
-        var staysClosed = loss.FindOutcome() is not null || (outcome.Kind is LossEnding.Accepted && !hasGrown);
+        var staysClosed =
+            IsRestored(loss) || loss.FindOutcome() is not null || (outcome.Kind is LossEnding.Accepted && !hasGrown);
         return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
     }
 
@@ -88,18 +90,19 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 }
         );
 
-    /// <summary>Adds what the members show to the open entries.</summary>
+    /// <summary>Adds what the members show to the entries.</summary>
     public LossLedger Observe(ClusterView view, BranchTracker branches)
     {
         var ledger = this;
         // An entry is stored before the view that has led to it is published.
-        foreach (var incident in Incidents.Where(one => one.ResolvedAt is null && one.Since <= view.At))
+        foreach (var (incident, loss) in Entries.Where(one => one.Incident.Since <= view.At))
         {
-            if (incident.Loss is not { } loss || branches.IsLive(loss) || !loss.IsOfSystem(view.System))
+            if (IsRestored(loss) || branches.IsLive(loss) || !loss.IsOfSystem(view.System))
                 continue;
             if (branches.Undisputed is { } id && view[id] is { } primary)
                 ledger = ledger.CompareWithPrimary(incident.Key, loss, view, primary);
-            ledger = ledger.Update(incident.Key, one => one.WithView(view));
+            if (loss.Outcome is null)
+                ledger = ledger.Update(incident.Key, one => one.WithView(view));
         }
         return ledger;
     }
@@ -155,6 +158,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         }
         return ledger;
     }
+
+    bool IsNewest(Incident incident, Loss loss) => loss.Outcome is null || (Find(loss) ?? incident).Key == incident.Key;
 
     static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
 

@@ -22,7 +22,9 @@ internal static class RecordingPolicy
         var fork = CopyPolicy.FindFork(wal, losses, view);
         // Until one primary is left, another one with an earlier fork may be kept.
         if (wal.LastCommit <= fork)
-            return branches.Undisputed is null ? RecordingStep.Wait : RecordingStep.Release;
+            return branches.Undisputed is null || losses.Any(one => one.Outcome is null && wal.HasStartOf(one))
+                ? RecordingStep.Wait
+                : RecordingStep.Release;
         var hasOtherFork = fork is not null && decoding.Fork != fork && CopyPolicy.IsNeeded([wal], losses);
         return decoding.IsAllowed && (!decoding.IsDone || hasOtherFork) ? RecordingStep.Decode : RecordingStep.Keep;
     }

@@ -6,8 +6,8 @@ namespace Primacy.Losses;
 internal static class CopyPolicy
 {
     /// <summary>
-    /// Returns the export with the most commits. Among equal ones, that of this service needs no other host, and then
-    /// fewer gaps decide.
+    /// Returns the export with the most commits. Among equal ones, one with all of their rows is better, and then
+    /// that of this service, which needs no other host.
     /// </summary>
     public static LossExport? FindBest(IEnumerable<LossExport> exports) => exports.MaxBy(RankOf);
 
@@ -53,7 +53,7 @@ internal static class CopyPolicy
 
     /// <summary>Checks whether an open loss has one of these copies, so that only a person may delete them.</summary>
     public static bool IsNeeded(IEnumerable<SavedCopy> copies, IEnumerable<Loss> losses) =>
-        losses.Any(loss => loss.Outcome is null && copies.Any(copy => copy.IsOf(loss)));
+        losses.Any(loss => loss.Outcome is null && copies.Any(copy => copy.IsOf(loss) || copy.HasStartOf(loss)));
 
     /// <summary>Checks whether an open loss has commits in this WAL that none of its exports has.</summary>
     public static bool IsOnlyCopy(IEnumerable<SavedCopy> wal, IEnumerable<Loss> losses) =>
@@ -127,7 +127,8 @@ internal static class CopyPolicy
         && one.From == other.From
         && (one.Timeline is null || other.Timeline is null || one.Timeline == other.Timeline);
 
-    static (long, bool, int) RankOf(LossExport export) => (export.Commits, export.Host is null, -export.Gaps.Count);
+    static (long, bool, bool, int) RankOf(LossExport export) =>
+        (export.Commits, export.HasAllRows || export.Gaps is [], export.Host is null, -export.Gaps.Count);
 }
 
 /// <summary>The places from which the rows of a loss come back.</summary>

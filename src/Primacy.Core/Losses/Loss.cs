@@ -188,6 +188,9 @@ internal sealed record LossExport(string? Host, string Path, long Commits, Equat
     /// <summary>The name in the scripts of the lost side, merge.NAME.sql; null if unknown.</summary>
     public string? Side { get; init; }
 
+    /// <summary>True if its only gap, if any, is what was committed after the end of its recording.</summary>
+    public bool HasAllRows { get; init; }
+
     public bool IsOnReplica { get; init; }
 }
 

@@ -97,11 +97,13 @@ internal static class LossEvidence
         var exports = loss.Exports.Where(one => one.Host is not null);
         if (counted.IsCounted && CopyPolicy.FindBest(own[false]) is { } best)
             exports = exports.Append(best.ToExport());
+        var withCommits = recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork));
         var onReplica = loss.Recording is { Replica: not null } ? loss.Recording : null;
         return counted with
         {
             Exports = BestOfEachHost(exports),
-            Recording = recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork)) is { } last
+            Recording = (withCommits ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss)))
+                is { } last
                 ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle : null)
                 : onReplica,
         };

@@ -54,7 +54,9 @@ internal static class LossObservation
             return false;
         var tolerance = state.Version < KeepsCommonWal ? Resolution : TimeSpan.Zero;
         var hasOldWal = files.ReadAt - files.OldestFileAt - Resolution > history.At - loss.SeenAt;
-        return history.SwitchPointOf(timeline) == fork
+        return history.Switches is [.., var last]
+            && last.Parent == timeline
+            && last.At == fork
             && state.Lsn > fork
             && fetchedAt + tolerance > state.StartedAt
             && hasOldWal;

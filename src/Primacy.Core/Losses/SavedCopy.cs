@@ -50,7 +50,16 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>True if its directory is marked as merged, which outlasts the entry in the ledger.</summary>
     public bool IsMerged { get; init; }
 
-    public LossExport ToExport() => new(null, Path, Commits, Gaps) { Side = Instance.Name };
+    /// <summary>Checks for the WAL of another branch that shares lost commits with this one.</summary>
+    public bool HasStartOf(Loss loss) =>
+        Kind is CopyKind.Wal
+        && loss.IsOfSystem(System)
+        && From <= loss.Fork
+        && LastCommit > loss.Fork
+        && Lineage?.FindFork(loss.Lineage) > loss.Fork;
+
+    public LossExport ToExport() =>
+        new(null, Path, Commits, Gaps) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
 
     /// <summary>Checks whether it has the branch of a loss. A script is only right for the fork it was made for.</summary>
     public bool IsOf(Loss loss)

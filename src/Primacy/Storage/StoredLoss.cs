@@ -43,6 +43,7 @@ internal sealed record StoredLossExport(
     long Commits,
     IReadOnlyList<string>? Gaps,
     string? Side = null,
+    bool HasAllRows = false,
     bool IsOnReplica = false
 );
 

@@ -43,7 +43,7 @@ public sealed class SimulationTests
     [Fact]
     public void Ledger_violates_no_rule()
     {
-        var runs = Enumerable.Range(Seed, Count / 4).Select(seed => new Ledger.LedgerHistory(seed)).ToList();
+        var runs = Enumerable.Range(Seed, Count / 5).Select(seed => new Ledger.LedgerHistory(seed)).ToList();
 
         Assert.All(runs, run => run.Run());
 

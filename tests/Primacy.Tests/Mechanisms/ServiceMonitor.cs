@@ -48,9 +48,12 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     /// <summary>The notifications since the last fault, in order.</summary>
     IReadOnlyList<ReceivedNotification> Received => [.. _notifications.Skip(_previousNotifications)];
 
-    /// <summary>A failover that prepares a fault may lose commits, which is rightly notified.</summary>
+    /// <summary>A failover or a split that prepares a fault may lose commits, which is rightly notified.</summary>
     IEnumerable<ReceivedNotification> WithoutLosses =>
-        Received.Where(one => one.Alert != VerdictCode.LostCommits.AlertName || Newest is { Succession.Failovers: 0 });
+        Received.Where(one =>
+            one.Alert != VerdictCode.LostCommits.AlertName
+            || (Newest is { Succession.Failovers: 0 } now && now.Losses.All(loss => loss.Loss?.Split is null))
+        );
 
     /// <summary>Starts the service and waits until the cluster is reported as healthy.</summary>
     public static async Task<ServiceMonitor> StartAsync(string mechanism, int major, ClusterOptions cluster)

@@ -2,6 +2,7 @@ using CsCheck;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Monitoring;
 using Primacy.Storage;
 using Primacy.Tests.Notifications;

@@ -179,13 +179,13 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await _servers.Lab.PromoteAsync(2, Cancellation);
     }
 
-    /// <summary>Returns the script that the page names, and goes back to the cluster.</summary>
+    /// <summary>Returns the script that the download lists, and goes back to the cluster.</summary>
     async Task<string> DownloadAsync(IPage page)
     {
         await ClickAsync(page, "Download the rows");
         await Browser.SignInAsync(page, WatchProcess.Token);
         await Expect(page.Locator("h1")).ToHaveTextAsync("Download the rows of shop");
-        var name = (await page.Locator(".command code").InnerTextAsync()).Trim().Split(' ')[^1];
+        await Expect(page.Locator(".command code")).ToHaveTextAsync("primacy recover shop");
         await CheckLayoutAsync(page, "download");
         await Axe.Accept(page);
         var download = await page.RunAndWaitForDownloadAsync(() => ClickAsync(page, "Download", AriaRole.Button));
@@ -195,7 +195,10 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await TarFile.ExtractToDirectoryAsync(archive, directory, overwriteFiles: false, Cancellation);
         Assert.Contains("repair.export", await _service.AnswerAsync("/api/v1/audit"), StringComparison.Ordinal);
         await ClickAsync(page, "Back to shop");
-        return Assert.Single(Directory.GetFiles(directory, name, SearchOption.AllDirectories));
+        return Path.Combine(
+            directory,
+            Assert.Single(await File.ReadAllLinesAsync($"{directory}/scripts.txt", Cancellation))
+        );
     }
 
     async Task MergeAsync(string script, params string[] options)

@@ -1,0 +1,98 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses;
+using Primacy.Monitoring;
+using Primacy.Storage;
+using Xunit;
+
+namespace Primacy.Tests.Storage;
+
+/// <summary>A loss outlasts the journal and the replica that have found it.</summary>
+public sealed class LossStorageTests : IDisposable
+{
+    static readonly Loss Saved = new(new("db1"), new("db2"), new(2), new(0x5000))
+    {
+        Lineage = Lineage.Parse("1@0/4000 2"),
+        Commits = 5,
+        Exports = [new(null, "/rows", 5, [])],
+    };
+
+    readonly TemporaryDirectory _files = new();
+    readonly SqliteJournal _first;
+    readonly SqliteJournal _second;
+
+    public LossStorageTests()
+    {
+        _first = SqliteJournal.Open(_files["first"], TimeProvider.System);
+        _second = SqliteJournal.Open(_files["second"], TimeProvider.System);
+    }
+
+    public void Dispose()
+    {
+        _first.Dispose();
+        _second.Dispose();
+        _files.Dispose();
+    }
+
+    [Fact]
+    public void Loss_JournalIsReplaced_IsRestoredFromItsFile()
+    {
+        Open(Mirror(_first)).Change("orders", ledger => ledger.Add(Saved));
+        File.WriteAllText(_files["losses/damaged.json"], "{");
+
+        Assert.Equal([Saved], Open(Mirror(_second)).LedgerOf("orders").Losses);
+    }
+
+    [Fact]
+    public void Loss_OfAnotherReplica_NamesThatReplica_AndTheLeaseSettles()
+    {
+        var (leader, follower) = (Open(_first), Open(_second));
+        SharedLosses[] shared = [new("r1", leader, TimeProvider.System), new("r2", follower, TimeProvider.System)];
+        leader.Change("orders", ledger => ledger.Add(Saved));
+
+        shared[1].Read("edited by hand");
+        shared[1].Read(shared[0].Wanted());
+        follower.AddShared();
+        shared[0].Read(shared[1].Wanted());
+        leader.AddShared();
+
+        Assert.StartsWith(
+            "The export in /rows on the replica r1 of Primacy has 5",
+            IncidentStatus.Of(Assert.Single(follower.All)).Detail,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(shared[0].Wanted(), shared[1].Wanted());
+    }
+
+    [Fact]
+    public void Branches_AreReadAsWritten()
+    {
+        var branch = new LiveBranch(new("db1"), new(7), new(2))
+        {
+            Lineage = Saved.Lineage,
+            Reached = Saved.Fork,
+            StartedAt = TestIncidents.Start,
+        };
+        var tracker = new BranchTracker
+        {
+            Branches = [branch],
+            FirstTimeline = new(1),
+            Histories = [Saved.Lineage!],
+        };
+
+        _first.SaveBranches("orders", tracker);
+
+        Assert.Equal(tracker, _first.LoadBranches("orders"));
+    }
+
+    MirroredLossStore Mirror(SqliteJournal journal) =>
+        new(journal, _files.Path, TimeProvider.System, NullLogger<MirroredLossStore>.Instance);
+
+    static LossRegistry Open(ILossStore store)
+    {
+        var losses = new LossRegistry(store, _ => { }, TimeProvider.System, NullLogger<LossRegistry>.Instance);
+        losses.Synchronize();
+        return losses;
+    }
+}
