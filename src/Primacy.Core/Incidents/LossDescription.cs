@@ -33,7 +33,7 @@ internal static class LossDescription
             { IsCountMerged: false, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
-            { UncountedBytes: > 0 and var bytes } =>
+            { IsCertain: true, UncountedBytes: > 0 and var bytes } =>
                 $"At least {HumanReadable.Bytes(bytes)} of the WAL of {loss.Instance} is missing on {loss.Kept}.",
             _ => $"The last commits of {loss.Instance} may be missing on {loss.Kept}: the loss is unknown.",
         };

@@ -193,7 +193,7 @@ internal sealed record BranchTracker
             is { } side
             ? branch with
             {
-                Split = new(split.Key, side, split.Verdict.Subjects),
+                Split = BranchInSplit.Of(split.Key, side, split.Verdict),
             }
             : branch;
 }

@@ -110,6 +110,18 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
 /// <param name="Primaries">All of its sides.</param>
 internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<InstanceId> Primaries)
 {
+    /// <summary>The end of its count, which is a little behind the server; null if there is none.</summary>
+    Lsn? CountedTo { get; init; }
+
+    public static BranchInSplit Of(string key, SplitSide side, Verdict split)
+    {
+        var ends =
+            from pair in split.Divergences
+            where pair.Older == side.Instance || pair.Newer == side.Instance
+            select (pair.Older == side.Instance ? pair.OlderWrote : pair.NewerWrote)?.To;
+        return new(key, side, split.Subjects) { CountedTo = ends.Min() };
+    }
+
     /// <summary>Returns the fork that was found for this primary, unless the histories show the better one.</summary>
     public Lsn? FindFork(InstanceId kept, Lsn? ofHistories) =>
         Side.IsExact
@@ -130,7 +142,10 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
         )
             return loss;
         var isFinal = Side is { AcceptsWrites: false, IsCountBehind: false };
-        var to = isFinal || commits == 0 ? Lsn.Max(Side.Lsn, loss.Fork ?? default) : (Lsn?)null;
+        // A server that has outlasted the analysis may have had clients since.
+        if (commits == 0 && !isFinal && Side.Lsn < loss.Reached)
+            return loss;
+        var to = isFinal ? Side.Lsn : CountedTo ?? Side.Fork;
         return loss.WithCount(commits, isFinal && Side.Lsn >= loss.Reached, to: to);
     }
 }

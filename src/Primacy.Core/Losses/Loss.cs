@@ -101,10 +101,11 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried));
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
-    public bool IsCertain =>
-        IsCounted
-        || HasUncountedCommit
-        || (UncountedBytes > 0 && (!WasSynchronous || LowestSetting is CommitSetting.Local or CommitSetting.Off));
+    public bool IsCertain => IsCounted || HasUncountedCommit || (UncountedBytes > 0 && !ExpectsNoCommit);
+
+    /// <summary>True for a synchronous primary, and for a side of a split that had no client until its last count.</summary>
+    bool ExpectsNoCommit =>
+        Split is null ? WasSynchronous && LowestSetting is CommitSetting.Unknown or CommitSetting.Remote : Commits == 0;
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
     public bool MayBeSwitchover => Fork is not null && !(Reached >= Fork) && !IsCertain;

@@ -44,7 +44,7 @@ internal static class LossEvidence
             Reached = Later(loss.Reached, other.Reached),
             SeenAt = other.SeenAt ?? loss.SeenAt,
             Split = other.Split ?? loss.Split,
-            WasSynchronous = hasContinued ? other.WasSynchronous : loss.WasSynchronous,
+            WasSynchronous = hasContinued ? other.WasSynchronous : named.WasSynchronous,
             IsCountedToEnd = loss.IsCountedToEnd && !hasContinued,
             LastCommit = Later(loss.LastCommit, other.LastCommit),
             Holders = [.. loss.Holders.Union(other.Holders)],
@@ -81,7 +81,7 @@ internal static class LossEvidence
         return loss with
         {
             Commits = commits,
-            CountedTo = Later(loss.CountedTo, to),
+            CountedTo = Later(loss.CountedTo, to < loss.Fork ? loss.Fork : to),
             IsCountedToEnd = isExact || (loss.IsCountedToEnd && (isSame || to <= loss.CountedTo)),
             Tables = tables.Count > (isSame ? loss.Tables.Count : 0) ? tables : loss.Tables,
             Databases = isSame && databases.Count == 0 ? loss.Databases : databases,

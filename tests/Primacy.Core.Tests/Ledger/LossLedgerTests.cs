@@ -309,6 +309,18 @@ public sealed class LossLedgerTests
     }
 
     [Fact]
+    public void Split_UnfencedSideHadNoCommitWhenCounted_IsOneWarning()
+    {
+        Poll(Ahead, Promoted, "c refused", "lineage a", History, "compare a b forked=0/5000 a=0/0 b=1/1");
+
+        for (var i = 0; i < 80; i++)
+            Poll("a refused");
+
+        Assert.Equal(0, Newest.Commits);
+        Assert.Equal(Severity.Warning, Assert.Single(_cluster.Notified).Incident.Verdict.Severity);
+    }
+
+    [Fact]
     public void Dismissal_AtAnotherReplica_ClosesTheLoss()
     {
         FailOver(Ahead);
