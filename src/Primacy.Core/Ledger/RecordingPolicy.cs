@@ -17,7 +17,8 @@ internal static class RecordingPolicy
     {
         if (wal.LastCommit is null)
             return RecordingStep.Survey;
-        if (view.Primaries.Count == 0 || branches.WaitingSince is not null)
+        // A fenced primary does not take over, so its fork is not that of the loss.
+        if (view.Primaries.All(one => one.State is { IsFenced: true }) || branches.WaitingSince is not null)
             return RecordingStep.Wait;
         var fork = CopyPolicy.FindFork(wal, losses, view);
         // Until one primary is left, another one with an earlier fork may be kept.

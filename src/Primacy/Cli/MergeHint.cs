@@ -1,6 +1,6 @@
+using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Postgres;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
@@ -84,6 +84,6 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         ];
 
         // An export of that member alone is from another loss.
-        bool IsOfKept(FileInfo script) => script.Name == SavedData.ScriptNameOf(Kept ?? "");
+        bool IsOfKept(FileInfo script) => script.Name == CopyCatalog.ScriptNameOf(Kept ?? "");
     }
 }

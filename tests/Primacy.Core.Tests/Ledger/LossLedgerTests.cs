@@ -320,6 +320,26 @@ public sealed class LossLedgerTests
         Assert.Equal(Severity.Warning, Assert.Single(_cluster.Notified).Incident.Verdict.Severity);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Recording_IsNotDecodedAgainstAFencedPrimary(bool isFenced)
+    {
+        var primary = _cluster.View.Primaries[0];
+        var state = primary.State! with { ClosedDatabases = isFenced ? "shop" : null };
+        var member = new Member(
+            primary.Instance,
+            new(primary.Id, _cluster.Now, default, new ProbeOutcome.Answered(state)),
+            primary.LastKnown
+        );
+        var view = new ClusterView("orders", _cluster.Now, state.System, [member], SupplementaryEvidence.None);
+        var wal = new SavedCopy(CopyKind.Wal, new("b"), "wal", default) { LastCommit = new(0x5100) };
+
+        var step = RecordingPolicy.Decide(wal, new(IsAllowed: true, IsDone: false, null), [], view, BranchTracker.None);
+
+        Assert.Equal(isFenced ? RecordingStep.Wait : RecordingStep.Decode, step);
+    }
+
     [Fact]
     public void Dismissal_AtAnotherReplica_ClosesTheLoss()
     {

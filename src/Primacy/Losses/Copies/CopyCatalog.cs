@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Monitoring;
+using Primacy.Rows.Exporting;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -51,7 +52,9 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             .Where(part => Path.GetExtension(part) != WalSegmentWriter.PartialSuffix && ExportSummary.Exists(part));
         var exports = parts
             .DefaultIfEmpty(entry)
-            .SelectMany(part => ExportSummary.Read(part)?.ToCopies(part, bookkeeping) ?? []);
+            .SelectMany(part => ExportSummary.Read(part)?.ToCopies(part, bookkeeping) ?? [])
+            // A reading that has failed may have counted transactions for which it has written no script.
+            .Select(one => one.Gaps is [] || ListScripts(one).Any() ? one : one with { Kind = CopyKind.Count });
         if (BranchDirectory.ReadManifest(entry) is not { } manifest)
             return [.. exports];
         var wal = ReadWal(entry, manifest);
@@ -69,6 +72,15 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             ),
         ];
     }
+
+    /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
+    public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";
+
+    public static IEnumerable<string> ListScripts(SavedCopy export) =>
+        SplitStore
+            .List(export.Path)
+            .Select(database => Path.Combine(database, ScriptNameOf(export.Instance.Name)))
+            .Where(File.Exists);
 
     public static SavedCopy ReadWal(string entry, BranchManifest manifest) =>
         new(CopyKind.Wal, new(manifest.Instance), entry, Lsn.Parse(manifest.From))

@@ -6,7 +6,6 @@ using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Rows.Exporting;
-using Primacy.Rows.Merging;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Downloads;
@@ -34,9 +33,6 @@ internal sealed class SavedData(
 
     static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
-
-    /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
-    public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";
 
     /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
     public string? FindShortage()
@@ -140,16 +136,10 @@ internal sealed class SavedData(
         Loss? FindLoss() => losses.Of(cluster).FirstOrDefault(one => one.Key == key)?.Loss;
     }
 
-    static IEnumerable<string> ListScripts(SavedCopy export) =>
-        from database in SplitStore.List(export.Path)
-        from script in MergeScript.FindAll(new(database))
-        where script.Name == ScriptNameOf(export.Instance.Name)
-        select script.FullName;
-
     static Dictionary<string, string> ListExport(SavedCopy export) =>
         Directory
             .GetFiles(export.Path)
-            .Concat(ListScripts(export))
+            .Concat(CopyCatalog.ListScripts(export))
             .ToDictionary(file => Path.GetRelativePath(export.Path, file));
 
     /// <summary>Includes the segments of the recordings that it continues.</summary>
@@ -185,7 +175,9 @@ internal sealed class SavedData(
                 one.Kind is CopyKind.Export && (one.Path == path || Path.GetDirectoryName(one.Path) == path)
             );
             var best = own.FindAll(recommended.Contains);
-            scripts.AddRange(best.SelectMany(ListScripts).Select(file => $"{name}/{Path.GetRelativePath(path, file)}"));
+            scripts.AddRange(
+                best.SelectMany(CopyCatalog.ListScripts).Select(file => $"{name}/{Path.GetRelativePath(path, file)}")
+            );
             if (name != Current && best is [] && own is [var first, ..])
                 await archive.AddTextAsync(
                     $"{name}/{StaleFile}",

@@ -23,7 +23,7 @@ internal sealed partial class EndedRecordings(
     ILogger<EndedRecordings> logger
 )
 {
-    static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(5);
+    static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(1);
     static readonly TimeSpan RetryPauseMax = TimeSpan.FromMinutes(10);
 
     /// <summary>The clusters with a recording that may need a step.</summary>

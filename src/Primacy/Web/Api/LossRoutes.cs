@@ -1,6 +1,6 @@
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.Losses.Downloads;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Messages;
@@ -104,7 +104,7 @@ internal sealed record LossReport(
                 [.. loss.Tables],
                 [.. loss.Merges],
                 StateReport.From(IncidentStatus.Of(incident)),
-                loss.Export?.Side is { } side ? SavedData.ScriptNameOf(side) : null,
+                loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
                 loss.Recording?.Replica,
                 loss.Recording?.Path
             );
