@@ -1,8 +1,7 @@
-using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Topology;
 
-namespace Primacy.Simulation.Ledger;
+namespace Primacy.Ledger;
 
 /// <summary>A replica of Primacy. The core makes every decision, and this stands for the files and the queries.</summary>
 sealed class ModelReplica(string name)

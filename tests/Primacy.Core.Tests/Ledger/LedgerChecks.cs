@@ -3,7 +3,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Xunit;
 
-namespace Primacy.Simulation.Ledger;
+namespace Primacy.Ledger;
 
 /// <summary>The rules of docs/design/losses.md. A failure begins with the number of its rule.</summary>
 static class LedgerChecks

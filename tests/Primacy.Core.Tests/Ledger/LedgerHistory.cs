@@ -1,9 +1,8 @@
-using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Scenarios;
 using Primacy.Topology;
 
-namespace Primacy.Simulation.Ledger;
+namespace Primacy.Ledger;
 
 /// <summary>
 /// A chain of failovers, splits, restores and merges that is drawn from a seed, and watched by two replicas. The model

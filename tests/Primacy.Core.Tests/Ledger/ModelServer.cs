@@ -2,7 +2,7 @@ using Primacy.Losses;
 using Primacy.Scenarios;
 using Primacy.Topology;
 
-namespace Primacy.Simulation.Ledger;
+namespace Primacy.Ledger;
 
 enum RecordKind
 {
