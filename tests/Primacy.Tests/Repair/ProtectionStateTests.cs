@@ -1,6 +1,8 @@
 using System.Text.Json;
 using Npgsql;
+using Primacy.Configuration;
 using Primacy.Lab;
+using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
@@ -142,8 +144,10 @@ public sealed class ProtectionStateTests
             await File.ReadAllTextAsync(file, Cancellation)
         );
         await lab.PromoteAsync(3, Cancellation);
-        var split = await CliRun.Of(["check", "--config", file, "--output", "json"]);
-        Assert.Contains("\"multiple-primaries\"", split.Out, StringComparison.Ordinal);
+        var loaded = new ConfigurationSource(new() { ConfigFile = file }, TestEnvironment.Nothing).Load();
+        var cluster = Assert.IsType<LoadedConfiguration.Valid>(loaded).Options.Clusters[0];
+        var snapshot = await new SingleCheck().RunAsync(cluster, TimeProvider.System, Cancellation);
+        Assert.NotNull(snapshot.Assessment.Split);
     }
 
     [Fact]
