@@ -26,7 +26,7 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>The system of a deleted cluster that had this name. It does not have to be persisted.</summary>
     public SystemIdentifier? DeletedSystem { get; init; }
 
-    /// <summary>The newest <see cref="ProtectionTracker.Warning"/>; null before the first. It is not persisted.</summary>
+    /// <summary>The newest <see cref="ProtectionTracker.Warning"/>, if any. It is not persisted.</summary>
     public Detection? ProtectionWarning { get; init; }
 
     /// <summary>See <see cref="Story.SettlingSince"/>. It is not persisted: without it, alerts come sooner.</summary>

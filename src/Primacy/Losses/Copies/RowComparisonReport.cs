@@ -45,7 +45,7 @@ internal sealed record RowComparisonReport
     /// <summary>Checks whether a side has any commits that this report lacks.</summary>
     public bool IsBehind(IEnumerable<SplitSide> now) => now.Any(side => side.ClientCommits > CommitsOf(side));
 
-    /// <summary>Returns the report as incomplete if it lacks most commits of a side, so that it would mislead.</summary>
+    /// <summary>Returns the report as incomplete if it lacks most commits of a side.</summary>
     public RowComparisonReport ComparedWith(IEnumerable<SplitSide> now)
     {
         string[] counts =
