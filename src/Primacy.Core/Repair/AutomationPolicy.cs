@@ -159,7 +159,8 @@ internal sealed class AutomationPolicy(
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
             && selected.Rejoin is not null;
         if (canRejoin && copy is null)
-            return selected.Rejoin?.WaitReason is { } reason
+            return
+                selected.Rejoin?.WaitReason is { } reason && !PartitionWait.IsHarmful(repairCase, view, context.Options)
                 ? Decline([Objection.Waiting(ObjectionCodes.CutOff, reason)])
                 : Plan(repairCase, actions);
         return (FencesFirst && isFenced) || (canRejoin && copy is { IsTransient: true })

@@ -106,7 +106,10 @@ internal sealed class PlanExecutor(
         )
             return null;
         var isLogged = false;
-        while (await RejoinerOf(rejoin).FindWaitReasonAsync(_plan.Case.Loser, _plan.Case.Keep, stop) is { } reason)
+        while (
+            !IsWaitingHarmful
+            && await RejoinerOf(rejoin).FindWaitReasonAsync(_plan.Case.Loser, _plan.Case.Keep, stop) is { } reason
+        )
         {
             if ((approved.Veto() ?? FindCurrentObjection(step)) is { } objection)
                 return $"{objection} {reason}";
@@ -117,6 +120,12 @@ internal sealed class PlanExecutor(
         }
         return null;
     }
+
+    RepairOptions Options => tools.Lookup?.OptionsOf(Run.Cluster) ?? RepairOptions.Default;
+
+    bool IsWaitingHarmful =>
+        feed.Newest.GetValueOrDefault(Run.Cluster) is { View: var view }
+        && PartitionWait.IsHarmful(_plan.Case, view, Options);
 
     /// <summary>Checks whether a step changes a server or is the precondition of such a change.</summary>
     bool IsGuarded(PlanStep step) =>
@@ -295,8 +304,10 @@ internal sealed class PlanExecutor(
         var saved = await ExportRowsAsync(stop);
         if (saved is not null && feed.Newest.GetValueOrDefault(Run.Cluster) is { } snapshot)
             log.Write(snapshot, _plan.Case.Loser.Instance, saved);
+        // This count only informs, so it is not awaited while probes are about to restart the primary to keep.
         var isFinal =
             divergences is not null
+            && Options.VetoTimeMax is null
             && _stoppedAt is not null
             && await divergences.ReadAfterFenceAsync(Run.Cluster, timeouts.Rows, stop);
         string?[] sentences = divergences?.GetLatest(Run.Cluster) is { } report

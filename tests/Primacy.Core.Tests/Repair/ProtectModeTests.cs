@@ -86,6 +86,43 @@ public sealed class ProtectModeTests
     }
 
     [Theory]
+    [InlineData("a", false, false, true)]
+    [InlineData("b", true, false, true)]
+    [InlineData("a", true, false, false)]
+    [InlineData("b", false, true, false)]
+    public void FencedPod_IsCutOff_WaitsUnlessThatHarmsClients(
+        string followed,
+        bool hasProbes,
+        bool isRouted,
+        bool waits
+    )
+    {
+        var cluster = Returned.With(Fenced(Returned.Members[0]), Standby("c", followed, followed == "a" ? 3u : 4u)) with
+        {
+            Claims = isRouted ? [Pgpool] : [],
+        };
+        var options = new RepairOptions { MaxLostTransactions = 2 };
+        var context = Protect with
+        {
+            Managers = Protect.Managers with { InPods = true },
+            Options = hasProbes ? options.WithSplitTolerance(TimeSpan.FromSeconds(50)) : options,
+        };
+        var actions = LosingPodsTests.Actions(Yes);
+        actions = actions with { Rejoins = [actions.Rejoins[0] with { WaitReason = "It is cut off." }] };
+
+        var decision = new AutomationPolicy(
+            context,
+            cluster.View,
+            cluster.Assessment,
+            cluster.Incidents,
+            _ => actions
+        ).Decide();
+
+        Assert.Equal(waits ? "cut-off" : "", string.Join(' ', decision.Objections.Select(one => one.Code)));
+        Assert.Equal(waits, decision.Plan is not { Rejoins: true });
+    }
+
+    [Theory]
     [InlineData(true, 50, true)]
     [InlineData(true, 100, false)]
     [InlineData(false, 50, false)]
