@@ -220,8 +220,10 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 },
                 isFiring ? IncidentEventKind.Resolved : IncidentEventKind.Withdrawn
             );
-        // The receivers of a split have had its notifications, and the command stays the same.
-        var hasNews = verdict.Severity != open.Verdict.Severity || (loss.Split is null && loss.News != open.Loss?.News);
+        // The receivers of a split have had its notifications, so only the command for saved rows is news to them.
+        var isNewlySaved = loss.FindSource() is LossSource.Service && open.Loss?.FindSource() is not LossSource.Service;
+        var hasProgress = loss.Split is null ? loss.News != open.Loss?.News : isNewlySaved;
+        var hasNews = verdict.Severity != open.Verdict.Severity || hasProgress;
         return Put(next, isFiring && hasNews ? IncidentEventKind.Changed : null);
     }
 
