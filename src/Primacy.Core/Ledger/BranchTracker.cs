@@ -18,7 +18,9 @@ internal sealed record BranchTracker
 
     public EquatableArray<LiveBranch> Branches { get; init; }
 
-    /// <summary>The oldest timeline that had a primary when the cluster was first seen. Earlier forks are ignored.</summary>
+    /// <summary>
+    /// The oldest timeline that had a primary when the cluster was first seen. Earlier forks are ignored.
+    /// </summary>
     public TimelineId? FirstTimeline { get; init; }
 
     /// <summary>The histories whose forks are accounted for, without those that another one contains.</summary>
@@ -118,7 +120,9 @@ internal sealed record BranchTracker
     bool AwaitsHistory(ClusterView view, Member primary) =>
         view.HistoryOf(primary) is null && Lineage.Of(view, primary) is null && !IsWaitOver(view.At);
 
-    /// <summary>A cluster that was created again, or upgraded in place, has new timelines and has lost nothing.</summary>
+    /// <summary>
+    /// A cluster that was created again, or upgraded in place, has new timelines and has lost nothing.
+    /// </summary>
     BranchTracker WithoutOtherSystems(ClusterStep step)
     {
         if (step.View.System is not { } system || Branches.Count == 0 || Branches.Any(one => one.System == system))

@@ -9,7 +9,9 @@ namespace Primacy.Ledger;
 /// The losses of one cluster: an entry for each abandoned branch, followed as an incident. Every method returns the
 /// next ledger, with the changes to store and to notify.
 /// </summary>
-/// <param name="Incidents">The open and closed incidents, oldest first. An entry that opens again gets a new one.</param>
+/// <param name="Incidents">
+/// The open and closed incidents, oldest first. An entry that opens again gets a new one.
+/// </param>
 internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incidents, DateTimeOffset Now)
 {
     /// <summary>The time in which a recording ends, so that the first notification can have its count.</summary>
@@ -107,7 +109,9 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         return ledger;
     }
 
-    /// <summary>Gives each entry its copies. Saved commits that the primary lacks get an entry if they have none.</summary>
+    /// <summary>
+    /// Gives each entry its copies. Saved commits that the primary lacks get an entry if they have none.
+    /// </summary>
     public LossLedger WithCopies(IReadOnlyList<SavedCopy> copies, ClusterView view, BranchTracker branches)
     {
         var ledger = this;
@@ -133,7 +137,9 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     }
 
     /// <summary>Notifies the entries whose time for evidence is over.</summary>
-    /// <param name="readingSince">The start of a reading that may change the notification; null if there is none.</param>
+    /// <param name="readingSince">
+    /// The start of a reading that may change the notification; null if there is none.
+    /// </param>
     public LossLedger Fire(BranchTracker branches, DateTimeOffset? readingSince = null)
     {
         var ledger = this;

@@ -3,7 +3,9 @@ using Primacy.Topology;
 
 namespace Primacy.Ledger;
 
-/// <summary>Adds to the ledger what others report: a rescue on a member's host, or another replica of Primacy.</summary>
+/// <summary>
+/// Adds to the ledger what others report: a rescue on a member's host, or another replica of Primacy.
+/// </summary>
 internal static class LossReports
 {
     /// <summary>A replica whose last sight of a branch is older by more than this has missed its return.</summary>
@@ -64,7 +66,9 @@ internal static class LossReports
             IsReadable = false,
         };
 
-    /// <summary>Adds the entry of another replica. Its dismissal applies if it covers all that is counted here.</summary>
+    /// <summary>
+    /// Adds the entry of another replica. Its dismissal applies if it covers all that is counted here.
+    /// </summary>
     public static LossLedger AddShared(this LossLedger ledger, Loss shared)
     {
         var known =

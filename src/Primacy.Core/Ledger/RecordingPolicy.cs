@@ -31,11 +31,13 @@ internal static class RecordingPolicy
     }
 }
 
+/// <summary>The state of the scripts of a recording.</summary>
 /// <param name="IsAllowed">True if the rows of the cluster may be written to the state directory.</param>
 /// <param name="IsDone">True if the recording was decoded, or is known not to be the only copy.</param>
 /// <param name="Fork">The fork for which it was decoded; null if unknown.</param>
 internal sealed record DecodingState(bool IsAllowed, bool IsDone, Lsn? Fork);
 
+/// <summary>The next step for a recording.</summary>
 internal enum RecordingStep
 {
     Keep,

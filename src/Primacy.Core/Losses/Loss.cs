@@ -103,7 +103,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
     public bool IsCertain => IsCounted || HasUncountedCommit || (UncountedBytes > 0 && !ExpectsNoCommit);
 
-    /// <summary>True for a synchronous primary, and for a side of a split that had no client until its last count.</summary>
+    /// <summary>
+    /// True for a synchronous primary, and for a side of a split that had no client until its last count.
+    /// </summary>
     bool ExpectsNoCommit =>
         Split is null ? WasSynchronous && LowestSetting is CommitSetting.Unknown or CommitSetting.Remote : Commits == 0;
 
@@ -166,6 +168,7 @@ internal enum CommitSetting
 /// <param name="Text">The same for people, in sentences.</param>
 internal sealed record LossOutcome(LossEnding Kind, string Text);
 
+/// <summary>The ways in which a loss is closed.</summary>
 internal enum LossEnding
 {
     /// <summary>A person has accepted it, or an earlier version has closed it.</summary>

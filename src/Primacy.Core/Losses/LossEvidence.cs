@@ -88,7 +88,9 @@ internal static class LossEvidence
         };
     }
 
-    /// <summary>Replaces what is known about the copies of this service. Copies of other branches are ignored.</summary>
+    /// <summary>
+    /// Replaces what is known about the copies of this service. Copies of other branches are ignored.
+    /// </summary>
     public static Loss WithCopies(this Loss loss, IEnumerable<SavedCopy> copies)
     {
         var own = copies.Where(copy => copy.IsOf(loss)).ToLookup(copy => copy.Kind is CopyKind.Wal);

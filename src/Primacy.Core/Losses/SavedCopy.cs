@@ -61,7 +61,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     public LossExport ToExport() =>
         new(null, Path, Commits, Gaps) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
 
-    /// <summary>Checks whether it has the branch of a loss. A script is only right for the fork it was made for.</summary>
+    /// <summary>
+    /// Checks whether it has the branch of a loss. A script is only right for the fork it was made for.
+    /// </summary>
     public bool IsOf(Loss loss)
     {
         if (!loss.IsOfSystem(System) || (Lineage is not null && loss.Lineage is not null && Lineage != loss.Lineage))
@@ -73,6 +75,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     }
 }
 
+/// <summary>The forms of a copy.</summary>
 internal enum CopyKind
 {
     /// <summary>Recorded segments, from which scripts can be derived at any time.</summary>

@@ -52,7 +52,9 @@ internal sealed partial class LossRegistry(
 
     public LossLedger LedgerOf(string cluster) => new(cluster, Of(cluster), time.GetUtcNow());
 
-    /// <summary>Changes the newest ledger of a cluster, stores and notifies the changes, and returns the result.</summary>
+    /// <summary>
+    /// Changes the newest ledger of a cluster, stores and notifies the changes, and returns the result.
+    /// </summary>
     public LossLedger Change(string cluster, Func<LossLedger, LossLedger> change)
     {
         lock (_gate)

@@ -82,7 +82,9 @@ sealed class LedgerHistory(int seed)
         Promote(Standby());
     }
 
-    /// <summary>The former primary replaces its successor: as it was, or promoted to the same timeline number.</summary>
+    /// <summary>
+    /// The former primary replaces its successor: as it was, or promoted to the same timeline number.
+    /// </summary>
     void FailBack()
     {
         var former = Primary;
@@ -194,7 +196,9 @@ sealed class LedgerHistory(int seed)
         LedgerChecks.CheckSettled(this);
     }
 
-    /// <summary>Cuts off the standbys one by one, and stops the server. Its recording may be short or damaged.</summary>
+    /// <summary>
+    /// Cuts off the standbys one by one, and stops the server. Its recording may be short or damaged.
+    /// </summary>
     void Crash(ModelServer server)
     {
         var replicated = server.Wal.Count;

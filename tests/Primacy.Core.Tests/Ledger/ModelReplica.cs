@@ -3,7 +3,9 @@ using Primacy.Topology;
 
 namespace Primacy.Ledger;
 
-/// <summary>A replica of Primacy. The core makes every decision, and this stands for the files and the queries.</summary>
+/// <summary>
+/// A replica of Primacy. The core makes every decision, and this stands for the files and the queries.
+/// </summary>
 sealed class ModelReplica(string name)
 {
     int _directories;

@@ -20,7 +20,10 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     public static ExportSummary Of(DataDivergence export, ClusterView? view = null)
     {
         var summary = Of(RowComparisonReport.From("", null, export), view);
-        return summary with { Sides = [.. summary.Sides.Select(side => side.With(export).Without([SavedSide.Repmgr]))] };
+        return summary with
+        {
+            Sides = [.. summary.Sides.Select(side => side.With(export).Without([SavedSide.Repmgr]))],
+        };
     }
 
     public static ExportSummary Of(RowComparisonReport report, ClusterView? view) =>
@@ -32,7 +35,9 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 
     public static bool Exists(string directory) => File.Exists(Path.Combine(directory, FileName));
 
-    /// <summary>Returns a copy for each side. A reading that has failed does not show that there is no commit.</summary>
+    /// <summary>
+    /// Returns a copy for each side. A reading that has failed does not show that there is no commit.
+    /// </summary>
     public IEnumerable<SavedCopy> ToCopies(string directory, EquatableArray<TablePattern> bookkeeping) =>
         from side in Sides.Select(one => one.Without([.. bookkeeping, SavedSide.Repmgr]))
         select new SavedCopy(CopyKind.Export, new(side.Instance), directory, Lsn.Parse(side.Fork))

@@ -87,7 +87,7 @@ internal sealed class SavedData(
     }
 
     /// <summary>
-    /// Writes the best copy of one loss that this service has or can make: the scripts of the lost side, or else the WAL.
+    /// Writes the best copy of one loss that this service can deliver: the scripts of the lost side, or else the WAL.
     /// Returns false, without any output, if there is none.
     /// </summary>
     /// <param name="key">The key of its incident.</param>

@@ -89,7 +89,9 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
             }
         );
 
-    /// <summary>What was read before a cut is complete in itself, so the sides are described without that gap.</summary>
+    /// <summary>
+    /// What was read before a cut is complete in itself, so the sides are described without that gap.
+    /// </summary>
     DataDivergence Finish(ExportDirectory directory, DataDivergence read)
     {
         var result = CutOff is null ? read : read with { Gaps = [.. read.Gaps, CutOff] };

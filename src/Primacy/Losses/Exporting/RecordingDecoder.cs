@@ -61,7 +61,9 @@ internal sealed class RecordingDecoder
             cancellation
         );
 
-    /// <summary>Returns the manifest with the end and the last commit. Damaged WAL may have one at its very end.</summary>
+    /// <summary>
+    /// Returns the manifest with the end and the last commit. Damaged WAL may have one at its very end.
+    /// </summary>
     public BranchManifest Survey(CancellationToken cancellation)
     {
         var (wal, reader) = (new RecordedWal(Segments, _server.SegmentBytes), new WalReader(_start));
