@@ -31,14 +31,6 @@ internal sealed record SavedCopy(string Directory, string Side, IReadOnlyList<Fi
         ];
     }
 
-    /// <summary>Returns the directories with saved WAL in and below a directory.</summary>
-    public static IEnumerable<string> FindRecordings(string path) =>
-        new DirectoryInfo(path)
-            .EnumerateFiles(BranchManifest.FileName, SearchOption.AllDirectories)
-            .Select(manifest => manifest.DirectoryName)
-            .OfType<string>()
-            .Order(StringComparer.Ordinal);
-
     /// <summary>Returns what an export lacks, one sentence each.</summary>
     public static string[] ReadGaps(string export) => ReadLines(export, ExportDirectory.GapsFile);
 

@@ -28,9 +28,8 @@ internal sealed class CopyFinder(
 
     async Task<SavedCopy> SelectAsync(string path, string name)
     {
-        var all = SavedCopy.FindAll(path) is [_, ..] exported
-            ? exported
-            : throw new RecoveryException($"{name} has no merge script");
+        if (SavedCopy.FindAll(path) is not [_, ..] all)
+            return await DecodeAsync(path, name);
         var side = call.GetValue(RecoverOptions.Side);
         var copies = all.Where(copy => side is null || copy.Side == side).ToList();
         if (copies.Count > 1)
@@ -38,7 +37,7 @@ internal sealed class CopyFinder(
         if (copies is [var only])
             return only;
         var choices = all.Select(copy =>
-            $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}"
+            $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} " + $"--side {ConsoleOutput.ShellQuoted(copy.Side)}"
         );
         throw new RecoveryException(
             $"choose the member whose transactions {primary.Name} lacks: {string.Join(", or ", choices)}"
@@ -61,5 +60,31 @@ internal sealed class CopyFinder(
                 others.Add(copy);
         }
         return others;
+    }
+
+    async Task<SavedCopy> DecodeAsync(string path, string name)
+    {
+        List<string> reasons = [.. SavedCopy.ReadGaps(path), .. SavedCopy.ReadUnapplied(path)];
+        var decoded = scratch.Create();
+        var recordings = WalDirectory.FindAll(path);
+        foreach (var (number, recording) in recordings.Index())
+        {
+            var target = Path.Combine(decoded, $"{number}");
+            var export = await dialog.WaitAsync(
+                "Decoding the saved WAL",
+                () => recording.ExportAsync(primary.Settings, target, call.Time, call.Cancellation)
+            );
+            reasons.AddRange(export.Gaps);
+        }
+        var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
+        return SavedCopy.FindAll(decoded) switch
+        {
+            [] => throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}"),
+            [var only] => only,
+            _ => throw new RecoveryException(
+                $"{name} has the WAL of several branches. Name one with --from: "
+                    + string.Join(", ", recordings.Select(one => one.Path))
+            ),
+        };
     }
 }

@@ -114,7 +114,8 @@ internal sealed class RecoverCommand(
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
         await answers.LoadAsync();
         var runner = CreateRunner(primary);
-        using var scratch = new ScratchDirectory(configured?.StateDirectory, call.Time);
+        var isInPod = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
+        using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null, call.Time);
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];

@@ -29,7 +29,7 @@ internal sealed class RecoveryDialog(CommandCall call)
         );
         while (true)
         {
-            var answer = await _prompt.AskAsync($"Your answer [1-{question.Choices.Count}/s]:");
+            var answer = await _prompt.AskAsync($"Your answer, for all such rows [1-{question.Choices.Count}/s]:");
             if (answer is null or "q" or "quit")
                 throw new OperationCanceledException("stopped at a question; earlier answers are kept");
             if (answer.ToLowerInvariant() is "s" or "skip")
@@ -39,13 +39,14 @@ internal sealed class RecoveryDialog(CommandCall call)
                 && question.Choices.ElementAtOrDefault(number - 1) is { } choice
             )
                 return choice.Line;
-            if (answer.StartsWith("reference ", StringComparison.Ordinal))
+            if (IsReference(answer))
                 return answer;
-            screen.Paragraph(
-                "Type the number of an answer, s to skip, or q to quit. "
-                    + "For a parent that is not listed, type: reference TABLE.COLUMN PARENT.KEY"
-            );
+            screen.Line("Type the number of an answer, s to skip, or q to quit.");
+            if (IsReference(question.Subject))
+                screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }
+
+        static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.Ordinal);
     }
 
     /// <param name="show">Prints the rows; null if there are none to show.</param>

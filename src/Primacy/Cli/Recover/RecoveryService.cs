@@ -23,11 +23,17 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
         var needsNoCopy = call.GetValue(RecoverOptions.From) is not null || call.GetValue(RecoverOptions.Undo);
         try
         {
-            await service.GetClusterAsync();
+            // This checks the name of the cluster and the right to approve, before anything is asked.
+            await service.ReadAnswersAsync();
             return service;
         }
-        catch (RecoveryException fault) when (needsNoCopy && PrimaryFinder.IsHostGiven(call))
+        catch (RecoveryException fault) when (needsNoCopy)
         {
+            if (!PrimaryFinder.IsHostGiven(call))
+                throw new RecoveryException(
+                    $"{fault.Message} To do without the service, add --primary 'host=HOST'.",
+                    fault
+                );
             call.Report(
                 ConsoleOutput.Sanitize($"continuing without the service and its kept answers: {fault.Message}")
             );
@@ -38,7 +44,7 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
     /// <summary>Returns the only primary that is not fenced. A split could lose the rows again.</summary>
     public async Task<InstanceReport> FindPrimaryAsync()
     {
-        var report = await GetClusterAsync();
+        var report = await RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
         var open = report.Instances.Where(one => report.Primaries.Contains(one.Name) && one.Fenced != true).ToArray();
         return open switch
         {
@@ -86,8 +92,6 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
             return directory;
         }
     }
-
-    Task<ClusterReport> GetClusterAsync() => RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
 
     Task<T> RequestAsync<T>(ServiceRequest request, JsonTypeInfo<T> type)
         where T : class => RequireAsync(errors => call.Api.RequestAsync(request with { Errors = errors }, type));
