@@ -140,29 +140,31 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         return lost;
     }
 
-    /// <summary>Runs the newest merge script of a side, and asks the kept primary for the clients' orders.</summary>
-    public async Task MergeAsync(string exports, string side, LabClients clients, int lost)
+    /// <summary>Waits for the alert about lost commits, and prints it.</summary>
+    public async Task UntilAlertAsync()
     {
-        var name = $"merge.{side}.sql";
-        if (LabPsql.Find(lab) is null)
-        {
-            output.WriteEvent("merge", "yellow", $"psql is not installed, so {name} is not applied.");
-            return;
-        }
-        var script =
-            Directory.GetFiles(exports, name, SearchOption.AllDirectories).MaxBy(File.GetLastWriteTimeUtc)
-            ?? throw new LabException($"the demonstration failed: there is no {name} in {exports}");
-        output.WriteEvent("merge", "blue", $"The operator runs on {Name(Promoted)}: psql -f {name}");
-        var result = await LabPsql.RunAsync(lab, Promoted, LabCluster.ShopDatabase, script, [], cancellation);
-        if (!result.IsSuccess)
-            throw new LabException($"the demonstration failed: {result.StandardError.Trim()}");
-        if (await clients.CountMissingAsync(lab, Promoted, cancellation) is > 0 and var missing)
-            throw new LabException($"the demonstration failed: {Name(Promoted)} still lacks {Orders(missing)}");
-        output.WriteEvent("MERGED", "green", $"{Name(Promoted)} has the {Orders(lost)} back. None is missing.");
+        var losses = await UntilAsync(service.GetLossesAsync, all => all.Any(IsFiring), "an alert");
+        output.WriteEvent("ALERT", "red", losses.First(IsFiring).State.Headline);
     }
 
-    /// <summary>Waits until the service has exported the rows of the fenced primary, and returns where.</summary>
-    public async Task<string> UntilSavedAsync()
+    /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>
+    public async Task RecoverAsync(LabClients clients, int lost, params string[] options)
+    {
+        string[] command = ["recover", lab.Name, .. options, "--yes"];
+        output.WriteEvent("recover", "blue", $"The operator runs: primacy {string.Join(' ', command)}");
+        var result = await service.RunCommandAsync(lab, command, cancellation);
+        if (await clients.CountMissingAsync(lab, Promoted, cancellation) is > 0 and var missing)
+            throw new LabException(
+                $"the demonstration failed: {Name(Promoted)} still lacks {Orders(missing)}\n"
+                    + $"{result.StandardOutput}{result.StandardError}"
+            );
+        output.WriteEvent("MERGED", "green", $"{Name(Promoted)} has the {Orders(lost)} back. None is missing.");
+        await UntilAsync(service.GetLossesAsync, all => !all.Any(IsFiring), "resolved");
+        output.WriteEvent("resolved", "green", "Primacy has seen the merge, and resolved the alert.");
+    }
+
+    /// <summary>Waits until the service has exported the rows of the fenced primary.</summary>
+    public async Task UntilSavedAsync()
     {
         if (RejoinObstacle is null)
             await UntilRunAsync(
@@ -172,7 +174,6 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         else
             // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
             await UntilAsync(service.GetPlanAsync, plan => plan.Automation?.State == "declined", "saved rows");
-        return Path.Combine(service.StateDirectory, "rows");
     }
 
     public async Task<RunReport> UntilRunAsync(Func<RunReport, bool> isReached, string expected)
@@ -213,6 +214,8 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
             return response is not null && isReached(response);
         }
     }
+
+    static bool IsFiring(LossReport loss) => loss.Phase == "firing";
 
     static bool IsFailedOver(ClusterReport report) =>
         report.Primaries.SequenceEqual([Name(Promoted)]) && report.Instances.Any(one => one.Upstream == Name(Promoted));

@@ -18,8 +18,8 @@ internal static class DemoCommands
         """
         Three PostgreSQL servers and a Primacy service with 'repair: protect' are started. Server 1 is killed, server
         2 takes over, and server 1 returns as a primary, with clients that still use it. Primacy detects the split,
-        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. Then psql runs the
-        merge script, which puts those rows on server 2. All servers and files are removed at the end.
+        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. Then
+        'primacy recover' puts those rows on server 2. All servers and files are removed at the end.
         """
     );
 
@@ -33,7 +33,7 @@ internal static class DemoCommands
         """
         Three PostgreSQL servers and a Primacy service are started. The standbys fall behind, server 1 is killed, and
         server 2 takes over without its last orders. Primacy raises an alert. 'primacy rescue' exports the orders
-        before server 1 is rebuilt, and psql runs the merge script on server 2. The clients' own list of
+        before server 1 is rebuilt, and 'primacy recover' puts them on server 2. The clients' own list of
         acknowledged orders shows that none is missing. All servers and files are removed at the end.
         """
     );

@@ -1,8 +1,10 @@
 using System.Net;
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using CliWrap.Buffered;
 using Primacy.Cli;
 using Primacy.Files;
 using Primacy.Lab.Servers;
@@ -32,11 +34,9 @@ internal sealed class DemoService : IAsyncDisposable
         var file = Path.Combine(StateDirectory, "primacy.yaml");
         File.WriteAllText(file, Configuration(lab, rejoinCommand));
         _cleanup = CleanupProcess.Start(StateDirectory);
-        // The user's variables and files for libpq are meant for other servers.
-        string[] environment = ["-i", $"PATH={Environment.GetEnvironmentVariable("PATH")}", $"HOME={StateDirectory}"];
         _process = LabProcess.Start(
             "env",
-            [.. environment, .. Executable, "watch", "--config", file],
+            [.. CleanEnvironment, .. Executable, "watch", "--config", file],
             StateDirectory,
             Path.Combine(StateDirectory, "primacy.log")
         );
@@ -53,6 +53,29 @@ internal sealed class DemoService : IAsyncDisposable
     public string Token { get; } = RandomNumberGenerator.GetHexString(32, lowercase: true);
 
     string TokenFile => Path.Combine(StateDirectory, "token");
+
+    /// <summary>The arguments of env. The user's variables and files for libpq are meant for other servers.</summary>
+    string[] CleanEnvironment => ["-i", $"PATH={Environment.GetEnvironmentVariable("PATH")}", $"HOME={StateDirectory}"];
+
+    /// <summary>Runs a command of <c>primacy</c> as an operator who knows the superuser's password.</summary>
+    public async Task<BufferedCommandResult> RunCommandAsync(
+        LabCluster lab,
+        string[] command,
+        CancellationToken cancellation
+    )
+    {
+        DurableFile.Write(Path.Combine(StateDirectory, ".pgpass"), Encoding.UTF8.GetBytes($"*:*:*:*:{lab.Password}"));
+        string[] access =
+        [
+            $"PRIMACY_URL={Address}",
+            $"PRIMACY_TOKEN_FILE={TokenFile}",
+            $"PGUSER={LabCluster.SuperuserRole}",
+        ];
+        return await ExternalProgram
+            .Command("env", [.. CleanEnvironment, .. access, .. Executable, .. command])
+            .WithWorkingDirectory(lab.Directory)
+            .ExecuteBufferedAsync(cancellation);
+    }
 
     public Task<ClusterReport?> GetClusterAsync(CancellationToken cancellation) =>
         GetAsync($"clusters/{_cluster}", DemoJson.Default.ClusterReport, cancellation);

@@ -1,6 +1,5 @@
 using CliWrap.Buffered;
 using Primacy.Lab.Servers;
-using Primacy.Web.Api;
 using static Primacy.Lab.Cli.Demo;
 
 namespace Primacy.Lab.Cli;
@@ -22,19 +21,12 @@ internal sealed class LostCommitsDemo(Demo demo)
         await demo.UntilCommittedAsync(clients, UnreplicatedOrders);
         await demo.FailOverAsync();
         var lost = await demo.CountLostAsync(clients);
-        var losses = await demo.UntilAsync(demo.Service.GetLossesAsync, all => all.Any(IsFiring), "an alert");
-        Output.WriteEvent("ALERT", "red", losses.First(IsFiring).State.Headline);
-        var (exports, side) = await RescueAsync();
+        await demo.UntilAlertAsync();
+        var source = await RescueAsync();
         await Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
         Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the {Orders(lost)} now.");
-        await demo.MergeAsync(exports, side, clients, lost);
-        if (LabPsql.Find(Lab) is null)
-            return;
-        await demo.UntilAsync(demo.Service.GetLossesAsync, all => !all.Any(IsFiring), "resolved");
-        Output.WriteEvent("resolved", "green", "Primacy has seen the merge, and resolved the alert.");
+        await demo.RecoverAsync(clients, lost, source);
     }
-
-    static bool IsFiring(LossReport loss) => loss.Phase == "firing";
 
     async Task StopReplicationAsync()
     {
@@ -43,14 +35,15 @@ internal sealed class LostCommitsDemo(Demo demo)
         Output.WriteEvent("lag", "yellow", "The standbys fall behind. Replication is asynchronous, so commits go on.");
     }
 
-    /// <summary>Returns the directory of the export, and the name of the lost side in it.</summary>
-    async Task<(string Exports, string Side)> RescueAsync()
+    /// <summary>Returns the options with which <c>primacy recover</c> finds the export.</summary>
+    async Task<string[]> RescueAsync()
     {
         if (await LabRejoinCommand.FindDenialAsync(Lab, DemoService.Executable, demo.Cancellation) is { } denial)
         {
             Output.WriteEvent("rescue", "yellow", $"{denial}, so {Name(Primary)} is started for the service to read.");
             await Lab.StartAsync(Primary, demo.Cancellation);
-            return (await demo.UntilSavedAsync(), Name(Primary));
+            await demo.UntilSavedAsync();
+            return [];
         }
         var (account, primary) = (ServerAccount.Choose(), Lab.Instances[Promoted - 1]);
         account.WriteFile(Path.Combine(Lab.Directory, "token"), demo.Service.Token);
@@ -60,12 +53,12 @@ internal sealed class LostCommitsDemo(Demo demo)
         string[] rescue = ["rescue", "-D", Name(Primary), "--export", "lost"];
         string[] access = ["--primary", login, "--url", $"{demo.Service.Address}", "--token-file", "token"];
         Output.WriteEvent("rescue", "blue", $"The operator runs on its host: primacy {string.Join(' ', rescue)} …");
-        Output.WriteDetail("Patroni and repmgr do that by themselves, with Primacy's stand-in for pg_rewind.");
+        Output.WriteDetail("Patroni and repmgr do that by themselves, with Primacy's wrapper for pg_rewind.");
         var result = await account
             .Command("env", [.. environment, .. DemoService.Executable, .. rescue, .. access], Lab.Directory)
             .ExecuteBufferedAsync(demo.Cancellation);
         return result.IsSuccess
-            ? (Path.Combine(Lab.Directory, "lost"), "loser")
+            ? ["--from", "lost"]
             : throw new LabException($"the demonstration failed: {result.StandardOutput}{result.StandardError}");
     }
 }

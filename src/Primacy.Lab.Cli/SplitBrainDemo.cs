@@ -14,10 +14,10 @@ internal sealed class SplitBrainDemo(Demo demo)
         var stale = await demo.BeginAsync();
         await demo.FailOverAsync();
         var detected = await ReturnAsync();
-        var exports = await demo.UntilSavedAsync();
+        await demo.UntilSavedAsync();
         var lost = await demo.CountLostAsync(stale);
         if (lost > 0)
-            Output.WriteEvent("saved", "green", $"Primacy has exported the {Orders(lost)} as a merge script.");
+            Output.WriteEvent("saved", "green", $"Primacy has saved the {Orders(lost)}.");
         await RejoinAsync();
         var healed = await demo.UntilVerdictAsync(VerdictCode.Healthy);
         Output.WriteEvent(
@@ -26,8 +26,10 @@ internal sealed class SplitBrainDemo(Demo demo)
             $"{healed.Summary} The repair took {HumanReadable.Elapsed(healed.At - detected.At)} from the detection."
         );
         // The fence may have been faster than the clients.
-        if (lost > 0)
-            await demo.MergeAsync(exports, Name(Primary), stale, lost);
+        if (lost == 0)
+            return;
+        await demo.UntilAlertAsync();
+        await demo.RecoverAsync(stale, lost);
     }
 
     /// <summary>Starts the former primary, waits for its fence, and returns the first report of the split.</summary>

@@ -58,7 +58,7 @@ public sealed class LabProgramTests
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(
-            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*has the \1 orders back.* resolved ",
+            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*primacy recover.*has the \1 orders back.* resolved ",
             run.Out
         );
     }
@@ -70,7 +70,7 @@ public sealed class LabProgramTests
         var run = await RunAsync(TestedProgram.WithLab, "lab split-brain");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
-        Assert.Matches(@"(?s) FENCED .*lacks (0 orders|(\d+ orders?) .*has the \2 back)", run.Out);
+        Assert.Matches(@"(?s) FENCED .*lacks (0 orders|(\d+ orders?) .*primacy recover.*has the \2 back)", run.Out);
         Assert.DoesNotMatch(@"\d+ (client )?(transaction|row|commit)", run.Out);
     }
 
