@@ -23,6 +23,7 @@ public sealed class HelpTests
     [InlineData("rejoin")]
     [InlineData("guard")]
     [InlineData("ack")]
+    [InlineData("recover")]
     [InlineData("dismiss")]
     [InlineData("silence")]
     [InlineData("silence add")]

@@ -168,12 +168,10 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
             body => body.Contains("Keep node-1", StringComparison.OrdinalIgnoreCase)
         );
         Assert.NotEqual(0, await client.CountMissingAsync(primaryPort));
-        using var files = new TemporaryDirectory();
 
-        var export = await service.CommandAsync("divergence", "--export", files["export"]);
-        Assert.True(export.Error.Contains("dry_run=1 -f ", StringComparison.Ordinal), export.ToString());
-        await client.MergeAsync(primaryPort, export.Error.Split("dry_run=1 -f ")[1].Split('\n')[0]);
+        var recovered = await service.CommandAsync("recover", "--yes", "--config", service.ConfigFile);
 
+        Assert.True(recovered.Exit == 0, recovered.ToString());
         Assert.Equal(0, await client.CountMissingAsync(primaryPort));
     }
 }

@@ -1,7 +1,4 @@
-using CliWrap;
-using CliWrap.Buffered;
 using Npgsql;
-using Primacy.Peers;
 using Primacy.Tests.Evidence;
 using Xunit;
 
@@ -46,14 +43,6 @@ sealed class OrderClient(int port, string password) : IAsyncDisposable
         await using var count = new NpgsqlCommand($"SELECT count(*) FROM orders WHERE id <= {_acknowledged}", primary);
         return _acknowledged - Assert.IsType<long>(await count.ExecuteScalarAsync(Cancellation));
     }
-
-    /// <summary>Runs a merge script in the application's database.</summary>
-    public async Task MergeAsync(int primaryPort, string script) =>
-        await new Command($"{PeerPrograms.PostgresDirectory}/psql")
-            .WithArguments(["-X", "-f", script, $"host=127.0.0.1 port={primaryPort} user=postgres dbname=shop"])
-            .WithEnvironmentVariables(variables => variables.Set("PGPASSWORD", password))
-            .WithWorkingDirectory(Path.GetDirectoryName(script) ?? ".")
-            .ExecuteBufferedAsync(Cancellation);
 
     public ValueTask DisposeAsync() => _session.DisposeAsync();
 

@@ -1,0 +1,185 @@
+using System.Text;
+using System.Text.Json;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary><c>primacy recover</c> without a service, on the export of a real split.</summary>
+public sealed class RecoverCommandTests : IAsyncLifetime
+{
+    const string Shop = """
+        CREATE TABLE products (name text PRIMARY KEY, stock int);
+        CREATE TABLE orders (id serial PRIMARY KEY, customer text UNIQUE);
+        CREATE TABLE invoices (order_id int REFERENCES orders);
+        INSERT INTO products VALUES ('tea', 40)
+        """;
+
+    const string Before = "35 bob";
+    const string Merged = "33 ann bob";
+
+    readonly TemporaryDirectory _home = new();
+    MergeLab _lab = null!;
+    Terminal _terminal = null!;
+
+    string Export => _lab.FindFile("", "");
+
+    string[] Target => ["--from", Export, "--primary", Address(Kept)];
+
+    public async ValueTask InitializeAsync()
+    {
+        _lab = new(await WalEvidenceLab.StartAsync());
+        _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = _lab.Servers.Lab.Password });
+        await _lab.RunAsync(Lost, "postgres", "CREATE DATABASE store");
+        await _lab.RunAsync(Lost, "store", Shop, "CHECKPOINT");
+        await _lab.Servers.SplitAsync(Kept);
+        await _lab.RunAsync(Lost, "store", Order("ann", 2));
+        await _lab.RunAsync(Kept, "store", Order("bob", 5));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _lab.DisposeAsync();
+        _home.Dispose();
+    }
+
+    [Fact]
+    public async Task Dialog_AsksOnce_AppliesOnlyAfterYes_AndCanBeUndone()
+    {
+        await _lab.ExportAsync();
+
+        Expect(
+            await _terminal.RecoverAsync(Target, "", "y", "0", "s"),
+            3,
+            "products.stock",
+            "1 transaction is held back"
+        );
+        Expect(await _terminal.RecoverAsync(Target, [null]), 1, "stopped at a question");
+        Expect(await _terminal.RecoverAsync(Target, "1", "show", ""), 1, "Apply 1 of 1", "ann", "No rows were changed");
+        Assert.Equal(Before, await ReadShopAsync());
+        Expect(await _terminal.RecoverAsync(Target, "y"), 0, "earlier answers", "1 transaction is back", "--undo");
+        Assert.Equal(Merged, await ReadShopAsync());
+        Expect(await _terminal.RecoverAsync(Target), 0, "An earlier merge has applied 1");
+        Expect(await _terminal.RecoverAsync([.. Target, "--undo"], "n"), 1, "Undo 1 of 1");
+        Expect(await RunAsync("--undo", "--dry-run", "--yes"), 0, "would be undone");
+        Assert.Equal(Merged, await ReadShopAsync());
+
+        Expect(await _terminal.RecoverAsync([.. Target, "--undo"], "y"), 0, "1 transaction is undone");
+        Expect(await RunAsync("--undo"), 2, "no merge");
+        Expect(await RunAsync("--answers"), 0, "[store] add public.products.stock");
+        Expect(await RunAsync("--forget", "products.stock"), 0);
+        Expect(await RunAsync("--yes"), 3, "add public.products.stock");
+        Assert.Equal(Before, await ReadShopAsync());
+    }
+
+    [Fact]
+    public async Task Yes_TwoDatabases_AcceptsNoGuess_AndUndoSparesWhatWasBuiltOn()
+    {
+        await _lab.RunAsync(Lost, "postgres", "INSERT INTO t SELECT generate_series(1, 20000)");
+        await _lab.ExportAsync();
+
+        var partly = await RunAsync("--yes", "--output", "json");
+        Expect(partly, 3, "\"line\": \"add public.products.stock\"");
+        var json = JsonElement.Parse(partly.Out);
+        Assert.Equal((1, 1), (json.GetProperty("applied").GetInt32(), json.GetProperty("held").GetInt32()));
+        Assert.Equal(("20000", Before), (await CountAsync(), await ReadShopAsync()));
+        Expect(await RunAsync("--yes", "--decisions", Decide("[store]\r\nadd products.stock\r\n")), 0);
+        Assert.Equal(("20000", Merged), (await CountAsync(), await ReadShopAsync()));
+
+        await _lab.RunAsync(Kept, "store", "INSERT INTO invoices SELECT id FROM orders WHERE customer = 'ann'");
+        Expect(await RunAsync("--undo", "--yes"), 3, "invoices", "1 transaction is not undone");
+        Assert.Equal(("0", Merged), (await CountAsync(), await ReadShopAsync()));
+    }
+
+    [Fact]
+    public async Task Mistakes_NameTheirCause_AndChangeNothing()
+    {
+        await _lab.ExportAsync();
+        var servers = _lab.Servers.Lab;
+        string[] apply = ["--from", Export, "--side", "node-1", "--decisions", Decide("add products.stock")];
+        var both = $"host=127.0.0.1,127.0.0.1 port={servers.Instances[0].RealPort},{servers.Instances[1].RealPort}";
+
+        Expect(
+            await CliRun.Of(["recover", .. apply, "--primary", $"{Address(Kept)} password={servers.Password}"]),
+            1,
+            "add --yes"
+        );
+        Expect(await ApplyAsync(Address(Lost)), 1, "already has these transactions");
+        Expect(await ApplyAsync(both), 1, "are both primaries");
+        Expect(await ApplyAsync($"{Address(Kept)} user=primacy"), 1, "primacy is not a superuser");
+        Expect(await ApplyAsync(Address(Kept), "--dry-run", "--show"), 0, "would be applied", "ann");
+        Expect(await ApplyAsync(Address(Kept), "--database", "stor"), 1, "only store");
+        Expect(
+            await RunAsync("--yes", "--decisions", Decide("[store]\nadd products.stok")),
+            1,
+            "line 2: products.stok"
+        );
+        Expect(await RunAsync("--yes", "--decisions", Decide("add products.stock", Encoding.Unicode)), 1, "UTF-16");
+        var script = _lab.FindFile("store", "merge.node-1.sql");
+        var text = await File.ReadAllTextAsync(script, TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(script, text.Split("\tann")[0], TestContext.Current.CancellationToken);
+        Expect(await ApplyAsync(Address(Kept)), 1, "merge.node-1.sql");
+
+        Assert.Equal(Before, await ReadShopAsync());
+
+        Task<CliRun> ApplyAsync(string primary, params string[] more) =>
+            _terminal.RecoverAsync([.. apply, "--yes", "--primary", primary, .. more]);
+    }
+
+    [Fact]
+    public async Task LostDefinitions_AreNamed_AndAreNotASuccess()
+    {
+        await _lab.RunAsync(Lost, "postgres", "TRUNCATE t", "CREATE ROLE auditor");
+        await _lab.RunAsync(Kept, "postgres", "CREATE ROLE survivor");
+        await _lab.ExportAsync();
+
+        var run = await RunAsync("--yes", "--decisions", Decide("[store]\nadd products.stock"));
+
+        Expect(run, 3, "cannot be applied", "public.t", "auditor", "Rows that both sides changed");
+        Assert.DoesNotContain("survivor", run.Out, StringComparison.Ordinal);
+        Assert.Equal(Merged, await ReadShopAsync());
+    }
+
+    [Fact]
+    public async Task WalFiles_OfACrashedServer_AreDecodedAndApplied()
+    {
+        var servers = _lab.Servers.Lab;
+        await servers.KillAsync(Lost, TestContext.Current.CancellationToken);
+        string[] options = ["--yes", "--primary", Address(Kept), "--decisions", Decide("add products.stock"), "--from"];
+
+        Expect(await _terminal.RecoverAsync([.. options, _home.Path]), 1, "no merge script and no saved WAL");
+        Expect(await _terminal.RecoverAsync([.. options, WalOf(Kept)]), 1, "no rows to merge");
+        Expect(await _terminal.RecoverAsync([.. options, WalOf(Lost)]), 3, "may be incomplete", "is back");
+
+        Assert.Equal(Merged, await ReadShopAsync());
+
+        string WalOf(int server) => Path.Combine(servers.Instances[server - 1].DataDirectory, "pg_wal");
+    }
+
+    static string Order(string customer, int amount) =>
+        $"WITH sold AS (UPDATE products SET stock = stock - {amount}) INSERT INTO orders (customer) VALUES ('{customer}')";
+
+    string Address(int server) => $"host=127.0.0.1 port={_lab.Servers.Lab.Instances[server - 1].RealPort}";
+
+    string Decide(string decisions, Encoding? encoding = null)
+    {
+        var path = _home[Path.GetRandomFileName()];
+        File.WriteAllText(path, decisions, encoding ?? Encoding.UTF8);
+        return path;
+    }
+
+    Task<CliRun> RunAsync(params string[] options) => _terminal.RecoverAsync([.. Target, .. options]);
+
+    Task<string> CountAsync() => _lab.RunAsync(Kept, "postgres", "SELECT count(*) FROM t");
+
+    Task<string> ReadShopAsync() =>
+        _lab.RunAsync(
+            Kept,
+            "store",
+            "SELECT min(stock) || ' ' || string_agg(customer, ' ' ORDER BY customer) FROM products, orders"
+        );
+}

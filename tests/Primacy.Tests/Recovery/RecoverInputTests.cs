@@ -1,0 +1,58 @@
+using Primacy.Losses.Copies;
+using Primacy.Recovery;
+using Primacy.Tests.Cli;
+using Xunit;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>The command line, the decisions and the directories that a recovery reads.</summary>
+public sealed class RecoverInputTests
+{
+    [Theory]
+    [InlineData("merge orders", "primacy recover CLUSTER")]
+    [InlineData("restore --help", "primacy recover CLUSTER")]
+    [InlineData("recover", "a CLUSTER of 'primacy status' is required, or --from DIR")]
+    [InlineData("recover --from lost --yes --dryrun", "Did you mean '--dry-run'?")]
+    [InlineData("recover host=db2", "use --primary")]
+    [InlineData("recover orders --skip 7", "--skip requires --database")]
+    [InlineData("recover orders --undo --decisions file", "--undo cannot be combined with --decisions")]
+    [InlineData("recover orders --forget t.x --dry-run", "--forget cannot be combined with --dry-run")]
+    public async Task CommandLine_Mistaken_NamesTheRemedy(string arguments, string remedy) =>
+        Terminal.Expect(await CliRun.Of(arguments), 1, remedy);
+
+    [Fact]
+    public void Decisions_OfSeveralDatabases_StayApart_AndKeepTheirLineNumbers()
+    {
+        var decisions = new DecisionText("plain *.*")
+            .Add("a]\nb", "add t.x")
+            .Add("c", "kept t.x")
+            .Add("a]\nb", "omit u");
+
+        Assert.Equal(["plain *.*", "add t.x", "omit u"], decisions.List("a]\nb"));
+        Assert.Equal("plain *.*\n\n\n\n\nkept t.x", decisions.For("c"));
+    }
+
+    [Fact]
+    public void Decisions_Removed_AreOnlyThoseAboutTheColumn()
+    {
+        var decisions = new DecisionText("add s.t.x\nadd s.at.x\nreference s.u.y s.t.x\nkept 'my s.t.x'");
+
+        Assert.Equal("add s.at.x\nreference s.u.y s.t.x\n", decisions.Remove("t.x")?.Text);
+        Assert.Null(decisions.Remove("t.z"));
+    }
+
+    [Fact]
+    public void Copies_OfOneBranch_YieldTheFullestFinishedOne()
+    {
+        using var files = new TemporaryDirectory();
+        (string, string, int)[] exports = [("a", "0/2", 4), ("b", "0/2", 9), ("c.partial", "0/2", 12), ("d", "0/1", 1)];
+        foreach (var (name, fork, commits) in exports)
+        {
+            Directory.CreateDirectory(files[$"{name}/shop"]);
+            File.WriteAllText(files[$"{name}/shop/merge.db1%3A5432.sql"], "-- Carries the transactions of db1:5432");
+            new ExportSummary(default, [new("db1:5432", fork, commits, [])], []).Write(files[name]);
+        }
+
+        Assert.Equal([files["b"], files["d"]], SavedCopy.FindAll(files.Path).Select(copy => copy.Directory));
+    }
+}

@@ -1,0 +1,62 @@
+using Primacy.Recovery;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Repair;
+using Primacy.Tests.Repair.Branches;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary><c>primacy recover CLUSTER</c> after a real failover that the service has recorded.</summary>
+[Trait("Category", "Slow")]
+public sealed class RecoverServiceTests
+{
+    const string Stock = "SELECT stock::text FROM products";
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Recover_ClosesTheLoss_UndoOpensIt_AndSavedWalWorksWithoutTheService()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(
+            1,
+            "CREATE TABLE products (id int PRIMARY KEY, stock int)",
+            "INSERT INTO products VALUES (7, 40)",
+            "CHECKPOINT"
+        );
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        var directory = Path.GetDirectoryName(service.ConfigFile)!;
+        var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
+        Expect(await terminal.RecoverAsync(Orders()), 2, "orders has no open loss");
+        await FailoverRecordingTests.DetachAsync(servers);
+        await servers.RunAsync(1, "UPDATE products SET stock = stock - 2");
+        var last = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+        await Eventually.Holds(() => service.HasRecorded(last), "the WAL is recorded");
+        await servers.Lab.KillAsync(1, Cancellation);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await servers.RunAsync(2, "UPDATE products SET stock = stock - 5");
+        await service.NotifiedAsync("primacy recover orders");
+
+        Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
+        Assert.Equal(("33", "[]"), (await servers.QueryAsync(2, Stock), await service.GetAsync("/api/v1/losses")));
+        Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:");
+        Assert.Equal("35", await servers.QueryAsync(2, Stock));
+        await service.RestartAsync();
+        await Eventually.Holds(() => service.Primaries is ["node-2"], "the primary is known");
+        Expect(await terminal.RecoverAsync(Orders("--yes")), 0, "add public.products.stock");
+        Assert.Equal("33", await servers.QueryAsync(2, Stock));
+
+        var offline = Orders("--yes", "--primary", $"host=127.0.0.1 port={servers.Lab.Instances[1].Port}");
+        await service.StopAsync();
+        Expect(await terminal.RecoverAsync([.. offline, "--undo"]), 0, "continuing without the service");
+        Assert.Equal("35", await servers.QueryAsync(2, Stock));
+        Directory.Delete(SavedCopy.FindAll($"{directory}/state").Single().Directory, recursive: true);
+        string[] wal = ["--from", $"{directory}/state", "--decisions", $"{directory}/state/decisions/orders.txt"];
+        Expect(await terminal.RecoverAsync([.. offline, .. wal]), 3, "may be incomplete", "back on");
+        Assert.Equal("33", await servers.QueryAsync(2, Stock));
+
+        string[] Orders(params string[] options) =>
+            ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token", .. options];
+    }
+}

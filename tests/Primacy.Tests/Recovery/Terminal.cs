@@ -1,0 +1,47 @@
+using System.CommandLine;
+using Primacy.Cli;
+using Primacy.Cli.Recover;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Configuration;
+using Xunit;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>An operator who runs <c>primacy recover</c> in a terminal, with these environment variables.</summary>
+sealed class Terminal(Dictionary<string, string> variables)
+{
+    static readonly AsyncLocal<Terminal> Current = new();
+
+    static readonly RootCommand Root = CommandLine.CreateRoot(
+        RecoverCommand.Create(
+            CliServices.Create(reload: null) with
+            {
+                Environment = TestEnvironment.Nothing with { ReadVariable = name => Current.Value!.Read(name) },
+                ReadLine = () => Current.Value!._answers.Dequeue(),
+            }
+        )
+    );
+
+    Queue<string?> _answers = [];
+
+    /// <summary>Requires that exactly these answers are asked for. Wrapped lines of the output are joined.</summary>
+    public async Task<CliRun> RecoverAsync(string[] arguments, params string?[] answers)
+    {
+        using var output = new StringWriter();
+        using var error = new StringWriter();
+        (Current.Value, _answers) = (this, new(answers));
+        var exit = await CommandLine.RunAsync(Root, ["recover", .. arguments], output, error);
+        TestContext.Current.TestOutputHelper?.WriteLine($"{output}{error}");
+        Assert.Empty(_answers);
+        Assert.DoesNotContain("internal error", $"{error}", StringComparison.Ordinal);
+        return new(exit, string.Join(' ', $"{output}".Split('\n', StringSplitOptions.TrimEntries)), $"{error}");
+    }
+
+    public static void Expect(CliRun run, int exit, params string[] texts) =>
+        Assert.True(
+            run.Exit == exit && texts.All(text => (run.Out + run.Error).Contains(text, StringComparison.Ordinal)),
+            $"Expected {exit} and '{string.Join("', '", texts)}', got {run}"
+        );
+
+    string? Read(string name) => variables.GetValueOrDefault(name);
+}
