@@ -161,7 +161,8 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     static string Order(string customer, int amount) =>
-        $"WITH sold AS (UPDATE products SET stock = stock - {amount}) INSERT INTO orders (customer) VALUES ('{customer}')";
+        $"WITH sold AS (UPDATE products SET stock = stock - {amount}) "
+        + $"INSERT INTO orders (customer) VALUES ('{customer}')";
 
     string Address(int server) => $"host=127.0.0.1 port={_lab.Servers.Lab.Instances[server - 1].RealPort}";
 
