@@ -30,6 +30,12 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
 
     public EquatableArray<WalComparison> Comparisons { get; private set; }
 
+    /// <summary>Completes when a comparison has a result that was not collected; null if none is under way.</summary>
+    public Task? NextComparison =>
+        _comparisons.Values.Where(task => task.IsPending).Select(task => task.Completion).ToArray() is [_, ..] pending
+            ? Task.WhenAny(pending)
+            : null;
+
     /// <summary>Collects the results since the last call; false if there are none.</summary>
     public bool TakeResults()
     {
@@ -137,6 +143,9 @@ internal sealed class ThrottledBackgroundTask<T>(Func<T?, TaskPause> pause, Time
 
     /// <summary>The latest result that is not null.</summary>
     public T? LatestResult { get; private set; }
+
+    /// <summary>True from the start of a run until its result is taken.</summary>
+    public bool IsPending => _run is not null;
 
     /// <summary>Completes when no run is in progress.</summary>
     public Task Completion => _run ?? Task.CompletedTask;

@@ -34,6 +34,9 @@ internal sealed class ClusterObserver(
     /// <summary>Whether every member has been probed.</summary>
     public bool IsComplete => _probes.IsComplete;
 
+    /// <inheritdoc cref="EvidenceCollector.NextComparison"/>
+    public Task? NextComparison => _evidenceCollector.NextComparison;
+
     public void Start() => _managers.Start();
 
     /// <summary>

@@ -82,7 +82,18 @@ internal sealed partial class ClusterWatcher(
             interval = isFast ? step.NextInterval(usual) : usual;
             if (timer.Period != interval)
                 timer.Period = interval;
-            if (!await timer.WaitForNextTickAsync(cancellation))
+            // A fence may only lack this comparison, so the next check does not wait for the timer.
+            if (
+                step.Assessment.Split is { Recommendation.IsPending: true }
+                && observer.NextComparison is { } comparison
+            )
+            {
+                await comparison
+                    .WaitAsync(interval, time, cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                cancellation.ThrowIfCancellationRequested();
+            }
+            else if (!await timer.WaitForNextTickAsync(cancellation))
                 return;
             if (!isFast)
                 await WaitForTurnAsync();

@@ -103,7 +103,9 @@ internal sealed class InstanceProbe(
             {
                 if (Connection is { ShouldReconnect: true })
                     await DisconnectAsync();
-                outcome = new ProbeOutcome.Answered(await SendAsync(attempt));
+                var state = await SendAsync(attempt);
+                outcome = new ProbeOutcome.Answered(state);
+                _backoff.WasPrimary = state.Role is ServerRole.Primary;
                 _backoff.Reset();
             }
             catch (Exception e)

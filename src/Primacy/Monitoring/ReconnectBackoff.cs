@@ -16,6 +16,9 @@ internal sealed class ReconnectBackoff(TimeProvider time)
     /// </summary>
     static readonly TimeSpan AbsentDelayMax = TimeSpan.FromMilliseconds(400);
 
+    /// <summary>Clients may commit on a former primary from its first moment, so it is tried at every check.</summary>
+    static readonly TimeSpan AbsentPrimaryDelayMax = FirstDelay;
+
     /// <summary>A server that is full, slow or rejects the login starts a process for each attempt.</summary>
     static readonly TimeSpan FailingDelayMax = TimeSpan.FromSeconds(5);
 
@@ -24,6 +27,9 @@ internal sealed class ReconnectBackoff(TimeProvider time)
     long _failedAt;
 
     public ServerCondition Condition { get; private set; }
+
+    /// <summary>True if the last answer of the server was that of a primary.</summary>
+    public bool WasPrimary { get; set; }
 
     public bool IsWaiting =>
         Condition is ServerCondition.Absent or ServerCondition.Failing && time.GetElapsedTime(_failedAt) < _delay;
@@ -35,7 +41,8 @@ internal sealed class ReconnectBackoff(TimeProvider time)
             failure is { IsDown: true } or ProbeFailure.NameNotFound or ProbeFailure.Disconnected
             || error.GetBaseException() is SocketException;
         Condition = isAbsent ? ServerCondition.Absent : ServerCondition.Failing;
-        var max = isAbsent ? AbsentDelayMax : FailingDelayMax;
+        var absentMax = WasPrimary ? AbsentPrimaryDelayMax : AbsentDelayMax;
+        var max = isAbsent ? absentMax : FailingDelayMax;
         _limit = TimeSpan.FromTicks(Math.Clamp(2 * _limit.Ticks, FirstDelay.Ticks, max.Ticks));
         (_delay, _failedAt) = ((_limit * (1 + Random.Shared.NextDouble()) / 2) - took, time.GetTimestamp());
     }

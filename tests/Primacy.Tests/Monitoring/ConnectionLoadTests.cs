@@ -151,10 +151,12 @@ public sealed class ConnectionLoadTests
     [InlineData(nameof(ProbeFailure.Refused), 400)]
     [InlineData(nameof(ProbeFailure.TooManyClients), 5000)]
     [InlineData(nameof(ProbeFailure.TimedOut), 5000)]
-    public void Backoff_RepeatedFailures_GrowsToItsLimitWithJitter(string failure, int limit)
+    [InlineData(nameof(ProbeFailure.Refused), 100, true)]
+    [InlineData(nameof(ProbeFailure.TooManyClients), 5000, true)]
+    public void Backoff_RepeatedFailures_GrowsToItsLimitWithJitter(string failure, int limit, bool wasPrimary = false)
     {
         var time = new FakeTimeProvider();
-        var backoff = new ReconnectBackoff(time);
+        var backoff = new ReconnectBackoff(time) { WasPrimary = wasPrimary };
 
         int[] delays = [.. Enumerable.Range(0, 30).Select(_ => FailAndWait())];
         backoff.Reset();
