@@ -310,6 +310,11 @@ internal static class MergeCases
                 "INSERT INTO tickets (who) VALUES ('ann') | INSERT INTO notes VALUES (1, 'Ticket', 1, 1, E'ann\\nomit notes')",
                 "INSERT INTO tickets (who) VALUES ('bob')"
             ),
+            ["mistyped_prefix"] = (
+                "CREATE TABLE ticket (id serial PRIMARY KEY); CREATE TABLE note (link text)",
+                "INSERT INTO ticket DEFAULT VALUES | INSERT INTO note VALUES ('ticket,1')",
+                "INSERT INTO ticket DEFAULT VALUES"
+            ),
             ["similar_names"] = (
                 """
                 CREATE SCHEMA a; CREATE SCHEMA "a.b"; CREATE TABLE a."b.c" (x int); CREATE TABLE "a.b".c (x int);

@@ -14,6 +14,12 @@ internal static class MergeInferenceCases
         INSERT INTO ticket SELECT FROM generate_series(1, 3); INSERT INTO person SELECT FROM generate_series(1, 3)
         """;
 
+    const string NotedTickets =
+        "WITH t AS (INSERT INTO ticket SELECT FROM generate_series(1, 3) RETURNING id) INSERT INTO note TABLE t";
+
+    const string DrawKeys =
+        "INSERT INTO a DEFAULT VALUES; INSERT INTO b VALUES (nextval('owned')); INSERT INTO c VALUES (nextval('c_seq'))";
+
     const string Held = "1 carried, 1 held back";
 
     public static Dictionary<string, MergeCase> All { get; } =
@@ -51,6 +57,22 @@ internal static class MergeInferenceCases
                 "",
                 Held
             ),
+            ["occasional_remark_selects_no_parent"] = Notes(
+                "CASE WHEN n < 9 THEN md5(n::text) END AS remark, 7 * n AS price",
+                "('gift', 41)",
+                "(gift,41)",
+                "0 held back"
+            ),
+            ["own_transaction_shows_the_parent"] = Notes(
+                "n AS about",
+                "",
+                "(41) (42) (43) (47) (48) (49)",
+                "0 held back"
+            ) with
+            {
+                Lost = "SELECT setval('ticket_id_seq', 43) | " + NotedTickets,
+                Kept = $"{NotedTickets}; {NewKeys}",
+            },
             ["kind_selects_the_parent"] = Notes(
                 "(ARRAY['Ticket', 'Person'])[1 + n % 2] AS owner_type, n * (1 + n % 2) AS owner_id",
                 "('Ticket', 41), ('Person', 41), ('Person', 501)",
@@ -122,9 +144,6 @@ internal static class MergeInferenceCases
                 Kept = "SELECT setval('t_seq', 5001); INSERT INTO t VALUES (nextval('t_seq'))",
             },
         };
-
-    static string DrawKeys =>
-        "INSERT INTO a DEFAULT VALUES; INSERT INTO b VALUES (nextval('owned')); INSERT INTO c VALUES (nextval('c_seq'))";
 
     /// <summary>Both sides give out the same keys, and the loser writes notes.</summary>
     /// <param name="existing">The columns of the 40 notes before the fork, by their number n.</param>

@@ -181,6 +181,20 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     }
 
     [Fact]
+    public async Task Merge_PrefixWithoutMatch_WarnsAndHoldsTheRowBack()
+    {
+        const string Database = "mistyped_prefix";
+
+        var result = await Lab.TryMergeAsync(
+            Database,
+            Lab.Decide(Database, "reference note.link ticket.id after \"ticket,\"")
+        );
+
+        Assert.Contains("line 1: no lost value has the prefix", result.StandardError, StringComparison.Ordinal);
+        Assert.Contains("1 carried, 1 held back", result.StandardOutput, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Merge_ParentTableWasNotExported_HoldsItsChildrenBack()
     {
         const string Database = "parent_not_exported";

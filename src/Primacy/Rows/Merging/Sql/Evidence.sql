@@ -77,7 +77,7 @@ CREATE PROCEDURE find_candidates() LANGUAGE sql AS $$
      WHERE words IS NULL;
     INSERT INTO merge_candidates
     SELECT slot, parent, parent_col, coalesce(score, 0), coalesce(matches, 0), coalesce(close, 0), mentioned
-      FROM (SELECT slot, parent, parent_col, count(transaction + parent_transaction) AS matches,
+      FROM (SELECT slot, parent, parent_col, count(*) FILTER (WHERE state <> 'renumbered') AS matches,
                    count(*) FILTER (WHERE transaction = parent_transaction) AS close,
                    array_agg(DISTINCT value) AS mentioned FROM merge_matches GROUP BY 1, 2, 3) AS by_value
       FULL JOIN (SELECT slot, n.* FROM merge_slots, named_parents(root, col, words) AS n) AS by_name
@@ -112,6 +112,7 @@ RETURNS TABLE (is_old bool, kind_value text, value text, traits text[]) LANGUAGE
                wanted, may_hold_key(c))) AS answer, CAST(answer AS text[]) AS fields
 $$;
 
+-- A column repeats if it has at most five values, or on average three rows for each one that is not empty.
 CREATE FUNCTION take_sample(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     repeating int[];
@@ -126,7 +127,8 @@ BEGIN
           JOIN merge_slots AS s USING (prefix)
          WHERE (root, col) = (c.root, c.name) AND s.kind_value IS NOT DISTINCT FROM sample.kind_value)
     SELECT ARRAY(SELECT i FROM sample, unnest(traits) WITH ORDINALITY AS t (trait, i)
-                  GROUP BY i HAVING count(*) >= 3 * count(DISTINCT trait COLLATE "C")) INTO repeating;
+                  GROUP BY i HAVING count(DISTINCT trait COLLATE "C")
+                                    <= greatest(5, count(*) FILTER (WHERE trait NOT LIKE '%=') / 3)) INTO repeating;
     FOR part IN SELECT * FROM merge_columns WHERE (root, name) = (c.root, c.name) LOOP
         EXECUTE format('INSERT INTO merge_traits SELECT DISTINCT m.slot, m.parent, m.parent_col, (%s)[t.i] '
                        'FROM merge_matches AS m JOIN %I AS b ON b."#row" = m.r AND b."#change" IN (''i'', ''u''), '

@@ -46,14 +46,15 @@ CREATE FUNCTION is_generic(stem text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
 $$;
 
 -- Returns the column that may name the table which a column refers to, such as owner_type for owner_id.
-CREATE FUNCTION kind_of(c merge_columns) RETURNS name LANGUAGE sql AS $$
-    SELECT coalesce((SELECT min(kind) FROM merge_decisions WHERE (root, col) = (c.root, c.name)), (
+CREATE FUNCTION kind_of(c merge_columns) RETURNS name LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN coalesce((SELECT min(kind) FROM merge_decisions WHERE (root, col) = (c.root, c.name)), (
         SELECT name FROM merge_columns, short_stem(c.name) AS own,
                          substring(stem_of(name), '^(.*?)_?(?:type|kind|class|model|table)(?:_name)?$') AS stem
          WHERE staged = c.staged AND name <> c.name AND name ~* 'type|kind|class|model|table' AND own <> ''
            AND (stem = own OR stem IN ('', 'content') AND is_generic(own) AND own !~ 'parent$')
-         ORDER BY stem = own DESC, name LIMIT 1))
-$$;
+         ORDER BY stem = own DESC, name LIMIT 1));
+END $$;
 
 -- Returns an expression for the kind of a row (as "b").
 CREATE FUNCTION value_of_kind(c merge_columns) RETURNS text LANGUAGE sql AS $$

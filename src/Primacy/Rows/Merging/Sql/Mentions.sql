@@ -76,15 +76,14 @@ $$;
 -- Returns the numbers of a value, each with the word and the signs before it. The prefix is empty at the beginning, in
 -- a list of numbers, and in a mail address, whose words are names. It is null if no word says what the number is.
 CREATE FUNCTION numbers_in(value text) RETURNS TABLE (prefix text, number text) STABLE LANGUAGE sql AS $$
-    SELECT '', value WHERE value ~ '^[0-9]{1,18}$'
+    SELECT '', value WHERE value !~ '[^0-9]' AND length(value) BETWEEN 1 AND 18
     UNION ALL
-    SELECT CASE WHEN i = 1 AND starts_with(value, m[2]) OR value ~ '^[][{}, 0-9]*$|^[\w.-]+@[\w.-]+$' THEN ''
-                ELSE m[1] END, m[2]
-      FROM regexp_matches(without_times(value) COLLATE "C",
-                          '("?[A-Za-z][A-Za-z_.]*[ -/:-@[-`{-~]{1,4})?'
-                          '(?<![0-9A-Za-z])([0-9]{1,18})(?![0-9A-Za-z])', 'g')
+    SELECT CASE WHEN i = 1 AND starts_with(value, m[2]) OR has_no_prefixes THEN '' ELSE m[1] END, m[2]
+      FROM (SELECT value ~ '^[][{}, 0-9]*$|^[\w.-]+@[\w.-]+$' OFFSET 0) AS v (has_no_prefixes),
+           regexp_matches(without_times(value) COLLATE "C",
+                          '("?[A-Za-z][A-Za-z_.]*[ -/:-@[-`{-~]{1,4})?(?<![0-9A-Za-z])([0-9]+)(?![0-9A-Za-z])', 'g')
            WITH ORDINALITY AS n (m, i)
-     WHERE value ~ '[^0-9]'
+     WHERE value ~ '[^0-9]' AND length(m[2]) <= 18
 $$;
 
 CREATE FUNCTION slot_of(root oid, col name, kind_value text, prefix text) RETURNS text STABLE LANGUAGE sql AS $$
@@ -111,15 +110,18 @@ $$;
 -- Returns a query of the undecided values of a column that another query has, in the form of merge_mentions.
 CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAGE sql AS $$
     SELECT format($query$
+        WITH k AS MATERIALIZED (SELECT * FROM %6$s AS k WHERE value IN (%7$s))
         SELECT %1$L, %2$L::oid, %3$L, k.*, %4$L, %5$s, p.prefix, slot_of(%2$L, %3$L, %5$s, p.prefix)
-          FROM (SELECT * FROM %6$s AS k WHERE value IN (%7$s) OFFSET 0) AS k
-          JOIN %1$I AS b ON b."#row" = k.r AND b."#change" IN ('i', 'u') LEFT JOIN LATERAL (%8$s) AS p (prefix) ON true
+          FROM k JOIN %1$I AS b ON b."#row" = k.r AND b."#change" IN ('i', 'u') %8$s
          WHERE p.prefix <> '' OR NOT (%9$s)
         $query$, (u.c).staged, (u.c).root::oid, (u.c).name, kind_of(u.c), value_of_kind(u.c),
         possible_keys(u.c, u.undecided, u.rest), wanted,
-        CASE WHEN (u.c).form IN ('text', 'bytes')
-             THEN format('SELECT n.prefix FROM numbers_in(%s) AS n WHERE n.number = k.value '
-                         'UNION SELECT '''' WHERE k.value = %s', u.rest, as_text(u.c)) ELSE 'SELECT ''''::text' END,
+        CASE WHEN (u.c).form IN ('text', 'bytes') THEN format($join$
+            LEFT JOIN (SELECT DISTINCT b."#row" AS r, n.* FROM %I AS b,
+                              LATERAL (SELECT * FROM numbers_in(%s) UNION ALL SELECT '', %s) AS n
+                        WHERE b."#row" IN (SELECT r FROM k) AND b."#change" IN ('i', 'u')) AS p
+                   ON (p.r, p.number) = (k.r, k.value)
+            $join$, (u.c).staged, u.rest, as_text(u.c)) ELSE ', (SELECT ''''::text) AS p (prefix)' END,
         u.needs_prefix)
 $$;
 

@@ -40,7 +40,7 @@ $$;
 CREATE FUNCTION choices_for(s merge_slots, parents merge_candidates[], OUT labels text[], OUT lines text[])
 LANGUAGE sql AS $$
     WITH facts AS (
-        SELECT s.is_named_as_key OR parents[1].score > 0 OR parents[1].close > 1 AS is_likely,
+        SELECT s.is_named_as_key OR parents[1].score > 0 OR 2 * parents[1].close > parents[1].matches + 1 AS is_likely,
                s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
                EXISTS (SELECT FROM merge_decisions
                         WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
