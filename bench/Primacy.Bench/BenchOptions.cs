@@ -43,7 +43,7 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
             bench/kubernetes-story [--kills 20] [--partitions 10] [--returns 0]
                 [--lasting 3] [--lost-fences 3] [--late-routers 3]
                 Measures the detection and the repair of a pod that returns as a second primary.
-            bench/merge [--application NAME,...] [--arm plain,prepared] [--seed 1] [--again yes] [--output artifacts/merge]
+            bench/merge [--application NAME,...] [--arm failover,plain,prepared] [--seed 1] [--again yes] [--output DIR]
                 Merges splits of real applications, which judge the result. --again exports and merges a saved split. Needs root.
             bench/wal [parser|report|merge]
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.

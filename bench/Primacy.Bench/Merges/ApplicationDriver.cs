@@ -11,8 +11,6 @@ namespace Primacy.Bench.Merges;
 /// </summary>
 internal sealed class ApplicationDriver(string name, string installation, LabCluster lab, string seed)
 {
-    public string Decisions => Path.GetFullPath($"bench/applications/{name}/decisions.txt");
-
     /// <summary>The application's own files, which both sides share.</summary>
     public string Files => Path.Combine(lab.Directory, "application");
 
@@ -24,6 +22,13 @@ internal sealed class ApplicationDriver(string name, string installation, LabClu
 
     public static string[] Tags(char side, int first, int count) =>
         [.. Enumerable.Range(first, count).Select(number => $"{side}{number}")];
+
+    /// <summary>Reads a file beside the driver. An application that needs no such lines has none.</summary>
+    public string[] ReadLines(string file)
+    {
+        var path = $"bench/applications/{name}/{file}";
+        return File.Exists(path) ? File.ReadAllLines(path) : [];
+    }
 
     public async Task RunAsync(int server, string[] tags, string listing) =>
         await new Command(Path.GetFullPath($"bench/applications/{name}/driver"))

@@ -2,28 +2,23 @@ using Primacy.Lab;
 
 namespace Primacy.Bench.Merges;
 
-/// <summary>
-/// Merges the splits of real applications. The arm "plain" uses no setting and no option. The arm "prepared" leaves a
-/// gap in the sequences at the promotion, and merges with the application's file of decisions.
-/// </summary>
+/// <summary>Recovers the lost actions of real applications. It fails if an action comes back wrong.</summary>
 internal static class MergeBench
 {
-    /// <summary>The actions of 100 that must come back in the prepared arm.</summary>
-    static readonly Dictionary<string, int> Goals = new()
-    {
-        ["redmine"] = 95,
-        ["django"] = 95,
-        ["mediawiki"] = 95,
-        ["gitea"] = 0,
-        ["request-tracker"] = 0,
-    };
+    const string Applications = "shop,django,redmine,roundcube,tryton,mediawiki,gitea,request-tracker,mailman";
+
+    /// <summary>The questions after which a failover is first judged.</summary>
+    const int FewQuestions = 3;
+
+    /// <summary>The applications that also fail the prepared arm with fewer than 95 right actions.</summary>
+    static readonly string[] CompleteWhenPrepared = ["redmine", "django", "mediawiki"];
 
     public static async Task<int> RunAsync(string[] arguments)
     {
         var options = new Dictionary<string, string>
         {
-            ["--application"] = string.Join(',', Goals.Keys),
-            ["--arm"] = "plain,prepared",
+            ["--application"] = Applications,
+            ["--arm"] = "failover,plain,prepared",
             ["--seed"] = "1",
             ["--again"] = "no",
             ["--output"] = "artifacts/merge",
@@ -36,22 +31,51 @@ internal static class MergeBench
         }
         var isMet = true;
         foreach (var application in options["--application"].Split(','))
-        foreach (var arm in options["--arm"].Split(','))
+        foreach (var armName in options["--arm"].Split(','))
         {
-            if (arm is not ("plain" or "prepared"))
-                throw new ArgumentException($"--arm must be plain or prepared, got '{arm}'.");
-            var isPrepared = arm is "prepared";
-            var output = Path.GetFullPath($"{options["--output"]}/{application}-{arm}");
+            if (!Enum.TryParse<MergeArm>(armName, ignoreCase: true, out var arm))
+                throw new ArgumentException($"--arm must be failover, plain or prepared, got '{armName}'.");
+            var output = Path.GetFullPath($"{options["--output"]}/{application}-{armName}");
             await using var lab = await LabCluster.StartAsync(
                 new LabOptions { Name = $"bench-merge-{Environment.ProcessId}", Instances = 2 }
             );
             var driver = await ApplicationDriver.InstallAsync(application, lab, options["--seed"]);
-            var round = new MergeRound(lab, driver, output, isPrepared);
-            await (options["--again"] is "yes" ? round.RestoreAsync() : round.SplitAsync());
-            var verdict = await round.MergeAsync();
-            Console.WriteLine($"{application}, {arm}: {verdict.Summary}. See {output}/verdict.txt");
-            isMet &= verdict.IsHarmless && (!isPrepared || verdict.Right >= Goals.GetValueOrDefault(application));
+            var round = new MergeRound(lab, driver, output, arm);
+            await (options["--again"] is "yes" ? round.RestoreAsync() : round.LoseActionsAsync());
+            Console.WriteLine($"{application}, {armName} (see {output})");
+            var verdicts = await RecoverAsync(round, arm is MergeArm.Failover ? [FewQuestions, int.MaxValue] : [0]);
+            isMet &= verdicts.All(one => one.IsHarmless);
+            if (arm is MergeArm.Prepared && CompleteWhenPrepared.Contains(application))
+                isMet &= verdicts[0].Right >= 95;
         }
         return isMet ? 0 : 1;
     }
+
+    /// <summary>Merges and judges after each number of questions, as long as there are new answers.</summary>
+    static async Task<List<MergeVerdict>> RecoverAsync(MergeRound round, int[] limits)
+    {
+        var person = round.CreateOperator();
+        List<MergeVerdict> verdicts = [];
+        foreach (var limit in limits)
+        {
+            if (!await person.AnswerAsync(limit) && verdicts.Count > 0)
+                break;
+            await person.ApplyAsync();
+            verdicts.Add(await round.JudgeAsync($"verdict-{verdicts.Count + 1}.txt"));
+            Console.WriteLine($"  after {person.Questions} questions: {verdicts[^1].Summary}");
+        }
+        return verdicts;
+    }
+}
+
+internal enum MergeArm
+{
+    /// <summary>40 actions are lost, and no sequence is moved, as with the defaults of <c>init</c>.</summary>
+    Failover,
+
+    /// <summary>A split of 100 actions, with no setting and no answer.</summary>
+    Plain,
+
+    /// <summary>The same split with a gap in the sequences, and the application's file of decisions.</summary>
+    Prepared,
 }

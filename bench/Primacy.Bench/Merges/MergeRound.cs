@@ -8,28 +8,30 @@ using Primacy.Peers;
 
 namespace Primacy.Bench.Merges;
 
-/// <summary>One split of one application, in which node-1 loses and node-2 is kept.</summary>
-/// <param name="output">The directory for listings, the export, and a copy of both servers before the merge.</param>
-internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, string output, bool isPrepared)
+/// <summary>One failover or split of one application, in which node-1 loses and node-2 is kept.</summary>
+/// <param name="output">The directory for listings, the export, and a copy of node-2 before the merge.</param>
+internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, string output, MergeArm arm)
 {
     const int Loser = 1;
     const int Kept = 2;
 
-    static readonly string[] LoserActions = ApplicationDriver.Tags('L', 1, 100);
+    string[] LoserActions => ApplicationDriver.Tags('L', 1, arm is MergeArm.Failover ? 40 : 100);
 
     string Configuration => $"{lab.Directory}/primacy.yaml";
 
     string Export => $"{output}/export";
 
-    string[] DataDirectories => [.. lab.Instances.Select(one => one.DataDirectory)];
+    LabInstance KeptServer => lab.Instances[Kept - 1];
 
-    public async Task SplitAsync()
+    string Primary => LabPsql.ConnectionOf(KeptServer, "postgres");
+
+    public async Task LoseActionsAsync()
     {
         await RunAsync("rm", "-rf", output);
         Directory.CreateDirectory($"{output}/saved");
         await lab.CreateShopAsync(Loser, CancellationToken.None);
         await lab.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, CancellationToken.None);
-        // No service records the WAL during the split, and a saved split is exported again.
+        // No service records the WAL during the split.
         foreach (var server in lab.Instances)
         {
             await lab.ExecuteAsync(server.Number, "ALTER SYSTEM SET wal_keep_size = '1GB'");
@@ -39,46 +41,67 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         const string HasCaughtUp = "SELECT replay_lsn = pg_current_wal_lsn() FROM pg_stat_replication";
         await UntilAsync("the standby catches up", async () => await lab.QueryScalarAsync<bool>(Loser, HasCaughtUp));
         await lab.PromoteAsync(Kept);
-        if (isPrepared)
-        {
-            var hook = (await File.ReadAllTextAsync("docs/sequences.md")).Split("```")[1]["sql".Length..];
-            await File.WriteAllTextAsync($"{output}/hook.sql", hook);
-            await RunScriptAsync($"{output}/hook.sql", "hook.log", ["-v", "ON_ERROR_STOP=1"]);
-        }
+        if (arm is MergeArm.Prepared)
+            await LeaveGapAsync();
         await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
         await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 1, 100), $"{output}/kept.txt");
-        await RepairAsync();
-        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{output}/kept.txt");
-        await WhileStoppedAsync(() => RunAsync("cp", ["-a", .. DataDirectories, driver.Files, $"{output}/saved"]));
+        if (arm is MergeArm.Failover)
+            await RescueAsync();
+        else
+        {
+            await RepairAsync();
+            await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{output}/kept.txt");
+        }
+        await lab.StopAsync(Kept);
+        await RunAsync("cp", "-a", KeptServer.DataDirectory, driver.Files, $"{output}/saved");
+        await lab.StartAsync(Kept);
     }
 
-    /// <summary>Starts the servers that an earlier run has saved, and exports their rows again.</summary>
+    /// <summary>Starts the server that an earlier run has saved.</summary>
     public async Task RestoreAsync()
     {
-        await WhileStoppedAsync(async () =>
-        {
-            foreach (var server in lab.Instances)
-                await RunAsync("cp", $"{server.DataDirectory}/postgresql.conf", $"{output}/saved/{server.Name}");
-            await RunAsync("rm", ["-rf", Export, .. DataDirectories]);
-            await RunAsync("cp", ["-a", .. Directory.GetDirectories($"{output}/saved"), lab.Directory]);
-        });
-        await ConfigureAsync();
-        var result = await Primacy("divergence", "shop", "--config", Configuration, "--export", Export)
-            .ExecuteBufferedAsync();
-        await File.WriteAllTextAsync($"{output}/export.log", result.StandardOutput + result.StandardError);
+        await lab.StopAsync(Kept);
+        await RunAsync("cp", $"{KeptServer.DataDirectory}/postgresql.conf", $"{output}/saved/{KeptServer.Name}");
+        await RunAsync("rm", "-rf", KeptServer.DataDirectory);
+        await RunAsync("cp", ["-a", .. Directory.GetDirectories($"{output}/saved"), lab.Directory]);
+        await lab.StartAsync(Kept);
     }
 
-    public async Task<MergeVerdict> MergeAsync()
+    public MergeOperator CreateOperator() =>
+        new(
+            Export,
+            Primary,
+            output,
+            driver.ReadLines("answers.txt"),
+            arm is MergeArm.Prepared ? driver.ReadLines("decisions.txt") : []
+        );
+
+    /// <summary>Lets the application list its objects, and writes the findings to a file of this name.</summary>
+    public async Task<MergeVerdict> JudgeAsync(string file)
     {
-        var script = $"{Export}/shop/merge.node-1.sql";
-        await RunScriptAsync(script, "rehearsal.log", ["-v", "dry_run=1"]);
-        await RunScriptAsync(script, "merge.log", isPrepared ? ["-v", $"decisions={driver.Decisions}"] : []);
         await driver.RunAsync(Kept, [], $"{output}/merged.txt");
         var verdict = new MergeVerdict(LoserActions, Read("loser"), Read("kept"), Read("merged"));
-        await File.WriteAllLinesAsync($"{output}/verdict.txt", [verdict.Summary, .. verdict.Details]);
+        await File.WriteAllLinesAsync($"{output}/{file}", [verdict.Summary, .. verdict.Details]);
         return verdict;
 
         string[] Read(string listing) => File.ReadAllLines($"{output}/{listing}.txt");
+    }
+
+    async Task RescueAsync()
+    {
+        await lab.KillAsync(Loser);
+        var (data, rows) = (lab.Instances[Loser - 1].DataDirectory, $"{lab.Directory}/rescued");
+        var result = await ServerAccount
+            .Choose()
+            .Command(
+                CampaignService.Executable,
+                ["rescue", "-D", data, "--primary", Primary, "--export", rows],
+                lab.Directory
+            )
+            .ExecuteBufferedAsync();
+        if (!result.IsSuccess)
+            throw new LabException($"The rescue has failed: {result.StandardOutput}{result.StandardError}");
+        await RunAsync("cp", "-r", rows, Export);
     }
 
     /// <summary>Lets the service fence the loser, move the sequences and export the rows. Nothing rejoins it.</summary>
@@ -161,28 +184,24 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         return $"http://{address}";
     }
 
-    async Task RunScriptAsync(string script, string log, string[] options)
+    /// <summary>Runs the manual's hook for promotions.</summary>
+    async Task LeaveGapAsync()
     {
+        var script = $"{output}/hook.sql";
+        await File.WriteAllTextAsync(
+            script,
+            (await File.ReadAllTextAsync("docs/sequences.md")).Split("```")[1]["sql".Length..]
+        );
         var result = await LabPsql.RunAsync(
             lab,
             Kept,
             LabCluster.ShopDatabase,
             script,
-            options,
+            ["-v", "ON_ERROR_STOP=1"],
             CancellationToken.None
         );
-        await File.WriteAllTextAsync($"{output}/{log}", result.StandardOutput + result.StandardError);
         if (!result.IsSuccess)
-            throw new InvalidOperationException($"{script} has failed: {result.StandardError}");
-    }
-
-    async Task WhileStoppedAsync(Func<Task> action)
-    {
-        foreach (var server in lab.Instances)
-            await lab.StopAsync(server.Number);
-        await action();
-        foreach (var server in lab.Instances)
-            await lab.StartAsync(server.Number);
+            throw new LabException($"{script} has failed: {result.StandardError}");
     }
 
     static Command Primacy(params string[] arguments) => ExternalProgram.Command(CampaignService.Executable, arguments);
