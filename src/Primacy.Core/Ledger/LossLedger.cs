@@ -75,7 +75,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         if (before.Outcome is not { } outcome)
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
         // A person has accepted only what was known at that time.
-        var hasGrown = loss.Commits > (before.Commits ?? 0) || loss.Bytes > before.Bytes;
+        var hasGrown = loss.HasMoreCommitsThan(before) || loss.Bytes > before.Bytes;
         var staysClosed =
             IsRestored(loss) || loss.FindOutcome() is not null || (outcome.Kind is LossEnding.Accepted && !hasGrown);
         return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
@@ -227,8 +227,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 isFiring ? IncidentEventKind.Resolved : IncidentEventKind.Withdrawn
             );
         // The receivers of a split have had its notifications, so only the command for saved rows is news to them.
-        var isNewlySaved = loss.FindSource() is LossSource.Service && open.Loss?.FindSource() is not LossSource.Service;
-        var hasProgress = loss.Split is null ? loss.News != open.Loss?.News : isNewlySaved;
+        var isNewlySaved = loss.HasSavedCopy() && open.Loss?.HasSavedCopy() is false;
+        var hasProgress = isNewlySaved || (loss.Split is null && loss.News != open.Loss?.News);
         var hasNews = verdict.Severity != open.Verdict.Severity || hasProgress;
         return Put(next, isFiring && hasNews ? IncidentEventKind.Changed : null);
     }

@@ -80,7 +80,7 @@ internal static class LossReports
             known.Key,
             loss =>
             {
-                var isAccepted = shared.Outcome?.Kind is LossEnding.Accepted && !(loss.Commits > (shared.Commits ?? 0));
+                var isAccepted = shared.Outcome?.Kind is LossEnding.Accepted && !loss.HasMoreCommitsThan(shared);
                 // Replicas probe at different moments, so another position does not show that a branch has grown.
                 var account = shared with
                 {

@@ -45,6 +45,9 @@ internal static class CopyPolicy
             ? loss.Recording
             : null;
 
+    /// <summary>Checks for a copy that outlasts a rewind of the members.</summary>
+    public static bool HasSavedCopy(this Loss loss) => loss.Export is not null || loss.FindUnexportedWal() is not null;
+
     /// <summary>Checks that an export has all of an older one, which may then be deleted.</summary>
     public static bool Replaces(IReadOnlyList<SavedCopy> newer, IReadOnlyList<SavedCopy> older) =>
         older.All(old =>

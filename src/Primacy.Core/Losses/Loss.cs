@@ -137,6 +137,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// </summary>
     public bool IsMerged => IsCountMerged && (UncountedBytes == 0 || CountedTo is null);
 
+    /// <summary>Checks for a higher count, or for a recorded commit where a loss was merely possible.</summary>
+    public bool HasMoreCommitsThan(Loss other) =>
+        Commits > (other.Commits ?? 0) || (HasUncountedCommit && other is { IsCertain: false, Commits: null });
+
     /// <summary>Checks whether two accounts are about one branch.</summary>
     public bool IsSameBranch(Loss other) =>
         Timeline == other.Timeline

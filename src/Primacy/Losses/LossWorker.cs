@@ -34,6 +34,7 @@ internal sealed partial class LossWorker(
 
     public async Task RunAsync(CancellationToken stop)
     {
+        losses.ListCopies = catalog.List;
         var followedAt = time.GetTimestamp();
         while (!stop.IsCancellationRequested)
         {

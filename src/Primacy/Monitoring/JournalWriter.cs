@@ -134,7 +134,7 @@ internal sealed partial class JournalWriter(
         // Before the state: after a crash in between, the same branch is found again.
         (Branches, var abandoned) = Branches.After(before, step, Succession.Undisputed);
         foreach (var loss in abandoned)
-            Losses?.Change(cluster, ledger => ledger.Add(loss));
+            Losses?.AddAbandoned(cluster, loss);
         try
         {
             if (Branches.DiffersFrom(_writtenBranches))

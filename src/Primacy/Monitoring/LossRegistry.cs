@@ -39,6 +39,9 @@ internal sealed partial class LossRegistry(
 
     public ILossStore Store => store;
 
+    /// <summary>Lists the saved copies of a cluster.</summary>
+    public Func<string, IEnumerable<SavedCopy>> ListCopies { get; set; } = _ => [];
+
     /// <summary>The clusters that have or had a loss.</summary>
     public IEnumerable<string> Clusters => _byCluster.Keys;
 
@@ -64,6 +67,24 @@ internal sealed partial class LossRegistry(
                 Apply(one);
             return ledger;
         }
+    }
+
+    /// <summary>
+    /// Adds a branch together with its recording. Its entry may fire already, since the failover that has led to a
+    /// split, and then this change is notified at once.
+    /// </summary>
+    public void AddAbandoned(string cluster, Loss branch)
+    {
+        try
+        {
+            branch = branch with { Recording = branch.WithCopies(ListCopies(cluster)).Recording };
+        }
+        // Whatever has failed, the branch needs its entry.
+        catch (Exception fault)
+        {
+            LogUnlisted(cluster, fault.Message);
+        }
+        Change(cluster, ledger => ledger.Add(branch));
     }
 
     /// <summary>Notes the losses of the other replicas, by cluster. It never waits for the journal.</summary>
@@ -122,6 +143,9 @@ internal sealed partial class LossRegistry(
         Message = "{Cluster}: cannot write a loss to the journal, will retry: {Fault}"
     )]
     partial void LogUnwritten(string cluster, string fault);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: cannot list the saved WAL, will retry: {Fault}")]
+    partial void LogUnlisted(string cluster, string fault);
 
     [LoggerMessage(Message = "{Cluster}: {Summary}")]
     partial void LogChanged(LogLevel level, string cluster, string summary);

@@ -11,8 +11,12 @@ namespace Primacy.Storage;
 /// </summary>
 internal sealed class SharedLosses(string replica, LossRegistry losses, TimeProvider time) : ISharedState
 {
-    /// <summary>All annotations of an object are limited to 256 KiB, and an entry takes about one.</summary>
     const int EntriesMax = 48;
+
+    /// <summary>
+    /// A Lease with more than 256 KiB of annotations cannot be renewed. An entry grows with the number of timelines.
+    /// </summary>
+    const int LengthMax = 64 << 10;
 
     /// <summary>The time for which a closed loss is shared with replicas that were down.</summary>
     static readonly TimeSpan ClosedTime = TimeSpan.FromDays(7);
@@ -57,10 +61,27 @@ internal sealed class SharedLosses(string replica, LossRegistry losses, TimeProv
                 .ThenBy(one => one.Replica, StringComparer.Ordinal)
                 .Take(EntriesMax),
         ];
-        return all is [] && _text is null
-            ? null
-            : JsonSerializer.Serialize(all, StorageJson.Default.StoredSharedLossArray);
+        return all is [] && _text is null ? null : SerializeWithinLimit(all);
     }
+
+    /// <summary>Leaves out the entries for which the earlier ones have left no room.</summary>
+    static string SerializeWithinLimit(StoredSharedLoss[] entries)
+    {
+        List<StoredSharedLoss> fitting = [];
+        var room = LengthMax;
+        foreach (var entry in entries)
+        {
+            var length = Serialize([entry]).Length;
+            if (length > room)
+                continue;
+            room -= length;
+            fitting.Add(entry);
+        }
+        return Serialize([.. fitting]);
+    }
+
+    static string Serialize(StoredSharedLoss[] entries) =>
+        JsonSerializer.Serialize(entries, StorageJson.Default.StoredSharedLossArray);
 
     /// <summary>A replica that is gone never closes its entry.</summary>
     bool IsOpen(StoredSharedLoss shared) =>

@@ -341,6 +341,32 @@ public sealed class LossLedgerTests
     }
 
     [Fact]
+    public void DismissedWarning_RecordingHasACommit_OpensAgain_AlsoAgainstAReplica()
+    {
+        FailOver(Old);
+        Dismiss();
+
+        var ledger = _cluster.Ledger.Update(Incidents[0].Key, loss => loss with { LastCommit = new(0x5100) });
+
+        Assert.Null(Assert.Single(ledger.AddShared(Newest.AsSharedBy("r1")).Losses).Outcome);
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("split")]
+    public void FiringLoss_NotifiesItsFirstSavedCopy_ButNotAMemberThatAnswers(string? split)
+    {
+        FailOver(Ahead);
+        Wait(3);
+
+        var ledger = _cluster
+            .Ledger.Update(Incidents[0].Key, loss => loss with { Split = split, IsReadable = true })
+            .Update(Incidents[0].Key, loss => loss with { Recording = new(null, "wal", null) });
+
+        Assert.Equal([null, IncidentEventKind.Changed], ledger.Changes.Select(one => one.Kind));
+    }
+
+    [Fact]
     public void Dismissal_AtAnotherReplica_ClosesTheLoss()
     {
         FailOver(Ahead);

@@ -66,6 +66,44 @@ public sealed class LossStorageTests : IDisposable
     }
 
     [Fact]
+    public void Lease_WithLongHistories_StaysWithinItsLimit()
+    {
+        var losses = Open(_first);
+        var ancestors = string.Concat(Enumerable.Range(1, 900).Select(number => $"{number}@AB/{number}0000 "));
+        var late = Saved with { Lineage = Lineage.Parse($"{ancestors}901") };
+        for (var number = 0; number < 20; number++)
+            losses.AddAbandoned($"cluster{number}", late);
+
+        Assert.InRange(new SharedLosses("r1", losses, TimeProvider.System).Wanted()!.Length, 32 << 10, 64 << 10);
+    }
+
+    [Fact]
+    public void Split_EndsWhileItsFailoverIsAWarning_AdvisesRecoverAtOnce_AndOnlyOnce()
+    {
+        var losses = Open(_first);
+        var possible = Saved with { Commits = null, Exports = [], Holders = [Saved.Instance] };
+        losses.AddAbandoned("orders", possible);
+        losses.Change("orders", ledger => (ledger with { Now = ledger.Now.AddMinutes(1) }).Fire(BranchTracker.None));
+        losses.ListCopies = _ => [new(CopyKind.Wal, Saved.Instance, "/wal", default) { Timeline = Saved.Timeline }];
+
+        losses.AddAbandoned("orders", possible with { Split = "split", Commits = 5 });
+
+        Assert.Equal("primacy recover orders", IncidentStatus.Of(Assert.Single(losses.FiringOf("orders"))).Command);
+        Assert.Null(Assert.Single(losses.Change("orders", ledger => ledger.Add(Saved)).Changes).Kind);
+    }
+
+    [Fact]
+    public void Branch_CopiesCannotBeListed_GetsItsEntry()
+    {
+        var losses = Open(_first);
+        losses.ListCopies = _ => throw new IOException("Input/output error");
+
+        losses.AddAbandoned("orders", Saved);
+
+        Assert.Single(losses.All);
+    }
+
+    [Fact]
     public void Branches_AreReadAsWritten()
     {
         var branch = new LiveBranch(new("db1"), new(7), new(2))

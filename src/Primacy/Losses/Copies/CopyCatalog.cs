@@ -22,7 +22,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     {
         lock (_gate)
         {
-            var copies = store.FindEntries(cluster).SelectMany(entry => Read(cluster, entry.Path)).ToList();
+            var copies = List(cluster);
             if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
                 return copies;
             var ledger = losses.Change(cluster, one => one.WithCopies(copies, snapshot.View, snapshot.Branches));
@@ -35,6 +35,9 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             return copies;
         }
     }
+
+    public List<SavedCopy> List(string cluster) =>
+        [.. store.FindEntries(cluster).SelectMany(entry => Read(cluster, entry.Path))];
 
     /// <summary>Returns the copies in a directory, without the bookkeeping of their cluster.</summary>
     public IEnumerable<SavedCopy> Read(string cluster, string entry) =>
