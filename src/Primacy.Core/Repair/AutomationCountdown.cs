@@ -27,7 +27,7 @@ internal sealed record AutomationCountdown
     /// <summary>The basis of the newest decision that did not wait.</summary>
     EquatableArray<string>? Basis { get; init; }
 
-    /// <summary>The time with that basis. A poll that waits, as for a late router, neither adds to it nor ends it.</summary>
+    /// <summary>The time with that basis. A poll that waits, as for a late router, leaves it unchanged.</summary>
     TimeSpan SteadyFor { get; init; }
 
     public bool NeedsAnnouncement =>

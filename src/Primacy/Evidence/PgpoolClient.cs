@@ -91,7 +91,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     protected override bool AffectsAllClients(Exception error) =>
         Connection.LoggedInAt is null && !IsAboutOwnLogin(error);
 
-    /// <summary>pgpool reports most rejected credentials as internal errors, in messages that are not translated.</summary>
+    /// <summary>pgpool reports most rejected credentials as internal errors, always in English.</summary>
     bool IsAboutOwnLogin(Exception error) =>
         (
             error is ServerErrorException rejection

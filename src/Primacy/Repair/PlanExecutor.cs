@@ -383,7 +383,7 @@ internal sealed class PlanExecutor(
     }
 
     /// <summary>
-    /// Repeats the rejoin of <c>protect</c> while it cannot reach the primary. The loser has been stopped by then, so no
+    /// Repeats the rejoin of <c>protect</c> while it cannot reach the primary. The loser is already stopped, so no
     /// later plan could do that.
     /// </summary>
     async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)

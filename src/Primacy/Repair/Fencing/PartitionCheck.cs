@@ -15,7 +15,7 @@ internal static class PartitionCheck
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
 
     /// <summary>
-    /// Returns why the loser must not be restarted yet, as a sentence; null if it reaches the other server. Also returns
+    /// Returns why the loser must not be restarted yet, as a sentence; null if it reaches the primary. Also returns
     /// null if the role may not run programs or the host lacks pg_isready: only an attempt can show it then.
     /// </summary>
     /// <param name="login">The login on the loser; null if there is none.</param>
