@@ -20,10 +20,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     public static ExportSummary Of(DataDivergence export, ClusterView? view = null)
     {
         var summary = Of(RowComparisonReport.From("", null, export), view);
-        return summary with
-        {
-            Sides = [.. summary.Sides.Select(side => side.With(export).Without([SavedSide.Repmgr]))],
-        };
+        return summary with { Sides = [.. summary.Sides.Select(one => one.With(export).Without([SavedSide.Repmgr]))] };
     }
 
     public static ExportSummary Of(RowComparisonReport report, ClusterView? view) =>
