@@ -171,13 +171,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     {
         if (_shared.Count == 0)
             return;
-        Copy(
-            "merge_increments",
-            _shared.Values.SelectMany(
-                row => row.Increments,
-                (row, one) => Line(row.Table, row.Number, one.Transaction, one.Column, one.Difference, one.IsStamp)
-            )
-        );
+        Copy("merge_increments", _shared.Values.SelectMany(ListIncrements));
         var subgroups = from.Log.GroupWithout(_shared.Keys.ToHashSet());
         Copy(
             "merge_subgroups",
@@ -194,6 +188,23 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             WriteLine(line);
         WriteLine(EndOfData);
     }
+
+    static IEnumerable<string> ListIncrements(SharedRow row) =>
+        row
+            .Increments.GroupBy(one => one.Column)
+            .Select(column =>
+                Line(
+                    row.Table,
+                    row.Number,
+                    column.Key,
+                    List(column.Select(one => one.Transaction)),
+                    column.All(one => one.Difference is not null) ? List(column.Select(one => one.Difference)) : null,
+                    column.All(one => one.IsStamp)
+                )
+            );
+
+    static string List<T>(IEnumerable<T> numbers) =>
+        $"{{{string.Join(',', numbers.Select(one => Convert.ToString(one, CultureInfo.InvariantCulture)))}}}";
 
     static string Line(params object?[] values) =>
         string.Join(

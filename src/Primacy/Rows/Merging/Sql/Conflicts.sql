@@ -30,7 +30,8 @@ $$;
 
 CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    pairs text := format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k''', t.staged);
+    pairs text := format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k'' '
+                         'AND o."#row" IN (SELECT r FROM merge_disputed)', t.staged);
     versions text;
     differences text;
 BEGIN

@@ -13,10 +13,11 @@ CREATE TEMP TABLE merge_transactions (
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- Groups that are not carried. Those that an earlier run has carried have no reason.
 CREATE TEMP TABLE merge_held (g int PRIMARY KEY, reason text);
--- What each transaction did to a column of a row that several have updated. "difference" is null unless the column is
--- an exact number. "is_stamp" means that it was set to the time of the commit.
+-- The transactions that changed a column of a row that several have updated. "differences" is null unless all values
+-- are exact numbers. "is_stamp" means that each has set the time of its commit.
 CREATE TEMP TABLE merge_increments (
-    staged text, r int, transaction int8, number int, difference numeric, is_stamp bool);
+    staged text, r int, number int, transactions int8[], differences numeric[], is_stamp bool);
+ALTER TABLE merge_increments ALTER transactions SET STORAGE EXTERNAL, ALTER differences SET STORAGE EXTERNAL;
 -- The groups that the transactions would have without these rows. Empty if there are no increments.
 CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 -- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
@@ -64,6 +65,7 @@ $$;
 --   #columns  the numbers of the columns that an update changes; of the others, o has the matched and short values
 --   #unknown  the numbers of the columns whose value at the fork is unknown
 --   #place    the position of this server's version
+--   #differs  that version is not the same as the exported one of the fork
 --   #partition  the partition that has received a written row
 CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
 DECLARE
@@ -79,7 +81,7 @@ BEGIN
     INSERT INTO merge_columns SELECT * FROM describe_columns(t);
     EXECUTE format('CREATE TEMP TABLE %I ("#row" int, "#group" int, "#transaction" int8, "#change" "char", '
                    '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid, '
-                   '"#partition" oid %s)', staged,
+                   '"#differs" bool, "#partition" oid %s)', staged,
                    (SELECT string_agg(format(', %I text', coalesce(c.name, l)), '')
                       FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
 END $$;

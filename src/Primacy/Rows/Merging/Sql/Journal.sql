@@ -9,10 +9,10 @@
 --   decision     "facts" has a reference or a rule
 --   transaction  a carried transaction
 --   row          its values at the "fork" and on the "loser", and on this server "before" and "after" the run, each as
---                the text of a record. "loser" is null for a row that was inserted as it is. "numbers" are the columns
---                that the loser has updated, and "facts" those for which a rule has chosen the value. "rel" is
---                the partition that has received it.
---   share        "after" is its difference (Sums.sql)
+--                the text of a record. "fork" is null if it equals "before", and "loser" if it equals "after".
+--                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
+--                the value. "rel" is the partition that has received the row.
+--   sum          "before" is an array of transactions, and "after" that of their differences (Sums.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
 --   link         "numbers" are the groups that the group refers to
 CREATE TEMP TABLE merge_journal (
@@ -28,6 +28,10 @@ SELECT oid::regclass AS journal, relname, substr(relname, 5)::int AS number, rel
 CREATE TEMP TABLE merge_saved_rows (
     source oid, target oid, r int, g int, transaction int8, change "char", changed text[], ruled text[],
     fork jsonb, loser jsonb, before jsonb, after jsonb);
+CREATE TEMP VIEW merge_saved_shares AS
+SELECT s.r, s.col, t.g, id, difference
+  FROM merge_journal AS s, unnest(s.before::int8[], s.after::numeric[]) AS u (id, difference)
+  JOIN merge_journal AS t ON t.transaction = id AND t.entry = 'transaction' WHERE s.entry = 'sum';
 CREATE TEMP VIEW merge_saved_tables AS
 SELECT j.name AS staged, t.* FROM merge_journal AS j,
        jsonb_to_record(facts) AS t (rel oid, name text, columns name[], matched name[], saved name[], identity name[])
@@ -59,16 +63,17 @@ CREATE FUNCTION row_entries(t merge_tables) RETURNS SETOF text LANGUAGE sql AS $
                'loser', as_record(t, 'l'), 'after', as_record(t, 'b'))
     UNION ALL
     SELECT entries('row', format($from$
-               %2$I AS o LEFT JOIN %2$I AS l ON l."#row" = o."#row" AND l."#change" = 'u'
+               %1$I AS o LEFT JOIN %2$I AS l ON l."#row" = o."#row" AND l."#change" = 'u'
+                AND l."#row" IN (TABLE merge_renumbered UNION SELECT r FROM merge_disputed)
                LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
                LEFT JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = 'u'
                LEFT JOIN (SELECT r, jsonb_agg(col) AS ruled FROM merge_conflicts
                            WHERE staged = %1$L AND rule <> 'equal' GROUP BY r) AS x ON x.r = o."#row"
-               WHERE o."#change" IN ('o', 'd', 'm')
-                 AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = o."#group") $from$, t.staged, original_of(t)),
+               WHERE o."#change" IN ('o', 'd', 'm') AND NOT o."#is_held" $from$, t.staged, original_of(t)),
                'name', quote_literal(t.staged), 'g', 'o."#group"', 'transaction', 'o."#transaction"', 'r', 'o."#row"',
-               'change', 'coalesce(l."#change", ''d'')', 'rel', 'b."#partition"', 'numbers', 'o."#columns"',
-               'fork', as_record(t, 'o'), 'loser', as_record(t, 'l'),
+               'change', 'coalesce(b."#change", ''d'')', 'rel', 'b."#partition"', 'numbers', 'o."#columns"',
+               'fork', format('CASE WHEN k."#differs" IS NOT FALSE THEN %s END', as_record(t, 'o')),
+               'loser', as_record(t, 'l'),
                'before', as_record(t, 'k'), 'after', as_record(t, 'b'), 'facts', 'x.ruled')
      WHERE t.modifications <> '{}'
 $$;
@@ -119,8 +124,7 @@ DECLARE
         'TABLE merge_journal',
         entries('transaction', 'merge_transactions' || carried,
                 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
-        entries('share', 'merge_shares' || carried, 'g', 'g', 'transaction', 'transaction', 'col', 'col', 'r', 'r',
-                'after', 'difference'),
+        entries('sum', 'merge_sums', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',
                 'before', 'old', 'after', 'new'),
         entries('link', '(SELECT child_group AS g, array_agg(DISTINCT parent_group) AS parents FROM merge_links '
@@ -134,14 +138,16 @@ BEGIN
 END $$;
 
 -- Returns the values of some columns.
-CREATE FUNCTION pick(row_values jsonb, columns text[]) RETURNS jsonb IMMUTABLE LANGUAGE sql AS $$
-    SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each(row_values) WHERE key = ANY (columns)
-$$;
+CREATE FUNCTION pick(row_values jsonb, columns text[]) RETURNS jsonb IMMUTABLE LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN (SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each(row_values) WHERE key = ANY (columns));
+END $$;
 
 -- Returns the columns that both rows have, with different values.
-CREATE FUNCTION differences(one jsonb, other jsonb) RETURNS text[] IMMUTABLE LANGUAGE sql AS $$
-    SELECT ARRAY(SELECT key FROM jsonb_each(one) WHERE value <> other -> key)
-$$;
+CREATE FUNCTION differences(one jsonb, other jsonb) RETURNS text[] IMMUTABLE LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(SELECT key FROM jsonb_each(one) WHERE value <> other -> key);
+END $$;
 
 CREATE FUNCTION names_at(columns name[], numbers int[]) RETURNS text[] IMMUTABLE LANGUAGE sql AS $$
     SELECT ARRAY(SELECT columns[number]::text FROM unnest(numbers) AS number)
@@ -158,23 +164,21 @@ DECLARE
 BEGIN
     TRUNCATE merge_journal, merge_saved_rows;
     EXECUTE format('INSERT INTO merge_journal TABLE %s', journal);
-    ANALYZE merge_journal (entry, name, g);
+    ANALYZE merge_journal (entry, name, g, transaction);
     FOR t IN TABLE merge_saved_tables LOOP
         EXECUTE format('CREATE TYPE saved_row AS (%s)', list('%I text', t.saved));
         EXECUTE $query$
             INSERT INTO merge_saved_rows
             SELECT $2, CASE WHEN root_of(rel) = root_of($2) THEN rel ELSE $2 END,
                    r, g, transaction, change, names_at($3, numbers),
-                   ARRAY(SELECT jsonb_array_elements_text(facts)), to_jsonb(fork::saved_row),
+                   ARRAY(SELECT jsonb_array_elements_text(facts)), to_jsonb(coalesce(fork, before)::saved_row),
                    to_jsonb(coalesce(loser, after)::saved_row), to_jsonb(before::saved_row), to_jsonb(after::saved_row)
               FROM merge_journal WHERE entry = 'row' AND name = $1
             $query$ USING t.staged, t.rel, t.columns;
         DROP TYPE saved_row;
     END LOOP;
     -- A sum counts only with the shares that were carried, and have not been taken back.
-    WITH totals AS (
-        SELECT r, col::text, sum(after::numeric), min(transaction) AS first FROM merge_journal
-         WHERE entry = 'share' GROUP BY 1, 2),
+    WITH totals AS (SELECT r, col::text, sum(difference), min(id) AS first FROM merge_saved_shares GROUP BY 1, 2),
     sums AS (
         SELECT r, min(first) AS first, jsonb_object_agg(col, sum) FILTER (WHERE sum IS NOT NULL) AS added
           FROM totals GROUP BY r)

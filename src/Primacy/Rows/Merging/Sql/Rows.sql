@@ -1,5 +1,8 @@
 -- Finds this server's version of each row that the loser has updated or removed.
 
+-- The rows that this server may have changed, too. Only they are compared column by column.
+CREATE TEMP TABLE merge_disputed (r int, is_missing bool);
+
 -- The tables that have such rows.
 CREATE TEMP VIEW merge_modified AS SELECT t FROM merge_writable WHERE (t).modifications <> '{}';
 
@@ -35,7 +38,7 @@ CREATE FUNCTION hold_missing_rows(t merge_tables) RETURNS void LANGUAGE plpgsql 
 DECLARE
     keys name[] := (identity_of(t)).keys;
     lasting name[] := ARRAY(SELECT unnest(keys) EXCEPT SELECT unnest(partition_keys(t.ancestors)));
-    is_missing CONSTANT text := 'NOT EXISTS (SELECT FROM merge_places WHERE r = b."#row")';
+    is_missing CONSTANT text := 'b."#row" IN (SELECT r FROM merge_disputed WHERE is_missing)';
 BEGIN
     PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = %L AND %s', t.staged, change, is_missing),
                  format('%s a row of %s that this server has %s', verb, t.name,
@@ -57,6 +60,10 @@ DECLARE
     versions text;
     canonical text;
     completed text;
+    differs text := (
+        SELECT string_agg(format(' OR %s::text COLLATE "C" IS DISTINCT FROM %s::text COLLATE "C"',
+                                 untyped(c, format('a.%I', name)), untyped(c, format('b.%I', name))), '')
+          FROM columns_of(t) AS c WHERE number > 0);
 BEGIN
     SELECT string_agg(format(', %I', name), ''), string_agg(', ' || untyped(c, format('a.%I', name)), ''),
            string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
@@ -65,11 +72,14 @@ BEGIN
     -- Values from the WAL may be written differently than the type writes them.
     PERFORM run_as_owner(t.rel, format('UPDATE %I SET ', t.staged) || canonical || ' WHERE "#change" <> ''i''');
     PERFORM run_as_owner(t.rel, format(
-        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place", "#transaction" %s) '
-        'SELECT b."#row", b."#group", ''k'', b."#columns", a.ctid, a.xmin::text::int8 %s FROM %s',
-        t.staged, names, versions, pair_rows(t)));
+        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place", "#transaction", "#differs" %s) '
+        'SELECT b."#row", b."#group", ''k'', b."#columns", a.ctid, a.xmin::text::int8, false %s %s FROM %s',
+        t.staged, names, differs, versions, pair_rows(t)));
     EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
                    t.staged) USING t.rel::oid;
+    EXECUTE format('INSERT INTO merge_disputed SELECT "#row", count("#differs") = 0 FROM %I '
+                   'WHERE "#change" NOT IN (''i'', ''u'') '
+                   'GROUP BY 1 HAVING bool_or("#differs") IS NOT FALSE OR count("#unknown") > 0', t.staged);
     EXECUTE format('ANALYZE %I ("#row", "#change"), merge_places', t.staged);
     IF completed IS NOT NULL THEN
         EXECUTE format('UPDATE %1$I AS b SET %2$s FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = ''k'' '
@@ -81,5 +91,5 @@ CREATE PROCEDURE locate_rows() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM locate(t) FROM merge_modified;
     CREATE INDEX ON merge_places (place);
-    ANALYZE merge_places, merge_held;
+    ANALYZE merge_places, merge_held, merge_disputed;
 END $$;

@@ -16,8 +16,10 @@ SET LOCAL xmloption = content;
 SET LOCAL array_nulls = on;
 SET LOCAL row_security = off;
 SET LOCAL client_min_messages = warning;
-SET LOCAL default_statistics_target = 10;
+SET LOCAL default_statistics_target = 5;
 SET LOCAL work_mem = '64MB';
+-- This fails in a session that has used temporary tables, and is only for speed.
+DO $$ BEGIN SET LOCAL temp_buffers = '64MB'; EXCEPTION WHEN invalid_parameter_value THEN END $$;
 SET LOCAL jit = off;
 SET LOCAL check_function_bodies = off;
 -- The script's functions, until the commit. In pg_temp, the code of any role could overload them.

@@ -4,22 +4,26 @@
 -- a group of its own, and each order has a share in it. The share of an order that is held back is taken out of the
 -- sum. If the row itself is held back, so are all orders.
 
--- "g" is the group of the transaction. A time of change has no difference.
+-- "g" is the group of the transaction. A time of change has no difference. The table is filled from merge_sums when
+-- the first group is held back.
 CREATE TEMP TABLE merge_shares (
-    staged text, col name, r int, row_group int, g int, transaction int8, difference numeric,
-    is_withdrawn bool DEFAULT false);
+    staged text, col name, r int, row_group int, g int, difference numeric, is_withdrawn bool DEFAULT false);
 
 -- The increments, and whether each can be carried without the others of its row.
 CREATE TEMP VIEW merge_judged_increments AS
 WITH rules AS MATERIALIZED (
     SELECT staged, number, name, rule_of(c) AS rule FROM merge_columns AS c
      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add'))
-SELECT i.*, name, rule, CASE rule WHEN 'add' THEN difference IS NOT NULL WHEN 'greatest' THEN true ELSE is_stamp END
+SELECT i.*, name, rule, CASE rule WHEN 'add' THEN differences IS NOT NULL WHEN 'greatest' THEN true ELSE is_stamp END
                         AS is_separable
   FROM merge_increments AS i LEFT JOIN rules USING (staged, number);
 
 -- The rows with shares, and their groups, which are below that of earlier runs.
 CREATE TEMP TABLE merge_shared_rows (r int, g int);
+
+CREATE TEMP VIEW merge_sums AS
+SELECT staged, name AS col, r, g AS row_group, transactions, CASE rule WHEN 'add' THEN differences END AS differences
+  FROM merge_judged_increments JOIN merge_shared_rows USING (r);
 
 CREATE FUNCTION find_shared_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -45,7 +49,8 @@ BEGIN
         lower[g] := g;
     END LOOP;
     FOR one, other IN
-        SELECT g, min(g) OVER (PARTITION BY r) FROM merge_increments AS i JOIN merge_subgroups USING (transaction)
+        SELECT g, min(g) OVER (PARTITION BY r) FROM merge_increments AS i, unnest(transactions) AS u (transaction)
+          JOIN merge_subgroups USING (transaction)
          WHERE NOT EXISTS (SELECT FROM merge_shared_rows WHERE r = i.r)
     LOOP
         WHILE lower[one] <> one OR lower[other] <> other LOOP
@@ -62,34 +67,35 @@ BEGIN
     UPDATE merge_subgroups SET g = lower[g] WHERE g <> lower[g];
 END $$;
 
--- Replaces the groups of the export, except those that are held back already.
+CREATE TEMP TABLE merge_unsplit (g int);
+
+-- Replaces the groups of the export, except those that are held back already. The staged rows get their new groups
+-- from "regrouped", when Values.sql copies them.
 CREATE PROCEDURE split_groups() LANGUAGE plpgsql AS $$
-DECLARE
-    one merge_tables;
 BEGIN
-    ANALYZE merge_increments, merge_subgroups, merge_transactions, merge_held;
+    ANALYZE merge_increments (staged, r, number), merge_subgroups, merge_transactions, merge_held;
     PERFORM find_shared_rows(t) FROM merge_tables AS t
-      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add');
+      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add')
+        AND staged IN (SELECT staged FROM merge_increments);
     IF NOT EXISTS (SELECT FROM merge_shared_rows) THEN
         RETURN;
     END IF;
     ANALYZE merge_shared_rows;
     CALL join_subgroups();
+    INSERT INTO merge_unsplit SELECT g FROM merge_held;
     UPDATE merge_transactions AS m SET g = s.g FROM merge_subgroups AS s
-     WHERE s.transaction = id AND s.g <> m.g AND m.g NOT IN (SELECT g FROM merge_held);
-    FOR one IN TABLE merge_tables LOOP
-        EXECUTE format($query$
-            UPDATE %1$I AS b SET "#group" = s.g FROM merge_shared_rows AS s WHERE s.r = b."#row";
-            UPDATE %1$I AS b SET "#group" = s.g FROM merge_subgroups AS s
-             WHERE s.transaction = b."#transaction" AND b."#group" >= 0 AND s.g <> b."#group"
-               AND b."#group" NOT IN (SELECT h.g FROM merge_held AS h)
-            $query$, one.staged);
-    END LOOP;
-    INSERT INTO merge_shares
-    SELECT staged, name, r, s.g, m.g, id, CASE rule WHEN 'add' THEN difference END
-      FROM merge_judged_increments JOIN merge_shared_rows AS s USING (r)
-      JOIN merge_transactions AS m ON id = transaction AND m.g <> carried_group();
+     WHERE s.transaction = id AND s.g <> m.g AND m.g NOT IN (TABLE merge_unsplit);
 END $$;
+
+-- Returns a query of a staged table with the further column #new_group.
+CREATE FUNCTION regrouped(staged text) RETURNS text LANGUAGE sql AS $$
+    SELECT format(CASE WHEN EXISTS (SELECT FROM merge_shared_rows) THEN $query$
+               (SELECT b.*, CASE WHEN b."#group" IN (TABLE merge_unsplit) THEN b."#group"
+                                 ELSE coalesce(shared.g, s.g, b."#group") END AS "#new_group"
+                  FROM %I AS b LEFT JOIN merge_shared_rows AS shared ON shared.r = b."#row"
+                  LEFT JOIN merge_subgroups AS s ON s.transaction = b."#transaction") $query$
+           ELSE '(SELECT *, "#group" AS "#new_group" FROM %I)' END, staged)
+$$;
 
 CREATE FUNCTION withdraw_shares(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -110,6 +116,10 @@ BEGIN
     IF NOT EXISTS (SELECT FROM merge_held) THEN
         RETURN;
     END IF;
+    INSERT INTO merge_shares
+    SELECT staged, col, r, row_group, g, difference
+      FROM merge_sums, unnest(transactions, differences) AS u (id, difference) JOIN merge_transactions USING (id)
+     WHERE g <> carried_group() AND NOT EXISTS (SELECT FROM merge_shares);
     LOOP
         CALL spread_holds();
         INSERT INTO merge_held

@@ -43,8 +43,7 @@ BEGIN
            differences(before, after) || CASE WHEN g < carried_group() THEN changed END, NULL, after, before
       FROM merge_saved_rows JOIN tables USING (source, target);
     INSERT INTO merge_shares
-    SELECT staged, col, r, c.g, j.g, j.transaction, -after::numeric
-      FROM merge_journal AS j JOIN merge_changes AS c USING (r) WHERE entry = 'share';
+    SELECT staged, col, r, c.g, s.g, -difference FROM merge_saved_shares AS s JOIN merge_changes AS c USING (r);
     CALL stage_changes();
     CALL convert_all_values();
 END $$;

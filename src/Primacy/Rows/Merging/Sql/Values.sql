@@ -14,9 +14,9 @@ CREATE FUNCTION remove_invalid_values(c merge_columns) RETURNS void LANGUAGE plp
 BEGIN
     EXECUTE format('CREATE TEMP TABLE merge_probe (value %s)', c.staged_type);
     EXECUTE format('WITH invalid AS (UPDATE %1$I AS b SET %2$I = NULL WHERE NOT is_assignable(%2$I, $1) '
-                   'RETURNING "#group", %3$s AS is_needed) '
-                   'INSERT INTO merge_held SELECT "#group", $2 FROM invalid WHERE is_needed ON CONFLICT DO NOTHING',
-                   c.staged, c.name, needs(c))
+                   'RETURNING "#row", "#group", "#transaction", %3$s AS is_needed) '
+                   'INSERT INTO merge_held SELECT "#new_group", $2 FROM %4$s AS b WHERE is_needed '
+                   'ON CONFLICT DO NOTHING', c.staged, c.name, needs(c), regrouped('invalid'))
       USING c.type, format('a value of %s.%I is not valid for the type %s', c.root, c.name, c.staged_type);
     DROP TABLE merge_probe;
 END $$;
@@ -31,12 +31,14 @@ DECLARE
 BEGIN
     SELECT string_agg(format('%I %s %s', attname, coalesce(staged_type, format_type(atttypid, -1)),
                              CASE attname WHEN '#is_held' THEN 'DEFAULT false' END), ', ' ORDER BY attnum),
-           string_agg(concat(quote_ident(attname), '::' || format_type(type, -1)), ', ' ORDER BY attnum)
+           string_agg(concat(quote_ident(CASE attname WHEN '#group' THEN '#new_group' ELSE attname END),
+                             '::' || format_type(type, -1)), ', ' ORDER BY attnum)
       INTO definitions, converted
       FROM pg_attribute LEFT JOIN columns_of(t) ON name = attname AND NOT is_opaque
      WHERE attrelid = t.staged::regclass AND attnum > 0 AND NOT attisdropped;
     EXECUTE format('ALTER TABLE %1$I RENAME TO %2$I; CREATE TEMP TABLE %1$I (%3$s); '
-                   'INSERT INTO %1$I SELECT %4$s FROM %2$I', t.staged, original_of(t), definitions, converted);
+                   'INSERT INTO %1$I SELECT %4$s FROM %5$s AS b',
+                   t.staged, original_of(t), definitions, converted, regrouped(original_of(t)));
     EXECUTE format('UPDATE merge_tables SET modifications = '
                    'ARRAY(SELECT DISTINCT "#change" FROM %I WHERE "#change" <> ''i'') WHERE staged = $1', t.staged)
       USING t.staged;
@@ -54,6 +56,6 @@ CREATE PROCEDURE convert_all_values() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM convert_values(t) FROM merge_tables AS t;
     EXECUTE concat('ANALYZE merge_transactions', (
-        SELECT string_agg(format(', %I, %I ("#row", "#group", "#change")', staged, original_of(t)), '')
+        SELECT string_agg(format(', %I, %I ("#row", "#change")', staged, original_of(t)), '')
           FROM merge_tables AS t));
 END $$;
