@@ -47,10 +47,12 @@ BEGIN
     taken := ask_owner(s.root, format(
         'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::numeric '
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
-        'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) OR %8$s) '
+        'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
         'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
         list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '), changes(s.root, ARRAY[s.col], '{o,d,m}'),
-        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last, is_reserved(s.root, s.col, s.seq)));
+        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
+        -- Even "OR false" keeps the planner from making a join of EXISTS.
+        'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false')));
     count := cardinality(taken) / 2;
     -- A row for which the sequence has no number left keeps its key, and is held back for it.
     INSERT INTO merge_keys
