@@ -34,6 +34,11 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
             $"{Order("a")} | {Order("b", 2)} | {Order("c", 4)} | {Order("d", 8)} | {Order("e", 16)}",
             "SELECT"
         ),
+        ["continued"] = (
+            "CREATE TABLE timers (name text NOT NULL UNIQUE, due interval); INSERT INTO timers VALUES ('a', '1 day')",
+            "UPDATE timers SET due = '2 days'",
+            "SELECT"
+        ),
         ["contacts"] = (
             "CREATE TABLE contacts (id int PRIMARY KEY, is_deleted bool, name text); "
                 + "INSERT INTO contacts VALUES (1, false, 'ann'), (2, false, 'bob')",
@@ -196,6 +201,19 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
             ["table,key,loser,kept,result", "public.contacts,id=1,is_deleted=true,name=anna,merged"],
             await File.ReadAllLinesAsync(Lab.FindFile("contacts", "merge.contacts.node-1.both.csv"), Cancellation)
         );
+    }
+
+    /// <summary>The second export has the value of the fork from WAL, where an interval is spelled out.</summary>
+    [Fact]
+    public async Task Merge_LongerExportWritesAValueDifferently_ContinuesItsRow()
+    {
+        await Lab.MergeAsync("continued");
+        await Lab.RunAsync(Lost, "continued", "UPDATE timers SET due = '3 days'");
+        await Lab.ExportAsync("longer");
+
+        await Lab.MergeAsync("continued", export: "longer");
+
+        Assert.Equal("3 days", await Lab.RunAsync(Kept, "continued", "SELECT due FROM timers"));
     }
 
     [Fact]

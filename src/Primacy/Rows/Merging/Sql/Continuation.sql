@@ -19,6 +19,37 @@ CREATE TEMP TABLE merge_pairs (g int, target text, saved merge_saved_rows, expor
 -- Numbers the rows that are not in the export.
 CREATE TEMP SEQUENCE merge_extra_rows AS int INCREMENT -1;
 
+-- A value from WAL may be written differently than its type writes it, as "-50 hours" for "-50:00:00".
+CREATE PROCEDURE normalize_values(t merge_tables, source oid) LANGUAGE plpgsql AS $$
+DECLARE
+    c merge_columns;
+    place record;
+BEGIN
+    FOR c IN SELECT * FROM columns_of(t)
+              WHERE NOT is_opaque AND type <> ALL ('{int2,int4,int8,text,varchar,bpchar}'::regtype[]) LOOP
+        FOR place IN SELECT * FROM (VALUES ('merge_exported', 'old', 'true'), ('merge_exported', 'new', 'true'),
+                                           ('merge_saved_rows', 'loser', 'source = $2')) AS p (rows, field, condition)
+        LOOP
+            EXECUTE format('UPDATE %1$I SET %2$I = %2$I || jsonb_build_object($1, concat((%2$I ->> $1)::%3$s)) '
+                           'WHERE CASE WHEN %4$s THEN %2$I ->> $1 <> concat((%2$I ->> $1)::%3$s) END',
+                           place.rows, place.field, format_type(c.type, -1), place.condition)
+              USING c.name::text, source;
+        END LOOP;
+    END LOOP;
+EXCEPTION WHEN data_exception THEN
+    INSERT INTO merge_held
+    SELECT DISTINCT g, format('continues an earlier run, and a value of %s is not valid for its type', t.name)
+      FROM merge_exported ON CONFLICT DO NOTHING;
+END $$;
+
+-- Two changes of one row mean that its versions in a journal and in the export were not recognised as the same.
+CREATE PROCEDURE hold_unpaired_rows() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT unnest(array_agg(g)), 'changes a row that an earlier run has carried' FROM merge_places AS p
+     WHERE EXISTS (SELECT FROM merge_continued) AND NOT EXISTS (SELECT FROM merge_held WHERE g = p.g AND reason IS NULL)
+     GROUP BY rel, place HAVING count(*) > 1 ON CONFLICT DO NOTHING
+$$;
+
 -- Rows are paired by their key. Without one, equal rows are paired in the order of their transactions.
 CREATE PROCEDURE pair_with_export(saved merge_saved_tables) LANGUAGE plpgsql AS $$
 DECLARE
@@ -34,6 +65,7 @@ BEGIN
           FROM %1$I AS b LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
          WHERE b."#change" <> 'o' AND b."#group" IN (TABLE merge_continued)
         $query$, t.staged) USING t.staged, t.columns;
+    CALL normalize_values(t, saved.rel);
     WITH carried AS (
         SELECT s, m.g, s.change = 'i' AS is_new, key,
                row_number() OVER (PARTITION BY m.g, s.change = 'i', key ORDER BY transaction) AS n

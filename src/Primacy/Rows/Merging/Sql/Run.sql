@@ -20,6 +20,7 @@ BEGIN
 
     CALL locate_rows();
     PERFORM hold_missing_rows(t), find_overlaps(t) FROM merge_modified;
+    CALL hold_unpaired_rows();
     CALL check_branch();
     CALL compare_rows();
 
