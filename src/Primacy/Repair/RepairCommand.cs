@@ -12,7 +12,9 @@ internal sealed partial class RepairCommand
 {
     const int OutputMax = 400;
 
-    /// <summary>repmgr's exit code ERR_DB_CONN. Its rejoin connects to the primary before it changes anything.</summary>
+    /// <summary>
+    /// repmgr's exit code ERR_DB_CONN. Its rejoin connects to the primary before it changes anything.
+    /// </summary>
     const int RepmgrCannotConnect = 6;
 
     /// <summary>The inherited environment variables; * ends a prefix. Others may hold passwords of Primacy.</summary>

@@ -27,7 +27,8 @@ public sealed class ProtectionStateTests
     public async Task Password_ChangedOnlyOnTheServers_WarnsOnceUntilItIsCorrected(string role, bool isStopped)
     {
         await using var lab = await LabCluster.StartAsync(
-            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 }
+            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 },
+            cancellationToken: Cancellation
         );
         await lab.CreateShopAsync(1, Cancellation);
         await lab.RunInitAsync([TestedProgram.Path], "primacy_repair", Cancellation);
@@ -111,7 +112,10 @@ public sealed class ProtectionStateTests
     [Fact]
     public async Task Init_SecondRun_AddsTheNewMemberOnce_AndItsSplitIsSeen()
     {
-        await using var lab = await LabCluster.StartAsync(new LabOptions { Name = LabFixture.UniqueName() });
+        await using var lab = await LabCluster.StartAsync(
+            new LabOptions { Name = LabFixture.UniqueName() },
+            cancellationToken: Cancellation
+        );
         using var files = new TemporaryDirectory();
         var file = files["primacy.yaml"];
         var before = $"""
@@ -154,7 +158,8 @@ public sealed class ProtectionStateTests
     public async Task Plan_ClientsHaveCommittedSinceTheLastCount_CountsTheRowsAgain()
     {
         await using var lab = await LabCluster.StartAsync(
-            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 }
+            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 },
+            cancellationToken: Cancellation
         );
         await lab.ExecuteAsync(1, "CREATE TABLE sold (n int); ALTER ROLE primacy SUPERUSER", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: propose");

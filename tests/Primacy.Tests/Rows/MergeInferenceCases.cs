@@ -159,7 +159,9 @@ internal static class MergeInferenceCases
             printed
         );
 
-    /// <summary>Both sides reserve the keys 1 to 50. The loser uses two of them, and the kept side one so far.</summary>
+    /// <summary>
+    /// Both sides reserve the keys 1 to 50. The loser uses two of them, and the kept side one so far.
+    /// </summary>
     static MergeCase Blocks(string sequence, string expected, string printed) =>
         new(
             $"CREATE SEQUENCE {sequence} INCREMENT 50; CREATE TABLE t (id int PRIMARY KEY)",
