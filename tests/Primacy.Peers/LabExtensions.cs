@@ -31,7 +31,18 @@ internal static class LabExtensions
     /// <summary>
     /// Replaces an instance by a new, empty database cluster, like an image that has lost its volume.
     /// </summary>
-    public static Task InitializeAsync(
+    public static async Task InitializeAsync(
+        this LabCluster lab,
+        int number,
+        CancellationToken cancellationToken = default
+    )
+    {
+        await lab.InitializeWithoutRolesAsync(number, cancellationToken);
+        await lab.ExecuteAsync(number, lab.Roles(), cancellationToken);
+    }
+
+    /// <summary>Replaces an instance by a new database cluster in which Primacy cannot log in.</summary>
+    public static Task InitializeWithoutRolesAsync(
         this LabCluster lab,
         int number,
         CancellationToken cancellationToken = default
@@ -43,7 +54,6 @@ internal static class LabExtensions
                 await server.InitializeAsync(walSegmentMebibytes: null, cancellationToken);
                 ServerConfiguration.Write(server.Instance, ServerAccount.Choose());
                 await server.StartAsync(cancellationToken);
-                await lab.ExecuteAsync(number, lab.Roles(), cancellationToken);
             },
             cancellationToken
         );

@@ -6,6 +6,12 @@ namespace Primacy.Incidents;
 /// <summary>Durations after which incidents fire and resolve.</summary>
 internal sealed record IncidentPolicy
 {
+    /// <summary>
+    /// A primary that restarts after a change of password looks empty until a standby streams again. By default,
+    /// standbys try that every 5 seconds.
+    /// </summary>
+    static TimeSpan StandbyReconnectTime => TimeSpan.FromSeconds(7);
+
     static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -64,10 +70,16 @@ internal sealed record IncidentPolicy
     public bool HasConfiguredDuration(VerdictCode code) => Find(ForOverrides, code) is not null;
 
     /// <summary>Returns that time for one incident. The effects of a planned restart get time to pass.</summary>
-    public TimeSpan? ForIncident(Incident incident) =>
-        incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
-            ? Find(ForOverrides, incident.Code) ?? PlannedOutageMax
-            : For(incident.Code);
+    public TimeSpan? ForIncident(Incident incident)
+    {
+        if (Find(ForOverrides, incident.Code) is { } configured)
+            return configured;
+        if (incident.Verdict is { Code: VerdictCode.OutdatedPrimary, SubKind: SubKind.Empty })
+            return StandbyReconnectTime;
+        return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
+            ? PlannedOutageMax
+            : incident.Code.Descriptor.FiresAfter;
+    }
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringForCode(VerdictCode code) => Find(KeepFiringForOverrides, code) ?? KeepFiringFor;

@@ -79,6 +79,8 @@ internal sealed class Story(
             };
         if (verdict.Code is VerdictCode.IsolatedPrimarySuspected && subjects.Any(MayStillAcceptWrites))
             return new Detection.Undetermined("a former primary may still accept writes");
+        if (verdict.Code is VerdictCode.OutdatedPrimary && subjects.Any(MayStillServeClients))
+            return new Detection.Undetermined("the outdated server may still serve clients");
         return detection;
     }
 
@@ -130,6 +132,12 @@ internal sealed class Story(
     }
 
     bool WasSeenStopped(InstanceId member) => view[member] is { LastKnown.HasRefused: true };
+
+    /// <summary>A member that still streams refutes a suspicion; the loss of the better copy does not.</summary>
+    bool MayStillServeClients(Member outdated) =>
+        outdated is { State: null, Newest.Failure: not ProbeFailure.Refused }
+        && view.Primaries.Count == 0
+        && !view.Standbys.Any(standby => standby.State is { Upstream.IsStreaming: true });
 
     /// <summary>Beside exactly one primary, the detector itself decides this.</summary>
     bool MayStillAcceptWrites(Member former) =>

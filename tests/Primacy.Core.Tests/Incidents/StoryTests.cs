@@ -142,6 +142,43 @@ public sealed class StoryTests
         Assert.Equal("Fired ReplicationBroken, Changed ReplicationBroken", Sent);
     }
 
+    [Fact]
+    public void Restart_AfterAChangeOfPassword_IsNotNotifiedAsAnEmptyPrimary()
+    {
+        Pass(4, Crash);
+        Pass(5, "a authentication");
+        Pass(20, "b standby of=a tl=1 lsn=0/5000", "c standby of=a tl=1 lsn=0/5000");
+
+        Assert.Equal("Fired PrimaryUnreachable", Sent);
+    }
+
+    [Fact]
+    public void EmptyPrimary_IsClonedByItsStandbys_ResolvesOnlyWhenItIsStopped()
+    {
+        Pass(6, Crash);
+        Pass(8, "a authentication");
+        Assert.Contains("Fired OutdatedPrimary", Sent, StringComparison.Ordinal);
+
+        Pass(60, "b refused", "c refused");
+        Pass(60, "b authentication", "c authentication");
+        Assert.DoesNotContain("Resolved OutdatedPrimary", Sent, StringComparison.Ordinal);
+
+        Pass(60, "a refused", "b refused", "c refused");
+        Assert.Contains("Resolved OutdatedPrimary", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void OutdatedPrimary_BecomesUnreachable_IsNotResolved()
+    {
+        Pass(10, ["a refused", .. Promotion]);
+        Pass(10, "b refused", "c refused");
+        Pass(1, "a primary tl=1 lsn=0/5100 started=1s");
+        Assert.Contains("Fired OutdatedPrimary", Sent, StringComparison.Ordinal);
+
+        Pass(60, "a timed-out");
+        Assert.DoesNotContain("Resolved OutdatedPrimary", Sent, StringComparison.Ordinal);
+    }
+
     /// <summary>Changes the cluster, and polls it for a time.</summary>
     void Pass(double seconds, params string[] changes)
     {

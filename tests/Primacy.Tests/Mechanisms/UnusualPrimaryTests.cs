@@ -45,6 +45,24 @@ public sealed class UnusualPrimaryTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    public async Task M7_Empty_server_without_the_monitoring_role_is_named_with_the_better_copy(int? major)
+    {
+        await using var cluster = await MonitoredCluster.StartAsync("M7 initdb without Primacy's role", major);
+
+        await cluster.BreakAsync(lab => lab.InitializeWithoutRolesAsync(1, MonitoredCluster.Cancellation));
+
+        await cluster.ExpectNotificationAsync(
+            new(VerdictCode.OutdatedPrimary)
+            {
+                Kind = SubKind.Empty,
+                Texts = ["node-1 may serve a new, empty database", "has the better copy"],
+                OtherVerdicts = [VerdictCode.NoPrimary],
+            }
+        );
+    }
+
+    [Theory]
+    [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
     public async Task M10_Standby_site_promoted_next_to_the_primary_site_is_undecidable(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync(
