@@ -92,7 +92,12 @@ internal sealed record Incident
 /// <param name="Summary">What has happened, in sentences.</param>
 /// <param name="Next">What the operator does next, in sentences.</param>
 /// <param name="Subject">The server that is or gets fenced, or a failure in a few words: "Rejoin failed."</param>
-internal sealed record RepairProgress(string Summary, string Next, RepairPhase Phase = default, string? Subject = null);
+internal sealed record RepairProgress(string Summary, string Next, RepairPhase Phase = default, string? Subject = null)
+{
+    /// <summary>The next step after a failure that automation follows with another attempt.</summary>
+    public const string AwaitRetry =
+        "Check the cause. While the split lasts, Primacy tries again by itself, and notifies you if it gives up.";
+}
 
 /// <summary>The phases of a repair that change the state of its incident.</summary>
 internal enum RepairPhase

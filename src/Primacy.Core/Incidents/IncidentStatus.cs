@@ -114,7 +114,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             (1, PrimaryRecommendation.Keep keep) when keep.Instance == open[0] => new(
                 Contained,
                 NextAction.Plan,
-                $"Rejoin {HumanReadable.List(fenced)}",
+                $"See how to rejoin {HumanReadable.List(fenced)}",
                 plan
             ),
             (1, _) => new(Contained, NextAction.Choose, Choose, $"{plan} --keep NAME"),

@@ -28,12 +28,14 @@ internal static class SplitNews
             null => !wasContained && HasChangedAdvice(last.Verdict, split.Verdict),
             { Phase: RepairPhase.Fencing or RepairPhase.Fenced } => !wasContained || last.Repair is null,
             { Phase: RepairPhase.Failed } failure => failure != lastRepair,
-            // A failure has asked for a person already.
-            { Phase: RepairPhase.Declined } decline => lastRepair.Phase is not RepairPhase.Failed
-                && decline != lastRepair,
+            { Phase: RepairPhase.Declined } decline => !IsFinalFailure(lastRepair) && decline != lastRepair,
             _ => true,
         };
     }
+
+    /// <summary>Such a failure has asked for a person already.</summary>
+    static bool IsFinalFailure(RepairProgress repair) =>
+        repair is { Phase: RepairPhase.Failed, Next: not RepairProgress.AwaitRetry };
 
     /// <summary>Checks for a further primary, a new leak, or another primary to keep.</summary>
     static bool HasChangedSides(Verdict known, Verdict now) =>

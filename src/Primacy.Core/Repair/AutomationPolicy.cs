@@ -158,10 +158,11 @@ internal sealed class AutomationPolicy(
             // Without a fence that leaves the server running, its rows cannot be saved first.
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
             && selected.Rejoin is not null;
+        // In the other modes, the fence is part of the plan, which then waits before it restarts the loser.
+        var waitReason = FencesFirst ? selected.Rejoin?.WaitReason : null;
         if (canRejoin && copy is null)
-            return
-                selected.Rejoin?.WaitReason is { } reason && !PartitionWait.IsHarmful(repairCase, view, context.Options)
-                ? Decline([Objection.Waiting(ObjectionCodes.CutOff, reason)])
+            return waitReason is not null && !PartitionWait.IsHarmful(repairCase, view, context.Options)
+                ? Decline([Objection.Waiting(ObjectionCodes.CutOff, waitReason)])
                 : Plan(repairCase, actions);
         return (FencesFirst && isFenced) || (canRejoin && copy is { IsTransient: true })
             ? Decline([copy ?? NoRejoin(repairCase, actions)])

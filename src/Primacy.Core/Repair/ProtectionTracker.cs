@@ -44,9 +44,11 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
     bool IsWorsening(ProtectionGap gap) =>
         gap.WarnsAfter is not null && (MetBefore.Contains(Everything) || MetBefore.Contains(gap.Name));
 
-    /// <summary>Routers, managers and rejoins fail because another member is down. Logins do not.</summary>
+    /// <summary>
+    /// Routers, managers and rejoins fail because another member is down. Logins, privileges and the disk do not.
+    /// </summary>
     static bool MayBeEffectOfIncident(ProtectionGap gap, ProtectionFacts facts) =>
-        gap.Name is RepairRequirement.Login
+        gap.Name is RepairRequirement.Login or "fence" or "record" or "rows" or "space"
             ? !ProtectionFacts.IsInService(facts.View, facts.Headline)
             : !ProtectionFacts.IsWhole(facts.Headline);
 

@@ -184,7 +184,11 @@ internal sealed class RepairCoordinator(
             Reason = approval.Reason.Trim(),
             StartedAt = time.GetUtcNow(),
             Steps = [.. plan.Steps.Select(RepairRunStep.FromPlan)],
-            IsRetry = plan.NeedsRows && GetLatestRun(approval.Cluster)?.Incident == plan.Case.Incident,
+            IsRetry =
+                plan.NeedsRows
+                && GetLatestRun(approval.Cluster) is { IsRetriedOnFailure: true } last
+                && last.Incident == plan.Case.Incident,
+            IsRetriedOnFailure = plan.NeedsRows,
             WasFenced = plan.Case.LoserSide.IsFenced,
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
         };

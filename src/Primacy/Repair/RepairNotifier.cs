@@ -72,7 +72,9 @@ internal static class RepairDescription
             { State: RepairRunState.Verified } => null,
             { State: not RepairRunState.Running } => new(
                 run.Outcome ?? "",
-                $"Correct the cause, and retry: primacy plan {run.Cluster}",
+                run.IsRetriedOnFailure
+                    ? RepairProgress.AwaitRetry
+                    : $"Correct the cause, and retry: primacy plan {run.Cluster}",
                 RepairPhase.Failed,
                 $"{run.FailedStep?.Slug switch { "fence" => "Fence", "rejoin" => "Rejoin", _ => "Repair" }} failed."
             ),

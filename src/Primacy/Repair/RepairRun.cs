@@ -57,6 +57,9 @@ internal sealed record RepairRun
     /// </summary>
     public bool IsRetry { get; init; }
 
+    /// <summary>True for a rejoin of <c>protect</c>: see <see cref="PlanRetry"/>. It is not stored.</summary>
+    public bool IsRetriedOnFailure { get; init; }
+
     public RepairRunStep? FailedStep => Steps.FirstOrDefault(step => step.State is RepairStepState.Failed);
 
     public bool IsAutomatic => Actor.AuthenticatedBy == Automation.AuthenticatedBy;

@@ -17,7 +17,7 @@ public sealed class IncidentStatusTests
     [InlineData("a B c", "a", $"3 primaries. Keep a. Plan: Fence c: {Plan}")]
     [InlineData("a b", "pending", "Two primaries. Comparing their data. None: Wait a few seconds: ")]
     [InlineData("a b", "open", $"Two primaries. Choose one. {Choose} --keep NAME")]
-    [InlineData("a B", "a", $"b is fenced. No more writes are lost. Plan: Rejoin b: {Plan}")]
+    [InlineData("a B", "a", $"b is fenced. No more writes are lost. Plan: See how to rejoin b: {Plan}")]
     [InlineData("a B", "b", $"b is fenced. No more writes are lost. {Choose} --keep NAME")]
     [InlineData("A B", "a", $"a and b are fenced. No primary accepts writes. {Choose} --reopen --keep NAME")]
     public void Split_ByFencesAndRecommendation_HasOneAction(string sides, string keep, string expected) =>

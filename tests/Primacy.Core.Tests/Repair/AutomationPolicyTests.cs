@@ -43,6 +43,14 @@ public sealed class AutomationPolicyTests
     }
 
     [Fact]
+    public void Decide_LoserIsCutOff_DoesNotDelayItsFence()
+    {
+        var cutOff = All with { Rejoins = [new("pod", "pod", Yes) { WaitReason = "It is cut off." }] };
+
+        Assert.Equal("fence sql, fence pod, rejoin pod", Outcome(Idle, actions: cutOff));
+    }
+
+    [Fact]
     public void Decide_ClientsWroteOnLoser_NeedsQuorumAndLimit()
     {
         var elected = Used with { Claims = [Quorum] };

@@ -99,17 +99,22 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Partly Present", Check(120, "login"));
     }
 
-    [Fact]
-    public void MemberDown_AddsNoWarning_ButHidesNoRejectedLogin()
+    [Theory]
+    [InlineData("login", 10)]
+    [InlineData("fence", 45)]
+    [InlineData("record", 45)]
+    [InlineData("rows", 45)]
+    [InlineData("space", 45)]
+    public void MemberDown_AddsNoWarning_ButHidesNoUnrelatedGap(string name, int delay)
     {
         Check(0);
         (_cluster, _verdict) = (_cluster.With(Silent("c")), VerdictCode.ReplicationBroken);
 
         Check(1, "router");
         Assert.Equal("Partly Undetermined", Check(600, "router"));
-        Check(601, "login");
-        Assert.Equal("Partly Present", Check(620, "login"));
-        Assert.Equal("Partly Undetermined", Check(640));
+        Check(601, name);
+        Assert.Equal("Partly Present", Check(601 + delay, name));
+        Assert.Equal("Partly Undetermined", Check(700));
     }
 
     [Theory]

@@ -56,6 +56,34 @@ public sealed class RepairNotificationTests : IDisposable
     }
 
     [Fact]
+    public void Repair_GivesUpAfterItsRetries_AsksForAPersonOnce()
+    {
+        _notifier.Notify(
+            new RepairRun
+            {
+                Id = "run",
+                Cluster = _split.Cluster,
+                Incident = _split.Key,
+                Hash = "hash",
+                Keep = "db2",
+                Loser = "db1",
+                Actor = RepairRun.Automation,
+                Reason = "of a rule",
+                StartedAt = _time.GetUtcNow(),
+                Steps = [],
+                State = RepairRunState.NotVerified,
+                Outcome = "No route.",
+                IsRetriedOnFailure = true,
+            }
+        );
+        Pass(20);
+        Report("Disarmed.", RepairPhase.Declined);
+        Report("Disarmed.", RepairPhase.Declined);
+
+        Assert.Equal(["No route.", "Disarmed."], _sent);
+    }
+
+    [Fact]
     public void FencedSplit_GetsWorse_IsNotified()
     {
         Fence();

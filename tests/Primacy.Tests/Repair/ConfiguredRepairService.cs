@@ -33,6 +33,8 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public Uri? Address => _host?.Address;
 
+    public IServiceProvider Services => _host!.Services;
+
     public RepairRun? Run => _host!.Repairs.GetLatestRun(Cluster);
 
     /// <summary>The number of checks so far.</summary>

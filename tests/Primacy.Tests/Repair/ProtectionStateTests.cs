@@ -1,7 +1,8 @@
-using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Primacy.Configuration;
 using Primacy.Lab;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Tests.Cli;
@@ -94,7 +95,7 @@ public sealed class ProtectionStateTests
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => QueryAsync(1, "INSERT INTO sold VALUES ('late')"));
         await service.PageShowsAsync(Page, "kill that Patroni with SIGKILL");
         var page = await service.GetAsync(Page);
-        Assert.DoesNotContain(">Rejoin node-1<", page, StringComparison.Ordinal);
+        Assert.DoesNotContain(">See how to rejoin node-1<", page, StringComparison.Ordinal);
         Assert.DoesNotContain("network partition", page, StringComparison.Ordinal);
 
         await patroni.ReplaceManagerAsync(1, Cancellation);
@@ -163,22 +164,13 @@ public sealed class ProtectionStateTests
         );
         await lab.ExecuteAsync(1, "CREATE TABLE sold (n int); ALTER ROLE primacy SUPERUSER", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: propose");
+        service.Services.GetRequiredService<DivergenceMonitor>().PauseMin = TimeSpan.FromDays(1);
         await lab.PromoteAsync(2, Cancellation);
         await lab.ExecuteAsync(1, "INSERT INTO sold VALUES (1)", Cancellation);
         await service.PlanShowsAsync("node-1 1 inserted");
-        var first = await CountedAtAsync();
 
         await lab.ExecuteAsync(1, "INSERT INTO sold VALUES (2)", Cancellation);
 
         await service.PlanShowsAsync("node-1 2 inserted");
-        // Without the plan, the next count would follow after 30 s.
-        Assert.InRange((await CountedAtAsync() - first).TotalSeconds, 0, 29);
-
-        async Task<DateTimeOffset> CountedAtAsync() =>
-            JsonElement
-                .Parse(await service.GetAsync("/api/v1/clusters/orders/plan"))
-                .GetProperty("divergence")
-                .GetProperty("at")
-                .GetDateTimeOffset();
     }
 }

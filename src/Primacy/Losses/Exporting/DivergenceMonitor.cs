@@ -35,14 +35,15 @@ internal sealed partial class DivergenceMonitor(
     /// <summary>A plan ends a split, so it waits no longer than this for its rows.</summary>
     static readonly TimeSpan PlanWaitMax = TimeSpan.FromSeconds(4);
 
-    static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(30);
-
     /// <summary>Reading takes at most a twentieth of the time, to add little load to a server in trouble.</summary>
     const int PausePerDuration = 20;
 
     readonly ConcurrentDictionary<string, Reading> _latest = new();
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
+
+    /// <summary>The shortest pause between the readings that no one has requested.</summary>
+    public TimeSpan PauseMin { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <inheritdoc cref="SplitRowExport.Describe"/>
     public string? DescribeExports(string cluster, string incident) => export?.Describe(cluster, incident);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Postgres;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Fencing;
 
@@ -46,12 +47,22 @@ internal static class PartitionCheck
             return $"{loser.Instance} cannot reach {keep.Instance}, and would start as a primary again. "
                 + "It is rejoined when the network between them works.";
         }
+        catch (Exception fault) when (IsRejectedLogin(fault))
+        {
+            return null;
+        }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
             return $"It is not known yet whether {loser.Instance} can reach {keep.Instance}.";
         }
     }
+
+    /// <summary>No wait cures this, and without the login the restart is the only fence.</summary>
+    static bool IsRejectedLogin(Exception fault) =>
+        ConnectionErrors.IsExpected(fault)
+        && ProbeFailureClassifier.Classify(fault, "")
+            is (ProbeFailure.Authentication or ProbeFailure.Tls or ProbeFailure.Configuration, _);
 
     /// <summary>
     /// Returns a command that runs the pg_isready beside the server's own program, which sends no password. It fails

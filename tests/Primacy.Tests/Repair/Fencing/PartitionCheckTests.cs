@@ -26,6 +26,9 @@ public sealed class PartitionCheckTests
         await servers.Lab.StartAsync(2, Cancellation);
         Assert.Null(await FindAsync());
 
+        login = login with { User = "unknown_role" };
+        Assert.Null(await FindAsync());
+
         Task<string?> FindAsync() =>
             PartitionCheck.FindAsync(login, TargetOf(1), TargetOf(2), TimeProvider.System, Cancellation);
 
