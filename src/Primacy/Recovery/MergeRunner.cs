@@ -37,14 +37,8 @@ internal sealed class MergeRunner(
             mayCommit
         );
 
-    public Task<MergeResult> UndoAsync(string database, MergeOptions options) =>
-        RunAsync(
-            database,
-            options,
-            MergeStatements.ForUndo,
-            reader => reader.ReadCountsAsync(),
-            _ => !options.IsDryRun
-        );
+    public Task<MergeResult> UndoAsync(string database, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
+        RunAsync(database, options, MergeStatements.ForUndo, reader => reader.ReadCountsAsync(), mayCommit);
 
     /// <summary>Returns the databases whose last merge is of the branch that was merged last.</summary>
     /// <param name="only">The database to consider; null for all.</param>

@@ -2,38 +2,58 @@ using Primacy.Files;
 
 namespace Primacy.Recovery;
 
-/// <summary>Private directories for the rows of one recovery, which are deleted at its end.</summary>
+/// <summary>Private directories for the rows of a recovery. A lock shows that they are in use.</summary>
 /// <param name="volume">The directory to use instead of /tmp, which is small in a pod; null for /tmp.</param>
-internal sealed class ScratchDirectory(string? volume, TimeProvider time) : IDisposable
+internal sealed class ScratchDirectory(string? volume) : IDisposable
 {
     const string Prefix = "primacy-recover-";
 
-    /// <summary>A process that was killed has left directories of this age.</summary>
-    static readonly TimeSpan AbandonedAge = TimeSpan.FromDays(1);
-
-    readonly List<string> _created = [];
+    readonly List<(string Path, FileStream Lock)> _created = [];
 
     public string Create()
     {
-        _created.Add(Directory.Exists(volume) ? CreateIn(volume) : Directory.CreateTempSubdirectory(Prefix).FullName);
-        return _created[^1];
+        var path = Directory.Exists(volume) ? CreateIn(volume) : Directory.CreateTempSubdirectory(Prefix).FullName;
+        _created.Add((path, OpenLock(path, FileMode.CreateNew)));
+        var rows = Path.Combine(path, "rows");
+        PrivateDirectory.Create(rows);
+        return rows;
     }
 
-    public void Dispose()
+    public void Clear()
     {
-        foreach (var path in _created.Where(Directory.Exists))
-            Directory.Delete(path, recursive: true);
-    }
-
-    string CreateIn(string parent)
-    {
-        foreach (var old in new DirectoryInfo(parent).GetDirectories($"{Prefix}*"))
+        foreach (var (path, held) in _created)
         {
-            if (time.GetUtcNow() - old.LastWriteTimeUtc > AbandonedAge)
-                old.Delete(recursive: true);
+            if (Directory.Exists(path))
+                Directory.Delete(path, recursive: true);
+            held.Dispose();
         }
+        _created.Clear();
+    }
+
+    public void Dispose() => Clear();
+
+    static string CreateIn(string parent)
+    {
+        Array.ForEach(Directory.GetDirectories(parent, $"{Prefix}*"), DeleteIfAbandoned);
         var path = Path.Combine(parent, $"{Prefix}{Guid.NewGuid():N}");
         PrivateDirectory.Create(path);
         return path;
     }
+
+    /// <summary>Copies of killed runs must not add up: a pod that outgrows its emptyDir loses all of it.</summary>
+    static void DeleteIfAbandoned(string path)
+    {
+        try
+        {
+            using var held = OpenLock(path, FileMode.Open);
+            Directory.Delete(path, recursive: true);
+        }
+        catch (IOException)
+        {
+            // Another recovery is using it.
+        }
+    }
+
+    static FileStream OpenLock(string directory, FileMode mode) =>
+        new(Path.Combine(directory, "lock"), mode, FileAccess.Write, FileShare.None);
 }

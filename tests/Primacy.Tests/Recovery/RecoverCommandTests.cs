@@ -96,6 +96,45 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Confirmation_CoversOnlyWhatWasShown()
+    {
+        await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer) VALUES ('bob')");
+        await _lab.RunAsync(Kept, "store", "UPDATE products SET stock = 40");
+        await _lab.ExportAsync();
+        string[] merge = [.. Target, "--side", "node-1", "--decisions", Decide("add products.stock")];
+
+        _terminal.Meanwhile = () => RenameAsync("bob", "rob");
+        Expect(await _terminal.RecoverAsync(merge, "y", "n"), 1, "Apply 1 of 2", "Apply this", "No rows were changed");
+        Assert.Equal("40 rob", await ReadShopAsync());
+
+        await RenameAsync("rob", "bob");
+        _terminal.Meanwhile = () => _lab.RunAsync(Kept, "store", "UPDATE products SET stock = 35");
+        Expect(await _terminal.RecoverAsync(merge, "y"), 3, "Rows that both sides changed");
+        Assert.Equal(Merged, await ReadShopAsync());
+
+        await RenameAsync("bob", "rob");
+        Expect(await _terminal.RecoverAsync(merge, "y"), 0);
+        _terminal.Meanwhile = () => _lab.UndoAsync("store");
+        Expect(await _terminal.RecoverAsync([.. Target, "--undo"], "y"), 1, "the last merge has changed");
+        Assert.Equal("33 ann rob", await ReadShopAsync());
+
+        Task RenameAsync(string from, string to) =>
+            _lab.RunAsync(Kept, "store", $"UPDATE orders SET customer = '{to}' WHERE customer = '{from}'");
+    }
+
+    [Fact]
+    public async Task Script_CopiedAlone_NamesWhatItCannotApply()
+    {
+        await _lab.RunAsync(Lost, "store", "TRUNCATE invoices");
+        await _lab.ExportAsync();
+        File.Copy(_lab.FindFile("store", "merge.node-1.sql"), _home["lost.sql"]);
+
+        var run = await _terminal.RecoverAsync(["--from", _home["lost.sql"], "--primary", Address(Kept), "--yes"]);
+
+        Expect(run, 3, "cannot be applied", "public.invoices");
+    }
+
+    [Fact]
     public async Task Mistakes_NameTheirCause_AndChangeNothing()
     {
         await _lab.ExportAsync();

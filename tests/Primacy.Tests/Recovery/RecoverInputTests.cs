@@ -42,7 +42,23 @@ public sealed class RecoverInputTests
     }
 
     [Fact]
-    public void Copies_OfOneBranch_YieldTheFullestFinishedOne()
+    public void Scratch_OnAVolume_RemovesWhatAKilledRunLeft_AndSparesARunningOne()
+    {
+        using var volume = new TemporaryDirectory();
+        using var first = new ScratchDirectory(volume.Path);
+        using var second = new ScratchDirectory(volume.Path);
+        var used = first.Create();
+        Directory.CreateDirectory(volume["primacy-recover-killed/rows"]);
+        File.WriteAllText(volume["primacy-recover-killed/lock"], "");
+
+        second.Create();
+        second.Clear();
+
+        Assert.Equal(Path.GetDirectoryName(used), Assert.Single(Directory.GetFileSystemEntries(volume.Path)));
+    }
+
+    [Fact]
+    public void Copies_OfOneBranch_YieldTheFullestFinishedOne_UnlessItIsStale()
     {
         using var files = new TemporaryDirectory();
         (string, string, int)[] exports = [("a", "0/2", 4), ("b", "0/2", 9), ("c.partial", "0/2", 12), ("d", "0/1", 1)];
@@ -53,6 +69,8 @@ public sealed class RecoverInputTests
             new ExportSummary(default, [new("db1:5432", fork, commits, [])], []).Write(files[name]);
         }
 
-        Assert.Equal([files["b"], files["d"]], SavedCopy.FindAll(files.Path).Select(copy => copy.Directory));
+        Assert.Equal([files["b"], files["d"]], ExportedCopy.FindAll(files.Path).Select(copy => copy.Directory));
+        File.WriteAllText(files["b/stale.txt"], "A newer export exists.");
+        Assert.Equal([files["a"], files["d"]], ExportedCopy.FindAll(files.Path).Select(copy => copy.Directory));
     }
 }

@@ -17,12 +17,15 @@ sealed class Terminal(Dictionary<string, string> variables)
             CliServices.Create(reload: null) with
             {
                 Environment = TestEnvironment.Nothing with { ReadVariable = name => Current.Value!.Read(name) },
-                ReadLine = () => Current.Value!._answers.Dequeue(),
+                ReadLine = () => Current.Value!.Answer(),
             }
         )
     );
 
     Queue<string?> _answers = [];
+
+    /// <summary>What others do while the operator thinks about the next question.</summary>
+    public Func<Task>? Meanwhile { get; set; }
 
     /// <summary>Requires that exactly these answers are asked for. Wrapped lines of the output are joined.</summary>
     public async Task<CliRun> RecoverAsync(string[] arguments, params string?[] answers)
@@ -42,6 +45,13 @@ sealed class Terminal(Dictionary<string, string> variables)
             run.Exit == exit && texts.All(text => (run.Out + run.Error).Contains(text, StringComparison.Ordinal)),
             $"Expected {exit} and '{string.Join("', '", texts)}', got {run}"
         );
+
+    string? Answer()
+    {
+        Meanwhile?.Invoke().GetAwaiter().GetResult();
+        Meanwhile = null;
+        return _answers.Dequeue();
+    }
 
     string? Read(string name) => variables.GetValueOrDefault(name);
 }

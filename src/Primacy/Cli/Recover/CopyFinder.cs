@@ -12,7 +12,7 @@ internal sealed class CopyFinder(
     ScratchDirectory scratch
 )
 {
-    public async Task<SavedCopy> FetchAsync(RecoveryService service, LossReport loss)
+    public async Task<ExportedCopy> FetchAsync(RecoveryService service, LossReport loss)
     {
         var directory = await dialog.WaitAsync(
             "Fetching the saved copy",
@@ -21,17 +21,19 @@ internal sealed class CopyFinder(
         return await SelectAsync(directory, "the saved copy");
     }
 
-    public Task<SavedCopy> FindAsync(string path) =>
+    public Task<ExportedCopy> FindAsync(string path) =>
         Path.Exists(path)
             ? SelectAsync(path, $"'{path}'")
             : throw new RecoveryException($"--from: '{path}' does not exist");
 
-    async Task<SavedCopy> SelectAsync(string path, string name)
+    async Task<ExportedCopy> SelectAsync(string path, string name)
     {
-        if (SavedCopy.FindAll(path) is not [_, ..] all)
+        if (ExportedCopy.FindAll(path) is not [_, ..] all)
             return await DecodeAsync(path, name);
         var side = call.GetValue(RecoverOptions.Side);
         var copies = all.Where(copy => side is null || copy.Side == side).ToList();
+        if (copies.Exists(copy => copy.Staleness is null))
+            copies.RemoveAll(copy => copy.Staleness is not null);
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
@@ -45,9 +47,9 @@ internal sealed class CopyFinder(
     }
 
     /// <summary>The export of a split has both sides. The primary recognises its own.</summary>
-    async Task<List<SavedCopy>> ExceptOwnBranchAsync(List<SavedCopy> copies)
+    async Task<List<ExportedCopy>> ExceptOwnBranchAsync(List<ExportedCopy> copies)
     {
-        List<SavedCopy> others = [];
+        List<ExportedCopy> others = [];
         foreach (var copy in copies)
         {
             var result = await dialog.WaitAsync(
@@ -62,9 +64,9 @@ internal sealed class CopyFinder(
         return others;
     }
 
-    async Task<SavedCopy> DecodeAsync(string path, string name)
+    async Task<ExportedCopy> DecodeAsync(string path, string name)
     {
-        List<string> reasons = [.. SavedCopy.ReadGaps(path), .. SavedCopy.ReadUnapplied(path)];
+        List<string> reasons = [.. ExportedCopy.ReadGaps(path), .. ExportedCopy.ReadUnapplied(path)];
         var decoded = scratch.Create();
         var recordings = WalDirectory.FindAll(path);
         foreach (var (number, recording) in recordings.Index())
@@ -77,7 +79,7 @@ internal sealed class CopyFinder(
             reasons.AddRange(export.Gaps);
         }
         var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
-        return SavedCopy.FindAll(decoded) switch
+        return ExportedCopy.FindAll(decoded) switch
         {
             [] => throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}"),
             [var only] => only,

@@ -20,16 +20,21 @@ internal sealed class CopyMerge(
     readonly RecoveryOutput _output = new(call);
     readonly MergeOptions _options = RecoverOptions.ReadMergeOptions(call);
 
-    public async Task<CopyReport> RunAsync(SavedCopy copy)
+    public async Task<CopyReport> RunAsync(ExportedCopy copy)
     {
         var scripts = SelectScripts(copy);
+        if (copy.Staleness is { } reason)
+            dialog.Warn($"{copy.Directory} is stale: {reason}");
         List<MergeResult> results = [];
         foreach (var script in scripts)
             results.Add(await PrepareAsync(script));
         var report = new CopyReport
         {
-            Gaps = SavedCopy.ReadGaps(copy.Directory),
-            NotApplied = copy.ReadUnapplied(),
+            Gaps = ExportedCopy.ReadGaps(copy.Directory),
+            // A script that was copied alone has only its own list.
+            NotApplied = copy.ReadUnapplied() is [_, ..] listed
+                ? listed
+                : [.. results.SelectMany(one => one.NotApplied)],
             Databases = results,
         };
         _output.WriteMissing(report);
@@ -41,12 +46,16 @@ internal sealed class CopyMerge(
         {
             // A merge without new transactions still records that this copy is covered, which can close the loss.
             if (results[index] is { Error: null } and ({ Applied: > 0 } or { Held: 0 }))
+            {
                 results[index] = await ApplyAsync(script, results[index]);
+                if (results[index] is { Error: null, Committed: false })
+                    return report with { Declined = true };
+            }
         }
         return report;
     }
 
-    SavedScript[] SelectScripts(SavedCopy copy)
+    SavedScript[] SelectScripts(ExportedCopy copy)
     {
         var (all, only) = (copy.ReadScripts(), call.GetValue(RecoverOptions.Database));
         var selected = all.Where(script => only is null || script.Database == only).ToArray();
@@ -128,15 +137,16 @@ internal sealed class CopyMerge(
             );
             if (result.Error is not null)
                 return result;
-            if (result.Held != shown.Held || !IsSeen(result))
+            var newOverlaps = result.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf));
+            if (result.Held != shown.Held || newOverlaps.Any() || !IsSeen(result))
                 _output.WriteChangedResult(result);
-            if (result.Committed)
+            if (result.Committed || !await dialog.ConfirmAsync($"Apply this to {primary.Name}?"))
                 return result;
-            if (!await dialog.ConfirmAsync($"Apply this to {primary.Name}?"))
-                return result with { Error = "the changed result was not confirmed" };
             seen.UnionWith(result.Inferences.Select(one => one.Line));
             shown = result;
         }
+
+        static (string, string) KeyOf(OverlappingRow row) => (row.Table, row.Key);
 
         bool IsSeen(MergeResult real) =>
             real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));

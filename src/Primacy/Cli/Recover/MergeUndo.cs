@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Recovery;
+using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
 
@@ -25,7 +26,7 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
             results.Add(
                 await dialog.RunAsync(
                     $"Dry run in {database}",
-                    () => runner.UndoAsync(database, options with { IsDryRun = true })
+                    () => runner.UndoAsync(database, options with { IsDryRun = true }, _ => false)
                 )
             );
             _output.WriteResult(results[^1]);
@@ -42,13 +43,22 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
             return report with { Declined = true };
         foreach (var (index, shown) in results.Index().Where(one => one.Item.Applied > 0).ToArray())
         {
-            results[index] = await dialog.RunAsync(
-                $"Undoing in {shown.Database}",
-                () => runner.UndoAsync(shown.Database, options)
-            );
+            results[index] = await dialog.RunAsync($"Undoing in {shown.Database}", () => UndoAsync(shown, options));
             if (results[index] is { Committed: true } real && real.Held != shown.Held)
                 _output.WriteChangedResult(real);
         }
         return report;
+    }
+
+    /// <summary>Commits only the undo that was shown. Someone else may have merged or undone since then.</summary>
+    async Task<MergeResult> UndoAsync(MergeResult shown, MergeOptions options)
+    {
+        var result = await runner.UndoAsync(shown.Database, options, IsSameMerge);
+        if (result is { Committed: false, Error: null })
+            return new(shown.Database) { Error = "the last merge has changed since the dry run; nothing was undone" };
+        return result;
+
+        bool IsSameMerge(MergeResult real) =>
+            (real.Total, real.FirstCommit, real.LastCommit) == (shown.Total, shown.FirstCommit, shown.LastCommit);
     }
 }

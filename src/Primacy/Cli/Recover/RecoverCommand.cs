@@ -75,8 +75,7 @@ internal sealed class RecoverCommand(
                 configured
             ).RunAsync();
         }
-        catch (Exception fault)
-            when (fault is RecoveryException or InvalidDataException || ReplicationErrors.IsExpected(fault))
+        catch (Exception fault) when (IsExpected(fault))
         {
             return call.Cancellation.IsCancellationRequested
                 ? call.Fail(
@@ -86,6 +85,9 @@ internal sealed class RecoverCommand(
                 : call.Fail(ConsoleOutput.Sanitize(fault.Message));
         }
     }
+
+    static bool IsExpected(Exception fault) =>
+        fault is RecoveryException or InvalidDataException || ReplicationErrors.IsExpected(fault);
 
     async Task<int> RunAsync()
     {
@@ -115,7 +117,7 @@ internal sealed class RecoverCommand(
         await answers.LoadAsync();
         var runner = CreateRunner(primary);
         var isInPod = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
-        using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null, call.Time);
+        using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null);
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
@@ -125,13 +127,14 @@ internal sealed class RecoverCommand(
         foreach (var loss in losses.OrderBy(one => one.Since))
         {
             copies.Add(await RecoverLossAsync(loss, finder, merge));
+            scratch.Clear();
             if (copies[^1].Declined)
                 break;
         }
         return await ReportAsync(primary, copies);
     }
 
-    /// <summary>A loss without a usable copy does not keep the others from being recovered.</summary>
+    /// <summary>A failure with one loss does not keep the others from being recovered and reported.</summary>
     async Task<CopyReport> RecoverLossAsync(LossReport loss, CopyFinder finder, CopyMerge merge)
     {
         _output.WriteSentence(loss.State.Headline);
@@ -139,10 +142,15 @@ internal sealed class RecoverCommand(
         {
             return await merge.RunAsync(await finder.FetchAsync(service!, loss)) with { Loss = loss.Key };
         }
-        catch (Exception fault) when (fault is RecoveryException or InvalidDataException)
+        catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
             dialog.ReportError(fault.Message);
-            return new() { Loss = loss.Key, Error = fault.Message };
+            return new()
+            {
+                Loss = loss.Key,
+                Error = fault.Message,
+                Declined = fault is OperationCanceledException,
+            };
         }
     }
 

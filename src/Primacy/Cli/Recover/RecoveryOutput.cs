@@ -162,6 +162,8 @@ internal sealed class RecoveryOutput(CommandCall call)
             );
         if (report is { Committed: true, Applied: > 0 })
             _screen.Line($"To undo: {string.Join(' ', UndoCommand())}");
+        if (report.Copies.Count(copy => copy.Databases.Any(one => one is { Committed: true, Applied: > 0 })) > 1)
+            _screen.Line("Each undo takes back the merge of one loss, the last one first.");
     }
 
     /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>

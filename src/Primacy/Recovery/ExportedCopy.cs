@@ -1,4 +1,5 @@
 using Primacy.Losses.Copies;
+using Primacy.Losses.Downloads;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
@@ -6,12 +7,17 @@ namespace Primacy.Recovery;
 
 /// <summary>The merge scripts of one server in an export.</summary>
 /// <param name="Side">The name of that server.</param>
-internal sealed record SavedCopy(string Directory, string Side, IReadOnlyList<FileInfo> Files)
+internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList<FileInfo> Files)
 {
     SavedSide? Summary => ExportSummary.Read(Directory)?.Sides.FirstOrDefault(side => side.Instance == Side);
 
+    /// <summary>The reason why a download advises against this export; null if it does not.</summary>
+    public string? Staleness =>
+        ReadLines(Directory, SavedData.StaleFile).FirstOrDefault()
+        ?? ReadLines(Path.Combine(Directory, ".."), SavedData.StaleFile).FirstOrDefault();
+
     /// <summary>Returns the fullest copy of each branch below a directory, or the copy that one script is.</summary>
-    public static IReadOnlyList<SavedCopy> FindAll(string path)
+    public static IReadOnlyList<ExportedCopy> FindAll(string path)
     {
         var scripts = File.Exists(path) ? [new FileInfo(path)] : MergeScript.FindAll(new(path));
         var copies =
@@ -20,12 +26,13 @@ internal sealed record SavedCopy(string Directory, string Side, IReadOnlyList<Fi
             where Path.GetExtension(export) != ".partial"
             orderby script.FullName
             group script by (Export: export, Side: SideOf(script)) into files
-            select new SavedCopy(files.Key.Export, files.Key.Side, [.. files]);
+            select new ExportedCopy(files.Key.Export, files.Key.Side, [.. files]);
         // Without a summary, two copies are not known to be of the same branch.
         return
         [
             .. copies
-                .OrderByDescending(copy => copy.Summary?.Commits)
+                .OrderBy(copy => copy.Staleness is not null)
+                .ThenByDescending(copy => copy.Summary?.Commits)
                 .ThenBy(copy => ReadGaps(copy.Directory).Length)
                 .DistinctBy(copy => (copy.Side, copy.Summary?.Fork ?? copy.Directory)),
         ];
