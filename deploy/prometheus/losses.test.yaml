@@ -24,8 +24,35 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: primacy, cluster: orders }
             exp_annotations:
-              summary: orders has lost commits, or may have.
+              summary: orders has lost commits.
               description: The command 'primacy status' shows how much is missing, the last copy and the next step.
               runbook_url: http://primacy:9432/docs/paged#lost-commits
       - { eval_time: 9m, alertname: OutdatedPrimary, exp_alerts: [] }
       - { eval_time: 9m, alertname: LostCommits, exp_alerts: [] }
+
+  - name: A possible loss is a warning until a commit is found
+    interval: 1m
+    input_series:
+      - series: primacy_losses{job="primacy",instance="w1",cluster="orders"}
+        values: 0 1 1
+      - series: primacy_possible_losses{job="primacy",instance="w1",cluster="orders"}
+        values: 0 1 0
+    alert_rule_test:
+      - { eval_time: 1m, alertname: LostCommits, exp_alerts: [] }
+      - eval_time: 1m
+        alertname: PossiblyLostCommits
+        exp_alerts:
+          - exp_labels: { severity: warning, job: primacy, cluster: orders }
+            exp_annotations:
+              summary: orders may have lost commits.
+              description: The command 'primacy status' shows the next step.
+              runbook_url: http://primacy:9432/docs/paged#lost-commits
+      - { eval_time: 2m, alertname: PossiblyLostCommits, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: LostCommits
+        exp_alerts:
+          - exp_labels: { severity: critical, job: primacy, cluster: orders }
+            exp_annotations:
+              summary: orders has lost commits.
+              description: The command 'primacy status' shows how much is missing, the last copy and the next step.
+              runbook_url: http://primacy:9432/docs/paged#lost-commits

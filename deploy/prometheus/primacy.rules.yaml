@@ -138,12 +138,21 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#outdated-primary
 
       - alert: LostCommits
-        expr: max by (job, cluster) (primacy_losses) > 0
+        expr: max by (job, cluster) (primacy_losses unless primacy_losses == primacy_possible_losses) > 0
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.cluster }} has lost commits, or may have.'
+          summary: '{{ $labels.cluster }} has lost commits.'
           description: The command 'primacy status' shows how much is missing, the last copy and the next step.
+          runbook_url: http://primacy:9432/docs/paged#lost-commits
+
+      - alert: PossiblyLostCommits
+        expr: max by (job, cluster) (primacy_possible_losses) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.cluster }} may have lost commits.'
+          description: The command 'primacy status' shows the next step.
           runbook_url: http://primacy:9432/docs/paged#lost-commits
 
       - alert: NoPrimary
