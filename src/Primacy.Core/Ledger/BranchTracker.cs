@@ -32,7 +32,7 @@ internal sealed record BranchTracker
     /// <summary>The start of the wait for a history; null if nothing waits.</summary>
     public DateTimeOffset? WaitingSince { get; private init; }
 
-    /// <summary>True if <see cref="From"/> would restore it, so that it need not be stored.</summary>
+    /// <summary>True if <see cref="From"/> would restore it, so that the journal need not store it.</summary>
     public bool IsDerivable => Histories is [] && Branches is [] or [{ Timeline.Value: 1 }];
 
     /// <summary>Continues from the last known primaries, if no tracker was stored.</summary>
@@ -61,11 +61,7 @@ internal sealed record BranchTracker
 
     /// <summary>Checks for a change beyond positions, which the last known state has, too.</summary>
     public bool DiffersFrom(BranchTracker stored) =>
-        !(IsDerivable && stored.IsDerivable)
-        && (
-            Histories != stored.Histories
-            || !Branches.Select(IdentityOf).SequenceEqual(stored.Branches.Select(IdentityOf))
-        );
+        Histories != stored.Histories || !Branches.Select(IdentityOf).SequenceEqual(stored.Branches.Select(IdentityOf));
 
     /// <summary>Checks whether the branch of a loss has a primary again, whose fate is not decided.</summary>
     public bool IsLive(Loss loss) =>

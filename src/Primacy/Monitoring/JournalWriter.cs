@@ -75,8 +75,7 @@ internal sealed partial class JournalWriter(
             if (_newest is null)
             {
                 Succession = PrimarySuccession.From(state);
-                var stored = state.LastKnown.Instances is [] ? null : Losses?.Store.LoadBranches(cluster);
-                Branches = _writtenBranches = stored ?? BranchTracker.From(state);
+                Branches = LoadBranches(state);
             }
             else
                 state = state with { LastKnown = state.LastKnown.WithRefusalsOf(_newest.LastKnown) };
@@ -88,6 +87,14 @@ internal sealed partial class JournalWriter(
             LogUnreadable(cluster, fault.Message);
             return AsJournaled(_newest ?? ClusterState.Initial);
         }
+    }
+
+    BranchTracker LoadBranches(ClusterState state)
+    {
+        var stored = state.LastKnown.Instances is [] ? null : Losses?.Store.LoadBranches(cluster);
+        var journaled = stored ?? BranchTracker.From(state);
+        // A journal that knows no primary may have replaced a damaged one.
+        return journaled.Branches is [] ? Losses?.Store.RestoreBranches(cluster) ?? journaled : journaled;
     }
 
     /// <summary>Removes what the journal does not store: it is only valid for the next observation.</summary>
@@ -137,9 +144,11 @@ internal sealed partial class JournalWriter(
             Losses?.AddAbandoned(cluster, loss);
         try
         {
-            if (Branches.DiffersFrom(_writtenBranches))
-                Losses?.Store.SaveBranches(cluster, Branches);
-            _writtenBranches = Branches;
+            var isDeleted = state is { DeletedSystem: not null, LastKnown.Instances: [] };
+            var branches = isDeleted ? BranchTracker.None : Branches;
+            if (branches.DiffersFrom(_writtenBranches))
+                Losses?.Store.SaveBranches(cluster, branches);
+            _writtenBranches = branches;
             journal.Append(cluster, state.LastKnown, state.Incidents, [.. _waiting, .. events], step.View);
             if (Error is not null)
                 LogRecovered(cluster);

@@ -17,6 +17,9 @@ internal interface ILossStore
     /// <summary>Returns the branches of a cluster that are not abandoned yet; null if none are stored.</summary>
     BranchTracker? LoadBranches(string cluster);
 
+    /// <summary>Returns the branches from a copy outside the journal; null if there is none.</summary>
+    BranchTracker? RestoreBranches(string cluster) => null;
+
     void SaveBranches(string cluster, BranchTracker branches);
 }
 

@@ -9,8 +9,8 @@ using Primacy.Monitoring;
 namespace Primacy.Storage;
 
 /// <summary>
-/// Keeps each loss in a file of its own, besides the journal. Other incidents are detected again after the journal was
-/// damaged, but no server shows a loss any more.
+/// Keeps each loss and each cluster's branches in a file, besides the journal. Other incidents are detected again after
+/// the journal was damaged, but no server shows a loss any more.
 /// </summary>
 internal sealed partial class MirroredLossStore(
     ILossStore journal,
@@ -19,6 +19,8 @@ internal sealed partial class MirroredLossStore(
     ILogger<MirroredLossStore> logger
 ) : ILossStore
 {
+    const string BranchesExtension = "branches";
+
     readonly string _directory = Path.Combine(stateDirectory, "losses");
 
     /// <summary>The last write, which is repeated as long as the journal refuses it.</summary>
@@ -30,8 +32,7 @@ internal sealed partial class MirroredLossStore(
         var stored = journal.LoadLosses();
         foreach (var incident in stored.Where(one => !File.Exists(PathOf(one))))
             Write(incident);
-        var files = Directory.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : [];
-        var restored = files
+        var restored = ListFiles()
             .Except(stored.Select(PathOf))
             .Select(Read)
             .OfType<Incident>()
@@ -48,13 +49,63 @@ internal sealed partial class MirroredLossStore(
 
     public BranchTracker? LoadBranches(string cluster) => journal.LoadBranches(cluster);
 
-    public void SaveBranches(string cluster, BranchTracker branches) => journal.SaveBranches(cluster, branches);
+    public BranchTracker? RestoreBranches(string cluster)
+    {
+        var file = PathOf(cluster, BranchesExtension);
+        try
+        {
+            return File.Exists(file)
+                ? JsonSerializer
+                    .Deserialize(File.ReadAllBytes(file), StorageJson.Default.StoredBranchTracker)
+                    ?.ToTracker()
+                : null;
+        }
+        catch (Exception fault)
+            when (fault is IOException or UnauthorizedAccessException or JsonException or FormatException)
+        {
+            LogFailed(file, fault.Message);
+            return null;
+        }
+    }
 
-    string PathOf(Incident incident) =>
+    public void SaveBranches(string cluster, BranchTracker branches)
+    {
+        var file = PathOf(cluster, BranchesExtension);
+        try
+        {
+            // It is not flushed, since the first alert of a split waits for it.
+            PrivateDirectory.Create(_directory);
+            using (var stream = PrivateFile.Create($"{file}.new", FileMode.Create))
+                JsonSerializer.Serialize(stream, branches.ToStored(), StorageJson.Default.StoredBranchTracker);
+            File.Move($"{file}.new", file, overwrite: true);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            LogFailed(file, fault.Message);
+        }
+        journal.SaveBranches(cluster, branches);
+    }
+
+    string PathOf(Incident incident) => PathOf(incident.Key, "json");
+
+    string PathOf(string name, string extension) =>
         Path.Combine(
             _directory,
-            $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(incident.Key)))[..32]}.json"
+            $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)))[..32]}.{extension}"
         );
+
+    string[] ListFiles()
+    {
+        try
+        {
+            return Path.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : [];
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            LogFailed(_directory, fault.Message);
+            return [];
+        }
+    }
 
     void Write(Incident incident)
     {
@@ -87,6 +138,6 @@ internal sealed partial class MirroredLossStore(
         return null;
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The copy of a loss in {File} cannot be used: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The copy of the ledger in {File} cannot be used: {Reason}")]
     partial void LogFailed(string file, string reason);
 }

@@ -104,6 +104,21 @@ public sealed class LedgerServiceTests
         );
     }
 
+    [Fact]
+    public async Task Failover_InAnOutageThatDestroysTheJournal_IsALoss()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: observe");
+        await service.StopAsync();
+        Array.ForEach(Directory.GetFiles(StateOf(service), "primacy.db*"), File.Delete);
+        await servers.Lab.KillAsync(1, Cancellation);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+
+        await service.RestartAsync();
+
+        await service.PageShowsAsync(Losses, "missing on node-2");
+    }
+
     static string StateOf(ConfiguredRepairService service) => $"{Path.GetDirectoryName(service.ConfigFile)}/state";
 
     /// <summary>Runs statements that only the service receives, kills the primary, and returns their segment.</summary>

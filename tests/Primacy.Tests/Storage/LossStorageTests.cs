@@ -45,6 +45,15 @@ public sealed class LossStorageTests : IDisposable
     }
 
     [Fact]
+    public void Loss_FilesCannotBeListed_IsLoadedFromTheJournal()
+    {
+        Open(_first).AddAbandoned("orders", Saved);
+        File.WriteAllText(_files["losses"], "");
+
+        Assert.Single(Mirror(_first).LoadLosses());
+    }
+
+    [Fact]
     public void Loss_OfAnotherReplica_NamesThatReplica_AndTheLeaseSettles()
     {
         var (leader, follower) = (Open(_first), Open(_second));
