@@ -133,7 +133,9 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await Expect(page.GetByText("Download the rows")).ToHaveCountAsync(0);
         await CheckLayoutAsync(page, "rescued");
 
-        await ClickAsync(page, "Dismiss");
+        await Expect(page.Locator("a[href^='/dismiss']")).ToHaveCountAsync(0);
+        var key = await page.Locator("section.loss").GetAttributeAsync("data-piece");
+        await page.GotoAsync($"{_service.Address}dismiss?incident={Uri.EscapeDataString(key!)}");
         await Browser.SignInAsync(page, MuteToken);
         await SubmitAsync(" ");
         await Expect(page.GetByRole(AriaRole.Alert)).ToBeVisibleAsync();

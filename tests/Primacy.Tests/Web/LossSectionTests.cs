@@ -11,6 +11,18 @@ public sealed class LossSectionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    public void Dismissal_IsOfferedOnlyWithoutACopy(bool hasCopy)
+    {
+        var loss = new Loss(new("a"), new("b"), new(3), null) { Recording = hasCopy ? new(null, "wal", null) : null };
+
+        var section = LossSection.Of(new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(loss).Incidents[0]);
+
+        Assert.Equal(!hasCopy, section?.OffersDismissal);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
     public void MergedLoss_IsShownAsASuccess_OnlyIfItsCountWasExact(bool isExact)
     {
         var now = DateTimeOffset.UnixEpoch;
