@@ -15,7 +15,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
     IReadOnlyList<LossReport> Rescued { get; init; } = [];
 
     /// <summary>True if the directory has all that a service has saved.</summary>
-    bool IsDownload { get; init; }
+    public bool IsDownload { get; init; }
 
     /// <summary>Asks a service. Errors only make the commands less specific.</summary>
     public static async Task<MergeHint> RequestAsync(ServiceClient service, string name)
@@ -78,10 +78,16 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         [
             .. MergeScript
                 .FindAll(root)
-                .Where(script => !IsDownload || listed.Contains(Path.GetRelativePath(root.FullName, script.FullName)))
+                .Where(script => !IsDownload || IsAdvised(script))
                 .GroupBy(script => script.Directory?.Parent?.FullName)
                 .SelectMany(export => export.All(IsOfKept) ? export : export.Where(script => !IsOfKept(script))),
         ];
+
+        // Exports of version 0.2 have no summary, so the service cannot list them.
+        bool IsAdvised(FileInfo script) =>
+            listed is []
+                ? script.Directory?.Parent is { } export && !ExportSummary.Exists(export.FullName)
+                : listed.Contains(Path.GetRelativePath(root.FullName, script.FullName));
 
         // An export of that member alone is from another loss.
         bool IsOfKept(FileInfo script) => script.Name == CopyCatalog.ScriptNameOf(Kept ?? "");
