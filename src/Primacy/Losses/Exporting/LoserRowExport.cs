@@ -69,7 +69,7 @@ internal sealed class LoserRowExport(
 
     async Task<SavedRows> ExportAsync(RepairTarget loser, RepairTarget keep, Task<SavedRows>? former)
     {
-        List<string?> replaced = [former is null ? null : (await former).Path];
+        List<string?> earlier = [former is null ? null : (await former).Path];
         using var deadline = new Deadline(Deadline, time, _stop.Token);
         var result = await TryExportAsync(loser, keep, deadline.Token);
         for (var attempt = 1; attempt < AttemptsMax; attempt++)
@@ -80,14 +80,19 @@ internal sealed class LoserRowExport(
             var next = await TryExportAsync(loser, keep, deadline.Token);
             if (next.Path is null)
                 continue;
-            if (next.IsComplete || next.Gaps == result.Gaps)
-                replaced.Add(result.Path);
+            earlier.Add(result.Path);
             result = next;
         }
-        foreach (var path in replaced.Skip(result.IsComplete ? 0 : 1).OfType<string>())
-            SplitStore.TryDelete(path);
+        foreach (var path in earlier.OfType<string>().Where(one => one != result.Path))
+        {
+            if (ReadCopies(path) is [_, ..] older && CopyPolicy.Replaces(ReadCopies(result.Path), older))
+                SplitStore.TryDelete(path);
+        }
         return result;
     }
+
+    static SavedCopy[] ReadCopies(string? path) =>
+        path is null ? [] : [.. ExportSummary.Read(path)?.ToCopies(path, []) ?? []];
 
     async Task<SavedRows> TryExportAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation)
     {
