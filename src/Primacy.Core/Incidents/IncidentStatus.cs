@@ -15,6 +15,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>True once at most one primary of a split accepts writes.</summary>
     public bool IsContained { get; init; }
 
+    /// <summary>True if it states that a split has ended without a loss.</summary>
+    public bool RulesOutLoss { get; private init; }
+
     /// <summary>The primary whose fence may show already, but is not verified yet; null if there is none.</summary>
     public InstanceId? Fencing { get; private init; }
 
@@ -150,7 +153,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, $"Rejoin {names} by hand")
             : isLossless ? new(headline, NextAction.None)
             : new(headline, NextAction.Recover, "Get the rows back", recover);
-        return status with { Detail = failure?.Summary, IsContained = true };
+        return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless && isFinal };
     }
 }
 

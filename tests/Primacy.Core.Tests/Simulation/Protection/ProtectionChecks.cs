@@ -181,10 +181,7 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             Episode.LostCommits
             + Cluster.Model.Servers.Where(one => one.IsPrimaryOnDisk).Sum(one => one.CountCommitsNotIn(kept));
         Require(kept.Fence is SimulatedFence.None, $"7: the split is resolved for the fenced {name}");
-        Require(
-            lost == 0 || !headline.Contains("Nothing was lost", StringComparison.Ordinal),
-            $"8: '{headline}', but {lost} are lost"
-        );
+        Require(lost == 0 || !IncidentStatus.Of(incident).RulesOutLoss, $"8: '{headline}', but {lost} are lost");
         if (Loss().Match(headline) is { Success: true, Groups: var parts })
         {
             var stated = int.Parse(parts["count"].Value, NumberStyles.AllowThousands, CultureInfo.InvariantCulture);
