@@ -50,8 +50,17 @@ internal static class LossDescription
             _ => null,
         };
         var failure = loss.Export?.Host is null ? loss.Failure : null;
-        return string.Join(' ', CopiesOf(loss).Append(failure).Append(caveat).OfType<string>());
+        return string.Join(
+            ' ',
+            CopiesOf(loss).Prepend(ShortfallOf(loss)).Append(failure).Append(caveat).OfType<string>()
+        );
     }
+
+    static string? ShortfallOf(Loss loss) =>
+        !loss.IsCountMerged && loss.Merges.Max(merge => (long?)merge.Exported) is { } merged && merged < loss.Commits
+            ? $"The loss stays open: the merged export had only {merged} of the {loss.Commits} transactions "
+                + "that were counted, or reported by a rescue."
+            : null;
 
     static IEnumerable<string?> CopiesOf(Loss loss)
     {

@@ -46,6 +46,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     /// <summary>Returns the newest incident about a branch, open or closed; null if there is none.</summary>
     public Incident? Find(Loss account) => Incidents.LastOrDefault(one => one.Loss?.IsSameBranch(account) is true);
 
+    /// <summary>Returns the loss of an incident; null if there is none, or if its scripts would double rows.</summary>
+    public Loss? FindMergeable(string key) =>
+        Incidents.FirstOrDefault(one => one.Key == key)?.Loss is { } loss && !IsRestored(Find(loss)?.Loss ?? loss)
+            ? loss
+            : null;
+
     /// <summary>Adds an account of an abandoned branch to its entry, or opens one.</summary>
     public LossLedger Add(Loss account)
     {
@@ -195,7 +201,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var since = Now;
         while (Incidents.Any(one => one.Key == Incident.KeyOf(Cluster, VerdictCode.LostCommits, since)))
             since += TimeSpan.FromMilliseconds(1);
-        loss = loss with { Outcome = loss.FindOutcome() };
+        loss = loss with { Outcome = loss.FindOutcome(), IsEscalated = false };
         var opened = new Incident
         {
             Key = Incident.KeyOf(Cluster, VerdictCode.LostCommits, since),
@@ -216,6 +222,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         // Receivers identify an alert by its labels, so it ends with the severity that they know, and never drops.
         if (isFiring && (loss.Outcome is not null || !open.Verdict.IsUnconfirmed))
             verdict = verdict with { IsUnconfirmed = open.Verdict.IsUnconfirmed };
+        if (isFiring && verdict.Severity > open.Verdict.Severity)
+            loss = loss with { IsEscalated = true };
         var next = open with { Loss = loss, Verdict = verdict, LastSeen = Now };
         if (loss.Outcome is not null)
             return Put(
@@ -228,7 +236,14 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             );
         // The receivers of a split have had its notifications, so only the command for saved rows is news to them.
         var isNewlySaved = loss.HasSavedCopy() && open.Loss?.HasSavedCopy() is false;
-        var hasProgress = isNewlySaved || (loss.Split is null && loss.News != open.Loss?.News);
+        // Saved WAL and its export have the same command, so decoding is news only after it has failed.
+        var known = open.Loss is { Recording: { Obstacle: null } } recorded
+            ? recorded.News with
+            {
+                IsSaved = loss.News.IsSaved,
+            }
+            : open.Loss?.News;
+        var hasProgress = isNewlySaved || (loss.Split is null && loss.News != known);
         var hasNews = verdict.Severity != open.Verdict.Severity || hasProgress;
         return Put(next, isFiring && hasNews ? IncidentEventKind.Changed : null);
     }

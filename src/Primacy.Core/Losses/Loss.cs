@@ -71,6 +71,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The newest merge in each database.</summary>
     public EquatableArray<LossMerge> Merges { get; init; }
 
+    /// <summary>True if its incident has fired as a warning, and has become critical since.</summary>
+    public bool IsEscalated { get; init; }
+
     /// <summary>The reason why it is closed; null while it is open.</summary>
     public LossOutcome? Outcome { get; init; }
 

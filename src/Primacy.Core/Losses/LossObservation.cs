@@ -5,12 +5,6 @@ namespace Primacy.Losses;
 /// <summary>Adds to a loss what the members show: which still have its branch, and whether the primary has.</summary>
 internal static class LossObservation
 {
-    /// <summary>From this version on, pg_rewind leaves the WAL before the fork untouched.</summary>
-    const int KeepsCommonWal = 190000;
-
-    /// <summary>PostgreSQL reports the times of files in whole seconds.</summary>
-    static readonly TimeSpan Resolution = TimeSpan.FromSeconds(1);
-
     public static Loss WithView(this Loss loss, ClusterView view)
     {
         var diverged = view
@@ -18,16 +12,13 @@ internal static class LossObservation
             .Where(one => view[one.Instance] is { } member && !HasOtherHistory(loss, view, member))
             .ToArray();
         var remaining = loss.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
-        var observed = loss with
+        return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
             Reached = diverged.Select(one => (Lsn?)one.ReachedLsn).Append(loss.Reached).Max(),
             Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
             IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
         };
-        return observed.Bytes == 0 && FollowsUnchanged(observed, view)
-            ? observed.WithCount(0, isExact: true)
-            : observed;
     }
 
     /// <summary>Checks whether a primary writes this branch again.</summary>
@@ -38,29 +29,6 @@ internal static class LossObservation
                 ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.SeenAt is null)
                 : primary.Id == loss.Instance && primary.Id != loss.Kept
         );
-
-    /// <summary>
-    /// Checks that the former primary streams beyond the fork with the data directory that it had. PostgreSQL refuses
-    /// that to a server with WAL after the fork, unless it learns of the new timeline before its replay: from an
-    /// archive, or from a history file that a rewind or a clone has brought. Both also replace all files in pg_wal.
-    /// </summary>
-    static bool FollowsUnchanged(Loss loss, ClusterView view)
-    {
-        if (
-            view[loss.Instance] is not { State: { Upstream.IsStreaming: true, HasArchive: false } state } former
-            || view.HistoryOf(former) is not { WalFiles: { } files, HistoryWrittenAt: { } fetchedAt } history
-            || loss is not { Timeline: { } timeline, Fork: { } fork }
-        )
-            return false;
-        var tolerance = state.Version < KeepsCommonWal ? Resolution : TimeSpan.Zero;
-        var hasOldWal = files.ReadAt - files.OldestFileAt - Resolution > history.At - loss.SeenAt;
-        return history.Switches is [.., var last]
-            && last.Parent == timeline
-            && last.At == fork
-            && state.Lsn > fork
-            && fetchedAt + tolerance > state.StartedAt
-            && hasOldWal;
-    }
 
     /// <summary>If the role may not read the history, the postmaster that took over has the fork.</summary>
     static Lsn? FindFork(Loss loss, ClusterView view)

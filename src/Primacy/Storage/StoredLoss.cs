@@ -32,7 +32,8 @@ internal sealed record StoredLoss(
     string? LastCommit = null,
     bool? IsShutdownAtFork = null,
     bool WasSynchronous = false,
-    CommitSetting LowestSetting = default
+    CommitSetting LowestSetting = default,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

@@ -57,7 +57,7 @@ sealed class LedgerHistory(int seed)
 
     void CrashIdle() => WithoutLoss("lossless crash", RecordKind.Vacuum);
 
-    /// <summary>A clone leaves no proof after a crash, so that one warning is right.</summary>
+    /// <summary>A crash leaves no proof, so that one warning is right.</summary>
     void WithoutLoss(string name, RecordKind last)
     {
         var (former, isCloned) = (Primary, OneIn(3));
@@ -68,11 +68,7 @@ sealed class LedgerHistory(int seed)
         Promote(Standby());
         former.Follow(Primary, Now, isCloned);
         Settle();
-        LedgerChecks.CheckHarmless(
-            this,
-            Replicas[0].Service.Notified[before..],
-            isProven: last is RecordKind.Shutdown || !isCloned
-        );
+        LedgerChecks.CheckHarmless(this, Replicas[0].Service.Notified[before..], isProven: last is RecordKind.Shutdown);
     }
 
     void FailOver()

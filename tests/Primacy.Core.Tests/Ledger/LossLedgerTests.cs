@@ -263,20 +263,59 @@ public sealed class LossLedgerTests
         Assert.Equal(isProven, Newest.WasSynchronous);
     }
 
-    [Theory]
-    [InlineData("", "written=62m wal=0s", true)]
-    [InlineData("", "written=61m wal=0s", false)]
-    [InlineData("", "written=62m wal=61m", false)]
-    [InlineData("archive", "written=62m wal=0s", false)]
-    public void FormerPrimary_Streams_IsAProofOnlyWithItsOwnFiles(string setting, string files, bool isProven)
+    /// <summary>A volume that is restored from a snapshot has the same files and times.</summary>
+    [Fact]
+    public void FormerPrimary_StreamsWithOldFiles_StaysOneWarning()
     {
         FailOver(Old);
         Wait(120);
 
-        Poll($"a standby of=b started=62m {setting}", $"lineage a tl=4 from=3@0/5000 {files}@0/0");
+        Poll("a standby of=b started=62m", "lineage a tl=4 from=3@0/5000 written=62m wal=0s@0/0");
 
-        Assert.Equal(isProven, Newest.Outcome is not null);
-        Assert.All(_cluster.Notified, one => Assert.Equal(Severity.Warning, one.Incident.Verdict.Severity));
+        Assert.Null(Newest.Outcome);
+        Assert.Equal(Severity.Warning, Assert.Single(_cluster.Notified).Incident.Verdict.Severity);
+    }
+
+    [Fact]
+    public void Merge_OfFewerCommitsThanReported_StaysOpenAndSaysWhy()
+    {
+        FailOver(Ahead);
+        Rescue(9);
+
+        var merged = Newest.WithMerges([new("shop", _cluster.Now, 7, 0, 7)]);
+
+        Assert.Null(merged.FindOutcome());
+        Assert.Contains("had only 7 of the 9", LossDescription.VerdictOf(merged).Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("The disk is full.")]
+    public void Recording_DecodedAfterItsAlert_IsNotifiedOnlyAfterAFailure(string? obstacle)
+    {
+        FailOver(Ahead);
+        var key = Incidents[0].Key;
+        _cluster.Apply(_cluster.Ledger.Update(key, loss => loss with { Recording = new(null, "wal", obstacle) }));
+        Wait(3);
+
+        var ledger = _cluster.Ledger.Update(key, loss => loss with { Commits = 3, Exports = [new(null, "x", 3, [])] });
+
+        Assert.Equal(obstacle is null, Assert.Single(ledger.Changes).Kind is null);
+    }
+
+    [Fact]
+    public void Branch_BackOnThePrimary_HasNothingToMerge_AlsoByAnOlderKey()
+    {
+        FailOver(Ahead, "c refused");
+        Dismiss();
+        Rescue(7);
+        var key = Incidents[0].Key;
+        Assert.NotNull(_cluster.Ledger.FindMergeable(key));
+
+        Poll($"{Ahead} started=1s", "b refused");
+        Poll("b standby of=a started=2s", "lineage a");
+
+        Assert.Null(_cluster.Ledger.FindMergeable(key));
     }
 
     [Theory]

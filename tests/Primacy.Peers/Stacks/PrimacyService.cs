@@ -246,6 +246,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     void Record(JsonElement alert)
     {
+        // The end of a warning is a part of the critical notification that replaces it.
+        if ($"{Text("annotations", "incident")}".EndsWith("/warning", StringComparison.Ordinal))
+            return;
         var sentences = ((string[])["state", "summary", "repair"]).Select(name => Text("annotations", name)).Distinct();
         timeline.Add(
             NotificationSource,

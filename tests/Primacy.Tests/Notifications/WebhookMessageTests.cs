@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Tests.Storage;
@@ -31,6 +32,27 @@ public sealed class WebhookMessageTests
         var incident = Proofs.Split().Incidents.Single(i => i.Code is VerdictCode.MultiplePrimaries);
 
         Golden.Verify("webhook-split", Readable(TestIncidents.FiredEvent(incident)));
+    }
+
+    [Fact]
+    public void Warning_that_becomes_critical_leaves_no_alert_firing()
+    {
+        var ledger = new LossLedger("orders", [], TestIncidents.Start).Add(new(new("a"), new("b"), new(1), null));
+        var key = ledger.Incidents[0].Key;
+        ledger = (ledger with { Now = ledger.Now.AddMinutes(1) })
+            .Fire(BranchTracker.None)
+            .Update(key, loss => loss with { Commits = 3 })
+            .Dismiss(key, "Dismissed.");
+
+        var sent =
+            from change in ledger.Changes.Skip(1)
+            from alert in JsonElement.Parse(Readable(change.Event!)).GetProperty("alerts").EnumerateArray()
+            select $"{alert.GetProperty("labels").GetProperty("severity")} {alert.GetProperty("status")}";
+
+        Assert.Equal(
+            ["warning firing", "critical firing", "warning resolved", "critical resolved", "warning resolved"],
+            sent
+        );
     }
 
     [Fact]

@@ -88,7 +88,7 @@ internal sealed class SavedData(
 
     /// <summary>
     /// Writes the best copy of one loss that this service can deliver: the scripts of the lost side, or else the WAL.
-    /// Returns false, without any output, if there is none.
+    /// Returns false, without any output, if there is none, or if the primary has the branch again.
     /// </summary>
     /// <param name="key">The key of its incident.</param>
     public async Task<bool> TryWriteLossAsync(
@@ -133,7 +133,7 @@ internal sealed class SavedData(
             SplitStore.TryDelete(work);
         }
 
-        Loss? FindLoss() => losses.Of(cluster).FirstOrDefault(one => one.Key == key)?.Loss;
+        Loss? FindLoss() => losses.LedgerOf(cluster).FindMergeable(key);
     }
 
     static Dictionary<string, string> ListExport(SavedCopy export) =>

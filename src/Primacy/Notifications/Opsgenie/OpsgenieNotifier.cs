@@ -73,6 +73,8 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
             yield return (HttpMethod.Post, PathOf("notes"), Note($"{message.Title}\n\n{text}"));
             yield break;
         }
+        if (message.Incident.Loss is { IsEscalated: true })
+            yield return (HttpMethod.Put, PathOf("priority"), new JsonObject { ["priority"] = "P1" });
         yield return (HttpMethod.Put, PathOf("message"), new JsonObject { ["message"] = title });
         yield return (HttpMethod.Put, PathOf("description"), new JsonObject { ["description"] = text });
 

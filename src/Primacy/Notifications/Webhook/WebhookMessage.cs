@@ -44,6 +44,7 @@ internal sealed record WebhookMessage(
             : new JsonObject(
                 group.Labels.Select(label => KeyValuePair.Create<string, JsonNode?>(label.Name, label.Value))
             );
+        var escalated = group.Deliveries.Select(one => one.Event.Incident).Where(one => one.Loss?.IsEscalated is true);
         return new WebhookMessage(
             "4",
             KeyOf(groupLabels),
@@ -55,7 +56,7 @@ internal sealed record WebhookMessage(
             Common(alerts.Select(alert => Object(alert.Annotations, WebhookJson.Default.WebhookAnnotations))),
             page?.ToString() ?? "",
             ReasonOf(group.Deliveries),
-            alerts
+            [.. alerts, .. escalated.Select(incident => EndOfWarning(incident, page))]
         );
     }
 
@@ -83,6 +84,27 @@ internal sealed record WebhookMessage(
             IncidentMessage.LinkTo(incident.Cluster, page)?.AbsoluteUri ?? "",
             AlertFingerprint.Of(labels)
         );
+    }
+
+    /// <summary>
+    /// Ends the warning that a critical alert has replaced, for receivers that identify alerts by labels. It has a key
+    /// of its own, so that those that go by the key do not end the critical one.
+    /// </summary>
+    static WebhookAlert EndOfWarning(Incident incident, Uri? page)
+    {
+        const string Text = "This warning has become a critical alert.";
+        var warning = AlertOf(incident with { Verdict = incident.Verdict with { IsUnconfirmed = true } }, page);
+        return warning with
+        {
+            Status = "resolved",
+            EndsAt = Time(incident.LastSeen),
+            Annotations = warning.Annotations with
+            {
+                Summary = Text,
+                Description = Text,
+                Incident = $"{incident.Key}/warning",
+            },
+        };
     }
 
     /// <summary>Returns the properties that all objects share.</summary>

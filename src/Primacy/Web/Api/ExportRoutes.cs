@@ -79,6 +79,8 @@ internal sealed partial class ExportRoutes(
             else if (!await saved.TryWriteLossAsync(snapshot, loss, response.Body, context.RequestAborted))
             {
                 response.Headers.ContentDisposition = default;
+                if (losses.LedgerOf(cluster).FindMergeable(loss) is null)
+                    throw new RequestException(409, "The primary has this branch again. A merge would double rows.");
                 var summary = losses.Of(cluster).First(one => one.Key == loss).Verdict.Summary;
                 throw new RequestException(409, $"This service has no copy of the loss. {summary}");
             }
