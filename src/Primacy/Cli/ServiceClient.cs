@@ -277,8 +277,10 @@ internal static class ServiceToken
     }
 
     static string? FindLocal(Uri service) =>
-        LocalToken.Find(DefaultStateDirectory.Of(ProcessEnvironment.Current), service)
-        ?? LocalToken.Find(DefaultStateDirectory.OfSystem, service);
+        LocalToken.FindNewest(
+            [DefaultStateDirectory.Of(ProcessEnvironment.Current), DefaultStateDirectory.OfSystem],
+            service
+        );
 
     static string? FromEnvironment()
     {

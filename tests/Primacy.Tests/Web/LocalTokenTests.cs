@@ -55,6 +55,20 @@ public sealed class LocalTokenTests : IDisposable
     }
 
     [Fact]
+    public void FindNewest_StaleTokenForTheSameAddress_IsIgnored()
+    {
+        using var stale = new TemporaryDirectory();
+        var (listener, url) = (IPEndPoint.Parse("127.0.0.1:9432"), new Uri("http://127.0.0.1:9432"));
+        new LocalToken().Create(stale.Path, listener);
+        File.SetLastWriteTimeUtc(stale[LocalToken.FileName], DateTime.UnixEpoch);
+        new LocalToken().Create(_state.Path, listener);
+        var current = File.ReadAllText(_state[LocalToken.FileName]);
+
+        Assert.Equal(current, LocalToken.FindNewest([stale.Path, _state.Path], url));
+        Assert.Equal(current, LocalToken.FindNewest([_state.Path, stale.Path], url));
+    }
+
+    [Fact]
     public void Authenticate_FromAnotherHostOrAfterARestart_Fails()
     {
         var (token, listener) = (new LocalToken(), new IPEndPoint(IPAddress.Any, 9432));

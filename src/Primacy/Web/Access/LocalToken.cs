@@ -49,6 +49,15 @@ internal sealed class LocalToken : IAuthenticationMethod
         }
     }
 
+    /// <summary>Only one service can listen on an address, so all but the newest of its tokens are stale.</summary>
+    public static string? FindNewest(IEnumerable<string> stateDirectories, Uri service) =>
+        stateDirectories
+            .Select(directory => (Directory: directory, Token: Find(directory, service)))
+            .Where(found => found.Token is not null)
+            .OrderByDescending(found => File.GetLastWriteTimeUtc(Path.Combine(found.Directory, FileName)))
+            .Select(found => found.Token)
+            .FirstOrDefault();
+
     public AuthenticationResult Authenticate(HttpContext context, AccessOptions options) =>
         _token is { } token
         && BearerTokenAuthentication.TokenOf(context) is { } secret
