@@ -77,7 +77,7 @@ internal sealed class SharedFiles
             if (!IsSame(Path.Combine(_data, path), target))
                 throw new RejoinException(
                     $"the WAL of {_data} creates a tablespace in {target}, which another server may use. "
-                        + "Use a host or container in which the files of this directory's tablespace have that path"
+                        + "Use a host or container in which this directory and its tablespace have their original paths"
                 );
         }
     }
@@ -94,6 +94,27 @@ internal sealed class SharedFiles
         // The server's own directory may have hard links, as after pg_upgrade --link.
         if (_hardLinks is [var file, ..] && !IsOriginal)
             throw new RejoinException($"{_data} shares {file} with another directory, by a hard link. {Remedy}");
+        // The original may be out of sight, as in another container that mounts the same volume.
+        if (!IsOriginal && _symbolicLinks.Find(LeadsOutside) is { } outward)
+            throw new RejoinException(
+                $"{_data} is a copy of {_origins[0]}, and its link {outward} leads outside of it, to files that "
+                    + $"another server may use. Put this copy's own files below {_data} and link to them there, "
+                    + "or use the original directory"
+            );
+    }
+
+    /// <summary>Lets the kernel resolve each "..", because any part of the target may be a link itself.</summary>
+    bool LeadsOutside(string link)
+    {
+        var path = Path.Combine(_data, link);
+        while (!IsSame(path, _data))
+        {
+            var parent = $"{path}/..";
+            if (FileIdentity.Of(parent) is null || IsSame(parent, path))
+                return true;
+            path = parent;
+        }
+        return false;
     }
 
     static bool IsSame(string one, string other) =>

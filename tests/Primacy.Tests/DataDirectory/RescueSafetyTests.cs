@@ -16,9 +16,10 @@ public sealed class RescueSafetyTests
     public async Task Rescue_CopySharesFilesWithTheOriginal_IsRefusedAndChangesNothing()
     {
         const string Copy = "cp -a node-1 copy";
-        const string OwnSpace = "cp -a node-1-outside space; ln -sfn $PWD/space copy/pg_tblspc/*";
+        const string OwnSpace = "cp -a node-1-outside copy/space; ln -sfn $PWD/copy/space copy/pg_tblspc/*";
         const string OwnWal = "rm copy/pg_wal; cp -a wal copy/pg_wal";
         const string NoOrigin = "rm copy/postmaster.opts copy/postmaster.pid";
+        const string Unseen = "sed -i s/node-1/unseen/ copy/postmaster.opts copy/postmaster.pid";
         const string Configured = "echo \"data_directory = '$PWD/node-1'\" >>copy/postgresql.conf";
         (string Commands, string Refusal)[] copies =
         [
@@ -27,6 +28,8 @@ public sealed class RescueSafetyTests
             ($"cp -al node-1 copy; {OwnSpace}; {OwnWal}", "with the server in"),
             ($"{Copy}; {OwnSpace}; {OwnWal}; ln -sf $PWD/node-1/pg_xact/0000 copy/pg_xact", "shares pg_xact/0000"),
             ($"{Copy}; {OwnSpace}; {OwnWal}; cp -al copy backup", "by a hard link"),
+            ($"{Copy}; {Unseen}; {OwnWal}", "leads outside"),
+            ($"{Copy}; {Unseen}; {OwnSpace}", "pg_wal leads outside"),
             ($"{Copy}; {NoOrigin}", "Set PGDATA"),
             ($"{Copy}; {NoOrigin}; {Configured}", "with the server in"),
         ];
@@ -38,7 +41,7 @@ public sealed class RescueSafetyTests
         await failover.Lab.KillAsync(1, Cancellation);
         await server.ShellAsync($"{Copy}; {OwnSpace}");
         Assert.Contains("creates a tablespace", await server.PrimacyAsync(1, rescue), StringComparison.Ordinal);
-        await server.ShellAsync("rm -r copy space");
+        await server.ShellAsync("rm -r copy");
         await failover.Lab.StartAsync(1, Cancellation);
         await server.SqlAsync(1, "CHECKPOINT", "CREATE TABLE far TABLESPACE outside AS SELECT 1");
         await failover.Lab.KillAsync(1, Cancellation);
@@ -50,7 +53,7 @@ public sealed class RescueSafetyTests
             await server.ShellAsync(commands);
             var output = await server.PrimacyAsync(1, rescue);
             Assert.Contains(refusal, output, StringComparison.Ordinal);
-            await server.ShellAsync("rm -rf copy space backup");
+            await server.ShellAsync("rm -rf copy backup");
         }
         await server.ShellAsync(Copy);
         Assert.Contains("shares pg_wal", await server.PrimacyAsync(1, ["rejoin", .. target]), StringComparison.Ordinal);
@@ -102,6 +105,35 @@ public sealed class RescueSafetyTests
         Assert.True(output.EndsWith("Done!\nexit code 0\n", StringComparison.Ordinal), output);
         Assert.True(RejoinedServer.Keeps($"{mounted}/two", "first of the branch"));
         Assert.True(RejoinedServer.Keeps($"{mounted}/two", "last of the branch"));
+    }
+
+    [Fact]
+    public async Task Wrapper_RewindIsRefusedAgain_KeepsOneCopyOfEachBranch()
+    {
+        const string Refused = $"{Hurried} PRIMACY_RESCUE_REQUIRED=true";
+        await using var failover = await LossyFailover.StartAsync();
+        var kept = $"{failover.Server.DirectoryOf(1)}.rescue";
+        await failover.Lab.StopAsync(1, Cancellation);
+        await failover.Server.ShellAsync("cp -a node-1 snapshot");
+        await failover.RewindAsync(Refused);
+        await failover.RewindAsync(Refused);
+        Assert.Single(Directory.GetDirectories(kept));
+
+        await CommitAndRewindAsync("first branch");
+        Assert.Single(Directory.GetDirectories(kept));
+
+        await failover.Server.ShellAsync("rm -r node-1; mv snapshot node-1");
+        await CommitAndRewindAsync("second branch");
+        Assert.True(RejoinedServer.Keeps(kept, "first branch"));
+        Assert.True(RejoinedServer.Keeps(kept, "second branch"));
+
+        async Task CommitAndRewindAsync(string text)
+        {
+            await failover.Lab.StartAsync(1, Cancellation);
+            await failover.ShopAsync(1, $"INSERT INTO orders VALUES (4, '{text}')");
+            await failover.Lab.StopAsync(1, Cancellation);
+            await failover.RewindAsync(Refused);
+        }
     }
 
     [Theory]
