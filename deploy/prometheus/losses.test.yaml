@@ -56,3 +56,21 @@ tests:
               summary: orders has lost commits.
               description: The command 'primacy status' shows how much is missing, the last copy and the next step.
               runbook_url: http://primacy:9432/docs/paged#lost-commits
+
+  - name: A primary that may be empty alerts only if that lasts
+    interval: 1m
+    input_series:
+      - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="outdated-primary"}
+        values: 0 1 1
+      - series: primacy_cluster_sub_kind{job="primacy",cluster="orders",verdict="outdated-primary",sub_kind="empty"}
+        values: _ 1 1
+    alert_rule_test:
+      - { eval_time: 1m, alertname: OutdatedPrimary, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: OutdatedPrimary
+        exp_alerts:
+          - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: outdated-primary }
+            exp_annotations:
+              summary: The primary of orders serves outdated data.
+              description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+              runbook_url: http://primacy:9432/docs/paged#outdated-primary

@@ -128,8 +128,15 @@ groups:
             still runs, the data of the two sites diverges.
           runbook_url: http://primacy:9432/docs/paged#unexpected-primary
 
+      # As in the service, a primary that may be empty gets 7s for its standbys to connect. An outdated one gets none.
       - alert: OutdatedPrimary
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="outdated-primary"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="outdated-primary"} == 1
+          unless on (job, cluster) (
+            primacy_cluster_sub_kind{verdict="outdated-primary",sub_kind="empty"}
+            unless on (job, cluster)
+            job_cluster_verdict:primacy_cluster_verdict:max{verdict="outdated-primary"} offset 7s == 1
+          )
         labels:
           severity: critical
         annotations:

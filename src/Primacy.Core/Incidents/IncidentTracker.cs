@@ -30,8 +30,6 @@ internal static class IncidentTracker
             if (current is null && finding.Detection is not Detection.Present)
                 continue;
             var verdict = (finding.Detection as Detection.Present)?.Verdict ?? current!.Verdict;
-            // A split is the most important finding, so it has been processed already.
-            var split = next.Find(one => one.IsFiringSplit)?.Verdict;
             var (incident, kind) = IncidentStateMachine.Step(
                 current,
                 cluster,
@@ -39,7 +37,7 @@ internal static class IncidentTracker
                 observed,
                 now,
                 policy,
-                story.Covers(verdict, split)
+                story.Covers(verdict, next)
             );
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);

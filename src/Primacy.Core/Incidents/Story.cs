@@ -56,11 +56,12 @@ internal sealed class Story(
     }
 
     /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
-    /// <param name="split">The verdict of the split that is firing; null if none is.</param>
-    public bool Covers(Verdict finding, Verdict? split) =>
-        split is null
-            ? !policy.HasConfiguredDuration(finding.Code) && FollowsFromFailover(finding)
-            : FollowsFromSplit(finding, split);
+    /// <param name="open">The incidents of more important findings.</param>
+    public bool Covers(Verdict finding, List<Incident> open) =>
+        open.Find(one => one.IsFiringSplit) is { } split
+            ? FollowsFromSplit(finding, split.Verdict)
+            : !policy.HasConfiguredDuration(finding.Code)
+                && (FollowsFromFailover(finding) || RepeatsOutage(finding, open));
 
     /// <summary>
     /// Returns the detection that continues an incident. A detector stops reporting a member when the cluster around it
@@ -106,12 +107,19 @@ internal sealed class Story(
 
     static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < SettleTime;
 
+    /// <summary>A warning about silent members adds nothing to the critical alert that writes fail.</summary>
+    static bool RepeatsOutage(Verdict finding, List<Incident> open) =>
+        finding.Code is VerdictCode.Blind or VerdictCode.PrimaryUnreachable
+        && open.Exists(one => one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing });
+
     bool FollowsFromFailover(Verdict finding) =>
         finding.Code switch
         {
             VerdictCode.PrimaryUnreachable => AwaitsFailover,
             VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable => IsSettling || LacksPrimary,
-            VerdictCode.ReplicationBroken or VerdictCode.StandbyOnLosingBranch => IsSettling,
+            VerdictCode.ReplicationBroken => IsSettling,
+            // A standby that streams looks healthy, so no manager will rewind it.
+            VerdictCode.StandbyOnLosingBranch => IsSettling && !finding.Subjects.Any(IsStreaming),
             // A host that reboots refuses connections first, and then becomes silent.
             VerdictCode.IsolatedPrimarySuspected => IsSettling && finding.Subjects.All(WasSeenStopped),
             _ => false,
@@ -130,6 +138,8 @@ internal sealed class Story(
             _ => false,
         };
     }
+
+    bool IsStreaming(InstanceId member) => view[member] is { State.Upstream.IsStreaming: true };
 
     bool WasSeenStopped(InstanceId member) => view[member] is { LastKnown.HasRefused: true };
 

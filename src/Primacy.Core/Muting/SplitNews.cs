@@ -5,11 +5,14 @@ using Primacy.Topology;
 namespace Primacy.Muting;
 
 /// <summary>
-/// Decides which changes of a split a receiver gets once its repair has begun: those of its state, and not each step.
+/// Decides which changes of a split a receiver gets: those of its state or advice, and not each step or finding.
 /// The first alert, an announcement and the resolution are always sent. The journal keeps every event.
 /// </summary>
 internal static class SplitNews
 {
+    /// <summary>The alert and one update. With the resolution and three about a loss, a receiver gets six.</summary>
+    const int FindingsMax = 2;
+
     public static bool AppliesTo(IncidentEvent change) =>
         change is { Kind: IncidentEventKind.Changed, Incident.IsFiringSplit: true };
 
@@ -18,7 +21,10 @@ internal static class SplitNews
     public static bool IsNews(Incident split, IReadOnlyList<Incident> sent)
     {
         if (sent.LastOrDefault(one => one.Repair is not null)?.Repair is not { } lastRepair)
-            return true;
+            return split.Repair is not null
+                || sent.Count < FindingsMax
+                || HasChangedSides(sent[^1].Verdict, split.Verdict)
+                || HasChangedRecommendation(sent[^1].Verdict, split.Verdict);
         var last = sent[^1];
         if (HasChangedSides(last.Verdict, split.Verdict))
             return true;
@@ -46,6 +52,18 @@ internal static class SplitNews
     static bool HasChangedAdvice(Verdict known, Verdict now) =>
         now.Recommendation is not { IsPending: true }
         && (KeptBy(known) != KeptBy(now) || VerdictEscalation.IsWorse(known, now));
+
+    static bool HasChangedRecommendation(Verdict known, Verdict now) =>
+        now.Recommendation is not { IsPending: true }
+        && (
+            known.Recommendation is { IsPending: true }
+            || HasChangedAdvice(known, now)
+            || TentativeChoiceOf(known) != TentativeChoiceOf(now)
+            || known.Recommendation?.LosesNothing != now.Recommendation?.LosesNothing
+        );
+
+    static InstanceId? TentativeChoiceOf(Verdict split) =>
+        (split.Recommendation as PrimaryRecommendation.Undecidable)?.TentativeChoice;
 
     static InstanceId? KeptBy(Verdict split) => (split.Recommendation as PrimaryRecommendation.Keep)?.Instance;
 }

@@ -41,8 +41,9 @@ internal static class LastKnownClusterUpdater
         }
         foreach (var instance in declared)
         {
-            if (Update(previous.Find(instance.Id), observed.Find(instance.Id), written) is { } updated)
-                states.Add(updated);
+            var probe = observed.Find(instance.Id);
+            if (Update(previous.Find(instance.Id), probe, written) is { } updated)
+                states.Add(LoginRejections.Update(updated, probe, newest));
         }
         ServerAliases.Update(states, observed);
         return lastKnown with { System = DetermineSystem(lastKnown, declared.Count, newest), Instances = [.. states] };

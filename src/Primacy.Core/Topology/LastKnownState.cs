@@ -95,6 +95,11 @@ internal sealed record LastKnownState
     /// <summary>True for a primary whose last reply was a refused connection. A restart forgets it.</summary>
     public bool HasRefused { get; init; }
 
+    /// <summary>
+    /// True if it has rejected Primacy's login since its last answer, while a primary worked. A restart forgets it.
+    /// </summary>
+    public bool HasRejectedLogin { get; init; }
+
     internal LastKnownState AfterFailedProbe(ProbeFailure? failure)
     {
         var hasRefused = failure is ProbeFailure.TimedOut or ProbeFailure.Unreachable or ProbeFailure.NameNotFound
@@ -149,13 +154,23 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
     /// <summary>Members that were on a separate branch, until each one is proven to be rewound or rebuilt.</summary>
     public EquatableArray<DivergedMember> DivergedMembers { get; init; }
 
-    /// <summary>Keeps <see cref="LastKnownState.HasRefused"/> across the reload that a new pod causes.</summary>
+    /// <summary>Keeps refused connections and logins across the reload that a new pod causes.</summary>
     public LastKnownCluster WithRefusalsOf(LastKnownCluster former)
     {
+        var rejected = former.Instances.Where(one => one.HasRejectedLogin).Select(one => one.Instance).ToHashSet();
         var refused = former.Instances.Where(one => one.HasRefused).Select(one => one.Instance).ToHashSet();
         return this with
         {
-            Instances = [.. Instances.Select(one => one with { HasRefused = refused.Contains(one.Instance) })],
+            Instances =
+            [
+                .. Instances.Select(one =>
+                    one with
+                    {
+                        HasRefused = refused.Contains(one.Instance),
+                        HasRejectedLogin = rejected.Contains(one.Instance),
+                    }
+                ),
+            ],
         };
     }
 }

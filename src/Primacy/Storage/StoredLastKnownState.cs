@@ -41,6 +41,9 @@ internal sealed record StoredLastKnownState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasRefused { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasRejectedLogin { get; init; }
+
     public DateTimeOffset? StartedAt { get; init; }
 
     [JsonPropertyName("start_seen_at")]

@@ -19,6 +19,7 @@ public sealed class OutdatedPrimaryTests
     [InlineData("a", $"{History} | b refused | a primary tl=2 lsn=0/B000 started=1s; lineage a tl=2 from=1@0/A000")]
     [InlineData("a", $"{History} | b refused | a primary tl=3 lsn=0/B000 started=1s; lineage a tl=3 from=1@0/5000")]
     [InlineData("c", "b refused | c primary tl=2 lsn=0/5100 recovered=0/5000 streamed")]
+    [InlineData("c", "c authentication | c standby tl=1 lsn=0/5000 | b refused; c authentication")]
     [InlineData("c", "b refused; c authentication")]
     [InlineData("c", "b refused; c primary tl=1 lsn=0/100 system=9 started=1s")]
     public void Primary_LacksTheWorkOfTheLastOne_IsCriticalAndTheBetterCopyIsNamed(string outdated, string polls)
@@ -35,6 +36,11 @@ public sealed class OutdatedPrimaryTests
     [InlineData("a standby of=b started=1s | a refused")]
     [InlineData("b refused | a primary tl=2 lsn=0/9100 recovered=0/9000 started=1s")]
     [InlineData("c authentication")]
+    [InlineData("c authentication | b refused")]
+    [InlineData("c authentication | b refused; c refused | c authentication")]
+    [InlineData("c authentication | b refused; c refused | a authentication")]
+    [InlineData("c standby of=b | b authentication | c standby tl=2 lsn=0/9000")]
+    [InlineData("b refused | a authentication; c authentication")]
     [InlineData("c standby of=b | b authentication")]
     [InlineData("b authentication; c authentication")]
     public void Primary_ContinuesTheLastOneOrOnlyThePasswordChanged_IsNotOutdated(string polls) =>

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Muting;
 using Primacy.Topology;
 using Xunit;
 
@@ -73,6 +74,23 @@ public sealed class IncidentChangeTests
     {
         var blind = Split with { Code = VerdictCode.Blind };
         Assert.Null(EventOf(blind, blind with { Subjects = [new("a")] }));
+    }
+
+    [Fact]
+    public void Split_without_a_repair_sends_one_update_and_then_only_new_advice_or_primaries()
+    {
+        var known = Split with { Recommendation = Keep(RecommendationBasis.NothingLost) };
+        var sent = IncidentStateMachine.Step(null, "orders", new Detection.Present(known), default, Noon, new()).Next!;
+        var finding = known with { Primaries = [new("b")] };
+
+        Assert.True(SplitNews.IsNews(sent with { Verdict = finding }, [sent]));
+        Assert.False(IsSentThird(finding));
+        Assert.True(IsSentThird(Split));
+        Assert.True(IsSentThird(known with { Recommendation = Keep(RecommendationBasis.Majority) }));
+        Assert.True(IsSentThird(known with { Recommendation = new PrimaryRecommendation.Keep(new("a"), "of a rule") }));
+        Assert.True(IsSentThird(known with { Subjects = [new("a"), new("b"), new("c")] }));
+
+        bool IsSentThird(Verdict verdict) => SplitNews.IsNews(sent with { Verdict = verdict }, [sent, sent]);
     }
 
     static PrimaryRecommendation.Keep Keep(RecommendationBasis basis) => new(new("b"), "of a rule") { Basis = basis };

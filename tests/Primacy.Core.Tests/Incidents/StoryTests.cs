@@ -64,6 +64,16 @@ public sealed class StoryTests
     }
 
     [Fact]
+    public void Crash_WhoseMembersBecomeSilent_IsOneAlert()
+    {
+        Pass(15, Crash);
+        Pass(30, "a timed-out", "c timed-out");
+        Pass(200, [Rejoined, .. Promotion]);
+
+        Assert.Equal("Fired NoPrimary, Resolved NoPrimary", Sent);
+    }
+
+    [Fact]
     public void SilentPrimary_ThatNoManagerReplaces_Alerts()
     {
         Pass(71, Patroni, "a timed-out");

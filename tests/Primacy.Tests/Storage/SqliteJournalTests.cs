@@ -99,7 +99,9 @@ public sealed class SqliteJournalTests : JournalContract
         void Change(int at, int seenAt, bool delays)
         {
             _time.SetUtcNow(At(at));
-            var change = new IncidentEvent(IncidentEventKind.Changed, At(at), incident with { LastSeen = At(seenAt) });
+            var verdict = incident.Verdict with { Subjects = [.. incident.Verdict.Subjects, new($"further-{at}")] };
+            var changed = incident with { LastSeen = At(seenAt), Verdict = verdict };
+            var change = new IncidentEvent(IncidentEventKind.Changed, At(at), changed);
             journal.Append("c", LastKnownCluster.Empty, [incident], [change with { IsDelayed = delays }]);
         }
     }

@@ -39,25 +39,23 @@ internal static class OutdatedPrimary
 
     /// <summary>
     /// A server that was initialized again lacks Primacy's role, so its state cannot be read. A changed password looks
-    /// the same, but then the standbys still stream, or all members reject the login.
+    /// the same, but then the standbys still stream, or the login has failed before the outage or on a peer.
     /// </summary>
     static Detection DetectEmpty(ClusterView view, AnalysisPolicy policy)
     {
         Member[] rejecting =
         [
             .. view.Members.Where(member =>
-                member
-                    is {
-                        LastKnown: not null,
-                        Newest.Failure: ProbeFailure.Authentication or ProbeFailure.DatabaseMissing
-                    }
+                LoginRejections.IsRejected(member.Newest) || member.LastKnown is { HasRejectedLogin: true }
             ),
         ];
+        if (rejecting is not [{ LastKnown.HasRejectedLogin: false }])
+            return Detection.None;
         var isWithoutPrimary =
             view.At - view.Members.Max(LedUntil) > policy.SwitchoverTolerance
             && !view.Standbys.Any(one => one.State is { Upstream.IsStreaming: true } or { IsReplicationHidden: true })
             && !StandbyClusters.IsDeclared(view, policy);
-        if (rejecting is [] || !isWithoutPrimary || BetterCopy.Find(view, rejecting) is not { } best)
+        if (!isWithoutPrimary || BetterCopy.Find(view, rejecting) is not { } best)
             return Detection.None;
         // A standby that is down says nothing about a primary whose password was changed.
         if (best.State is null && LedUntil(best) != view.Members.Max(LedUntil))
