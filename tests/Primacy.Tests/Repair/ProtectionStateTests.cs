@@ -103,7 +103,18 @@ public sealed class ProtectionStateTests
 
         await QueryAsync(leader, "INSERT INTO sold VALUES ('later')");
         const string Marks = "SELECT string_agg(mark, ' ' ORDER BY mark) FROM sold";
-        await LabPolling.UntilAsync(async () => await QueryAsync(1, Marks) is "before kept later");
+        await LabPolling.UntilAsync(async () =>
+        {
+            try
+            {
+                return await QueryAsync(1, Marks) is "before kept later";
+            }
+            // Patroni runs the server briefly as a standby, and stops it again for the rewind.
+            catch (NpgsqlException)
+            {
+                return false;
+            }
+        });
         Assert.DoesNotContain(service.Receiver.Received, one => one.Contains("protection", StringComparison.Ordinal));
 
         Task<string?> QueryAsync(int number, string sql) =>
