@@ -5,6 +5,9 @@ namespace Primacy.Losses;
 /// <summary>Adds to a loss what the members show: which still have its branch, and whether the primary has.</summary>
 internal static class LossObservation
 {
+    /// <summary>Longer than a WAL receiver takes to show the timeline that it has switched to.</summary>
+    static readonly TimeSpan SwitchTime = TimeSpan.FromSeconds(1);
+
     public static Loss WithView(this Loss loss, ClusterView view)
     {
         var diverged = view
@@ -15,7 +18,11 @@ internal static class LossObservation
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
-            Reached = diverged.Select(one => (Lsn?)one.ReachedLsn).Append(loss.Reached).Max(),
+            Reached = diverged
+                .Where(one => IsPositionCertain(view, one))
+                .Select(one => (Lsn?)one.ReachedLsn)
+                .Append(loss.Reached)
+                .Max(),
             Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
             IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
         };
@@ -44,6 +51,14 @@ internal static class LossObservation
         var wasPromoted = kept.LastKnown is { RoleChanged: true } known && known.StartObservedAt <= known.RoleSince;
         return wasPromoted && kept.KnownTimeline?.Value == timeline.Value + 1 ? kept.State?.RecoveryEnd : null;
     }
+
+    /// <summary>
+    /// A standby that switches to the new primary may show a position of the new timeline with the number of the old
+    /// one. The amount of a loss never shrinks, so a standby's position counts only once it has stayed there.
+    /// </summary>
+    static bool IsPositionCertain(ClusterView view, DivergedMember diverged) =>
+        view[diverged.Instance] is not { State.Role: ServerRole.Standby, LastKnown: { } known }
+        || (known.Timeline == diverged.Timeline && !(view.At - known.LsnAdvancedAt < SwitchTime));
 
     static bool HasOtherHistory(Loss loss, ClusterView view, Member member) =>
         loss.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Lineage;
