@@ -238,7 +238,8 @@ internal sealed class PlanDescription(RepairCase repairCase)
         if (!repairCase.LoserSide.NothingLost)
         {
             yield return fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites)
-                ? $"Carry over the rows that only {loser} has, from the export that the step count-rows names."
+                ? $"Carry over the rows that only {loser} has: run 'primacy recover {keep.Cluster}' after its rejoin. "
+                    + "Before that, add --from with the export that the step count-rows names."
                 : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }

@@ -152,7 +152,7 @@ public sealed class PlannerTests
 
         Assert.Collection(
             Plan(repairCase, Records, Sql).RemainingWork,
-            first => Assert.Contains("from the export that the step count-rows names", first, StringComparison.Ordinal),
+            first => Assert.Contains("'primacy recover orders' after its rejoin", first, StringComparison.Ordinal),
             second => Assert.Contains("primacy rejoin", second, StringComparison.Ordinal)
         );
         Assert.StartsWith(

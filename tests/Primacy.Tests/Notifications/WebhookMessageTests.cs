@@ -70,6 +70,22 @@ public sealed class WebhookMessageTests
         Assert.Equal((null, null, null), (annotations.SubKind, annotations.Harm, annotations.Votes));
     }
 
+    [Fact]
+    public void Undecided_split_names_the_command_to_choose()
+    {
+        var split = TestIncidents.Firing("orders");
+
+        var annotations = WebhookAnnotations.Of(
+            split with
+            {
+                Verdict = split.Verdict with { Recommendation = null },
+            },
+            Page
+        );
+
+        Assert.EndsWith($"primacy plan {split.Cluster} --keep NAME", annotations.Description, StringComparison.Ordinal);
+    }
+
     /// <summary>Fields listed in https://prometheus.io/docs/alerting/latest/configuration/.</summary>
     [Fact]
     public void Webhook_message_has_the_fields_of_version_4()

@@ -212,6 +212,8 @@ internal sealed record WebhookAnnotations(
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. lines];
         else if (incident.Loss is not null)
             lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
+        else if (Headline.StateOf(incident) is { Action: NextAction.Choose } undecided)
+            lines = [.. lines, $"Next: {undecided.Next}: {undecided.Command}"];
         if (incident.OtherFindings is { } others)
             lines = [.. lines, $"Also: {others}"];
         return new(
