@@ -68,6 +68,9 @@ internal sealed record ProtectionFacts(
 {
     public AnalysisPolicy Policy { get; init; } = new();
 
+    /// <summary>The reason why the journal, WAL or rows cannot be written; null if none is known.</summary>
+    public string? StorageFault { get; init; }
+
     /// <summary>Checks that all declared members answer and replicate.</summary>
     public static bool IsWhole(Verdict headline) =>
         headline.Code is VerdictCode.Healthy or VerdictCode.ConfigurationFault;
@@ -100,7 +103,15 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     ClusterView View => facts.View;
 
     public IEnumerable<ProtectionGap> Find() =>
-        [.. OfCheck(), .. OfMembers(), .. OfPatroni(), .. OfAutomation(), .. OfRows(), .. OfMissingCheck()];
+        [
+            .. OfStorage(),
+            .. OfCheck(),
+            .. OfMembers(),
+            .. OfPatroni(),
+            .. OfAutomation(),
+            .. OfRows(),
+            .. OfMissingCheck(),
+        ];
 
     /// <summary>Describes a member whose promotion Patroni could not confirm; null if it could.</summary>
     public static string? DescribeSilentPatroni(ClusterView view, Member member)
@@ -115,6 +126,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
             : null;
     }
+
+    IEnumerable<ProtectionGap> OfStorage() =>
+        facts.StorageFault is { } fault ? [new("space", fault, CheckDelay, View.At)] : [];
 
     /// <summary>Members with the same finding share a gap. A rejected login explains all other findings.</summary>
     IEnumerable<ProtectionGap> OfCheck() =>

@@ -13,8 +13,22 @@ public sealed class ProtectionTrackerTests
     RepairContext _context = Protect;
     VerdictCode _verdict = VerdictCode.Healthy;
     bool _savesRows = true;
+    string? _storageFault;
     RepairReadiness? _readiness;
     ProtectionTracker _tracker = new(MetBefore: []);
+
+    [Fact]
+    public void Storage_Fails_LowersTheStateWithoutACheck_AndWarnsIfThatLasts()
+    {
+        Check(0);
+        _storageFault = "The disk is full.";
+
+        Assert.Equal("Partly Undetermined", Poll(1));
+        Assert.Equal(_storageFault, _tracker.State!.Advice);
+        Assert.Equal("Partly Present", Poll(46));
+        _storageFault = null;
+        Assert.Equal("Protected Absent", Poll(47));
+    }
 
     [Fact]
     public void State_WithoutRecentCheck_IsNotProtected()
@@ -192,7 +206,12 @@ public sealed class ProtectionTrackerTests
     string Poll(int second)
     {
         var view = _cluster.PolledAt(Noon.AddSeconds(second)).View;
-        _tracker = _tracker.Step(new(view, new() { Code = _verdict, Summary = "" }, _context, _readiness, _savesRows));
+        _tracker = _tracker.Step(
+            new(view, new() { Code = _verdict, Summary = "" }, _context, _readiness, _savesRows)
+            {
+                StorageFault = _storageFault,
+            }
+        );
         return $"{_tracker.State!.Level} {_tracker.Warning.GetType().Name}";
     }
 }

@@ -147,6 +147,21 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
+    /// <summary>Returns why the disk can take no export; null if it can. It lists no directory.</summary>
+    public string? FindDiskFault()
+    {
+        try
+        {
+            return (ulong)new DriveInfo(stateDirectory).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes
+                ? $"The disk of {stateDirectory} is too full to save lost rows. Free space there, or enlarge it."
+                : null;
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            return $"The disk of {stateDirectory} cannot be used: {fault.Message}";
+        }
+    }
+
     public long MeasureAll() => Roots.Sum(Measure);
 
     /// <summary>Returns the number of bytes that a new recording could not take over.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
@@ -25,6 +26,7 @@ internal sealed partial class ProtectionMonitor(
     RepairReadinessMonitor readiness,
     RepairReadinessCheck check,
     IProtectionStore store,
+    SplitStore copies,
     TimeProvider time,
     ILogger<ProtectionMonitor> logger
 )
@@ -71,6 +73,7 @@ internal sealed partial class ProtectionMonitor(
         )
         {
             Policy = cluster.Policy.Analysis,
+            StorageFault = snapshot.JournalError ?? copies.FindDiskFault(),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));
         if (before.State is { } former && after.State is { } state && state.Level != former.Level)
