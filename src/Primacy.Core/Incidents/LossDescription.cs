@@ -104,7 +104,7 @@ internal static class LossDescription
     {
         var recover = $"primacy recover {cluster}";
         var action = loss.Merges.Sum(merge => merge.Held) is > 0 and var held
-            ? $"Decide on {HumanReadable.Count(held, "held transaction")}"
+            ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
             : "Get the rows back";
         return loss.FindSource() switch
         {

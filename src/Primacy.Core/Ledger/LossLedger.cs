@@ -201,7 +201,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var since = Now;
         while (Incidents.Any(one => one.Key == Incident.KeyOf(Cluster, VerdictCode.LostCommits, since)))
             since += TimeSpan.FromMilliseconds(1);
-        loss = loss with { Outcome = loss.FindOutcome(), IsEscalated = false };
+        var isTwin = loss.IsTwin || Losses.Any(one => one.Outcome is null && one.Branch == loss.Branch);
+        loss = loss with { Outcome = loss.FindOutcome(), IsEscalated = false, IsTwin = isTwin };
         var opened = new Incident
         {
             Key = Incident.KeyOf(Cluster, VerdictCode.LostCommits, since),

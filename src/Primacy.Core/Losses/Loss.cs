@@ -74,6 +74,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if its incident has fired as a warning, and has become critical since.</summary>
     public bool IsEscalated { get; init; }
 
+    /// <summary>True if it was opened beside another loss of the same member and timeline number.</summary>
+    public bool IsTwin { get; init; }
+
     /// <summary>The reason why it is closed; null while it is open.</summary>
     public LossOutcome? Outcome { get; init; }
 
@@ -116,7 +119,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool MayBeSwitchover => Fork is not null && !(Reached >= Fork) && !IsCertain;
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
-    public string Branch => $"{Instance}/{Timeline}";
+    public string Branch => IsTwin ? $"{Instance}/{Timeline}@{Fork}" : $"{Instance}/{Timeline}";
 
     /// <summary>The facts whose change is notified, such as the host of a rescue. Growing numbers are not.</summary>
     public (bool IsCertain, bool IsSaved, string? Host, bool HasFailed) News =>
@@ -222,4 +225,14 @@ internal sealed record LossMerge(
     long Held,
     long Exported,
     string? End = null
-);
+)
+{
+    /// <summary>The history of the primary that had it; null if unknown. Not part of the API.</summary>
+    internal Lineage? Lineage { get; init; }
+
+    /// <summary>A position in that history before which it was committed; null if unknown.</summary>
+    internal Lsn? CommittedBefore { get; init; }
+
+    /// <summary>Checks whether the history of a primary may have forked before this merge.</summary>
+    public bool MayBeLostOn(Lineage? primary) => Lineage?.FindFork(primary) < CommittedBefore;
+}

@@ -124,13 +124,38 @@ internal static class LossEvidence
     /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)
     {
-        var all = merges.Concat(loss.Merges).DistinctBy(one => one.Database);
+        var all = merges
+            .Select(read => FindUnchanged(loss, read) ?? read)
+            .Concat(loss.Merges)
+            .DistinctBy(one => one.Database);
         var merged = loss with { Merges = [.. all.OrderBy(one => one.Database, StringComparer.Ordinal)] };
         foreach (var merge in merges)
             merged = merged.WithCount(merge.Exported, isExact: false, to: merge.End is { } end ? Lsn.Parse(end) : null);
         // The tables of a smaller count may lack a database that is still to be merged.
         return merged.Commits > loss.Commits ? merged with { Tables = [] } : merged;
     }
+
+    /// <summary>
+    /// Removes the merges that a failover or a split has lost. A missing result alone does not show that: an operator
+    /// may drop the schema of the merges, and another merge would then double the rows.
+    /// </summary>
+    /// <param name="unmerged">The databases of the primary that were read, and have no result.</param>
+    public static Loss WithoutLostMerges(
+        this Loss loss,
+        InstanceId primary,
+        Lineage? lineage,
+        IReadOnlyList<string> unmerged
+    )
+    {
+        var lost = loss.Merges.Where(one => unmerged.Contains(one.Database) && one.MayBeLostOn(lineage)).ToList();
+        return lost.Count == 0 ? loss : loss with { Kept = primary, Merges = [.. loss.Merges.Except(lost)] };
+    }
+
+    /// <summary>Returns the first reading of a result in the same history, which is the nearest to its commit.</summary>
+    static LossMerge? FindUnchanged(Loss loss, LossMerge read) =>
+        loss.Merges.FirstOrDefault(known =>
+            known == read with { Lineage = read.Lineage ?? known.Lineage, CommittedBefore = known.CommittedBefore }
+        );
 
     /// <summary>WAL without a further commit extends the count, if it begins where that has ended.</summary>
     static Loss WithWal(Loss loss, SavedCopy wal)

@@ -45,7 +45,11 @@ internal sealed class LossEvidenceReader(
 
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the primary does not answer.</remarks>
     public Task ReadAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
-        ReadAsync(snapshot, one => IsWanted(one, time.GetUtcNow()), cancellation);
+        ReadAsync(
+            snapshot,
+            one => IsWanted(one, time.GetUtcNow()) || MayHaveLostMerge(one, snapshot.View),
+            cancellation
+        );
 
     /// <summary>Includes all merged losses, because a merge or an undo has just ended.</summary>
     public Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
@@ -80,20 +84,30 @@ internal sealed class LossEvidenceReader(
                 && (loss.IsCertain || incident.FiredAt is { })
             )
             {
-                var merges = await MergeHistory.ReadAsync(
+                var (merges, unmerged) = await MergeHistory.ReadAsync(
                     settings,
                     DatabasesOf(loss),
                     fork,
                     loss.Timeline,
                     deadline.Token
                 );
-                Update(one => one.WithMerges([.. merges]));
+                var lineage = Lineage.Of(view, primary);
+                var lacking = snapshot.Branches.Undisputed == primary.Id ? unmerged : [];
+                Update(one =>
+                    one.WithoutLostMerges(primary.Id, lineage, lacking)
+                        .WithMerges([.. merges.Select(merge => merge with { Lineage = lineage })])
+                );
             }
 
             void Update(Func<Loss, Loss> change) =>
                 losses.Change(view.Cluster, ledger => ledger.Update(incident.Key, change));
         }
     }
+
+    static bool MayHaveLostMerge(Incident incident, ClusterView view) =>
+        incident.Loss is { Outcome.Kind: LossEnding.Merged } loss
+        && view.Primaries is [var primary]
+        && loss.Merges.Any(merge => merge.MayBeLostOn(Lineage.Of(view, primary)));
 
     /// <summary>Returns none, which means all, if further databases may have lost rows.</summary>
     static string[] DatabasesOf(Loss loss) =>

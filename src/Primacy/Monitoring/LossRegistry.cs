@@ -125,6 +125,7 @@ internal sealed partial class LossRegistry(
     {
         var incident = change.Incident;
         _unwritten.RemoveAll(one => one.Kind is null && one.Incident.Key == incident.Key);
+        UpdateUnwritten(incident);
         _unwritten.Add(change);
         if (Synchronize() is { } fault && _unwritten.Count > 0 && change.Event is { } unwritten)
         {
@@ -139,6 +140,17 @@ internal sealed partial class LossRegistry(
                 incident.Cluster,
                 incident.Verdict.Summary
             );
+    }
+
+    /// <summary>A waiting event is delivered again when it is written, and must not give outdated advice then.</summary>
+    void UpdateUnwritten(Incident newest)
+    {
+        for (var i = 0; i < _unwritten.Count; i++)
+        {
+            var (waiting, kind) = _unwritten[i];
+            if (waiting.Key == newest.Key && waiting.Phase == newest.Phase)
+                _unwritten[i] = new(newest with { LastSeen = waiting.LastSeen }, kind);
+        }
     }
 
     [LoggerMessage(

@@ -33,7 +33,8 @@ internal sealed record StoredLoss(
     bool? IsShutdownAtFork = null,
     bool WasSynchronous = false,
     CommitSetting LowestSetting = default,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);
@@ -56,7 +57,9 @@ internal sealed record StoredLossMerge(
     long Carried,
     long Held,
     long Exported,
-    string? End = null
+    string? End = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Lineage = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? CommittedBefore = null
 );
 
 internal sealed record StoredBranchTracker(

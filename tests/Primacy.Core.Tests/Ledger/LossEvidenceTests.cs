@@ -189,6 +189,37 @@ public sealed class LossEvidenceTests
         Assert.Equal([sides[1]], CopyPolicy.Recommend(sides, losses, isSplit: false));
     }
 
+    [Theory]
+    [InlineData("3@0/5000 4@0/5800 5", true, false)]
+    [InlineData("3@0/5000 4@0/5800 5", false, true)]
+    [InlineData("3@0/5000 4@0/6800 5", true, true)]
+    [InlineData("3@0/5000 4", true, true)]
+    public void Merge_WithoutAResult_IsLostOnlyIfThePrimaryWasReadAndHasForkedBefore(
+        string history,
+        bool isRead,
+        bool staysMerged
+    )
+    {
+        LossMerge merge = new("shop", default, 7, 0, 7)
+        {
+            Lineage = Lineage.Parse("3@0/5000 4"),
+            CommittedBefore = new(0x6000),
+        };
+        var merged = Observed.WithMerges([merge]).WithMerges([merge with { CommittedBefore = new(0x7000) }]);
+
+        var loss = merged.WithoutLostMerges(new("c"), Lineage.Parse(history), isRead ? ["shop"] : []);
+
+        Assert.Equal(staysMerged, loss.IsMerged);
+    }
+
+    [Fact]
+    public void Merge_Undone_AsksForNoDecision()
+    {
+        var undone = Observed.WithCopies([Export("a", 3)]).WithMerges([new("shop", default, 1, 6, 7)]);
+
+        Assert.Equal("Get back 6 held or undone transactions", LossDescription.StatusOf("orders", undone).Next);
+    }
+
     static SavedCopy Export(string instance, uint timeline) =>
         new(CopyKind.Export, new(instance), "rows", new(0x5000))
         {

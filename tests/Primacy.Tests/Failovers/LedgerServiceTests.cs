@@ -39,6 +39,37 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
+    public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_WhoseCopyBringsTheRowBack()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 3, segmentMebibytes: 1);
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await servers.CatchUpAsync(1, 3);
+        await servers.Lab.StopAsync(3, Cancellation);
+        await LoseAsync(servers, service, "INSERT INTO t VALUES (20)");
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await servers.Lab.FollowAsync(3, 2, Cancellation);
+        await servers.Lab.StartAsync(3, Cancellation);
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
+        await servers.CatchUpAsync(2, 3);
+        await servers.Lab.StopAsync(3, Cancellation);
+        var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
+        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        await service.NotifiedAsync("The merge has brought back 1 transaction");
+
+        await servers.Lab.KillAsync(2, Cancellation);
+        await servers.Lab.StartAsync(3, Cancellation);
+        await servers.Lab.PromoteAsync(3, Cancellation);
+
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-3");
+        await LabPsql.RunAsync(servers.Lab, 3, "postgres", script, [], Cancellation);
+        await Eventually.Holds(
+            async () => !(await service.GetAsync(Losses)).Contains("of node-1 is missing", StringComparison.Ordinal),
+            "the loss is closed again"
+        );
+        Assert.Equal("1", await servers.QueryAsync(3, "SELECT count(*)::text FROM t WHERE x = 20"));
+    }
+
+    [Fact]
     public async Task Recording_DamagedAfterAKill_IsKeptAndNamed()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);

@@ -70,7 +70,13 @@ public sealed partial class MergeSafetyTests
         async Task<IEnumerable<string>> ReadAsync(Lsn at, uint timeline, params string[] databases)
         {
             var monitor = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
-            var merges = await MergeHistory.ReadAsync(monitor, databases, at, new TimelineId(timeline), Cancellation);
+            var (merges, _) = await MergeHistory.ReadAsync(
+                monitor,
+                databases,
+                at,
+                new TimelineId(timeline),
+                Cancellation
+            );
             return merges.Select(one => $"{one.Database}: {one.Carried} and {one.Held} of {one.Exported}");
         }
     }

@@ -3,6 +3,7 @@ using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Monitoring;
+using Primacy.Notifications.Webhook;
 using Primacy.Storage;
 using Xunit;
 
@@ -133,6 +134,44 @@ public sealed class LossStorageTests : IDisposable
         Assert.Equal(tracker, _first.LoadBranches("orders"));
     }
 
+    [Fact]
+    public void Merge_KeepsItsPlaceInTheHistory()
+    {
+        var merged = Saved.WithMerges([
+            new("shop", TestIncidents.Start, 4, 1, 5) { Lineage = Saved.Lineage, CommittedBefore = new(0x6000) },
+        ]);
+
+        Open(_first).AddAbandoned("orders", merged);
+
+        Assert.Equal([merged], Open(_first).LedgerOf("orders").Losses);
+    }
+
+    [Fact]
+    public void Losses_OnTwinTimelines_KeepDifferentLabels()
+    {
+        var twin = Saved with { Fork = new(0x7000), Lineage = Lineage.Parse("1@0/7000 2") };
+
+        Open(_first).Change("orders", ledger => ledger.Add(Saved).Add(twin));
+
+        Assert.Equal(["db1/2", "db1/2@0/7000"], Open(_first).All.Select(one => WebhookLabels.Of(one).Branch));
+    }
+
+    [Fact]
+    public void Alert_WrittenAfterTheDiskWasFull_HasTheNewestAdvice()
+    {
+        var store = new FullStore();
+        var losses = Open(store);
+        losses.AddAbandoned("orders", Saved with { Exports = [], Holders = [Saved.Instance] });
+        losses.Change("orders", ledger => (ledger with { Now = ledger.Now.AddMinutes(1) }).Fire(BranchTracker.None));
+        losses.Change("orders", ledger => ledger.Update(ledger.Incidents[0].Key, loss => loss with { Holders = [] }));
+
+        store.IsFull = false;
+        losses.Synchronize();
+
+        var fired = Assert.Single(store.Written, one => one.Kind is IncidentEventKind.Fired);
+        Assert.Contains("No member is known to have a copy", fired.Incident.Verdict.Summary, StringComparison.Ordinal);
+    }
+
     MirroredLossStore Mirror(SqliteJournal journal) =>
         new(journal, _files.Path, TimeProvider.System, NullLogger<MirroredLossStore>.Instance);
 
@@ -141,5 +180,21 @@ public sealed class LossStorageTests : IDisposable
         var losses = new LossRegistry(store, _ => { }, TimeProvider.System, NullLogger<LossRegistry>.Instance);
         losses.Synchronize();
         return losses;
+    }
+
+    sealed class FullStore : ILossStore
+    {
+        public bool IsFull { get; set; } = true;
+
+        public List<LossChange> Written { get; } = [];
+
+        public IReadOnlyList<Incident> LoadLosses() => [];
+
+        public void Append(LossChange change) =>
+            Written.Add(IsFull ? throw new JournalException("The disk is full.") : change);
+
+        public BranchTracker? LoadBranches(string cluster) => null;
+
+        public void SaveBranches(string cluster, BranchTracker branches) { }
     }
 }

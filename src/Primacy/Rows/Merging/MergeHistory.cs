@@ -15,11 +15,13 @@ internal static class MergeHistory
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Returns the last run of the fullest export of a branch, for each readable database.</summary>
+    /// <summary>
+    /// Returns the last run of the fullest export of a branch in each readable database, and those without a run.
+    /// </summary>
     /// <param name="databases">The databases to read; empty for all.</param>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
-    public static async Task<IReadOnlyList<LossMerge>> ReadAsync(
+    public static async Task<(IReadOnlyList<LossMerge> Merges, IReadOnlyList<string> Unmerged)> ReadAsync(
         ConnectionSettings primary,
         IReadOnlyList<string> databases,
         Lsn fork,
@@ -30,19 +32,28 @@ internal static class MergeHistory
         if (databases is [])
             databases = [.. (await QueryAsync(primary.Database, DatabasesSql)).Select(row => row[0]).OfType<string>()];
         List<LossMerge> merges = [];
+        List<string> unmerged = [];
         foreach (var database in databases)
         {
             try
             {
                 if (await QueryAsync(database, ResultSql(fork, timeline)) is not [var row])
+                {
+                    unmerged.Add(database);
                     continue;
+                }
                 var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
-                merges.Add(new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4]));
+                merges.Add(
+                    new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4])
+                    {
+                        CommittedBefore = Lsn.Parse(row[5] ?? ""),
+                    }
+                );
             }
             // The database was dropped or refuses the role, so its merge remains unknown.
             catch (ServerErrorException) { }
         }
-        return merges;
+        return (merges, unmerged);
 
         async Task<IReadOnlyList<string?[]>> QueryAsync(string database, string sql)
         {
@@ -59,7 +70,7 @@ internal static class MergeHistory
         const string Result =
             "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end=([0-9A-F]{1,8}/[0-9A-F]{1,8}))?";
         return $"""
-            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5]
+            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5], pg_current_wal_insert_lsn()
               FROM pg_namespace AS n, pg_database AS d,
                    regexp_matches(obj_description(n.oid, 'pg_namespace'), 'database=' || d.oid || ' {branch} {Result}', 'g')
                    WITH ORDINALITY AS run (field, number)
