@@ -97,6 +97,12 @@ public sealed class LedgerServiceTests
         await service.NotifiedAsync($"Its WAL is saved in {directory}");
         await service.PageShowsAsync(Losses, "was not read completely");
         Assert.True(File.Exists(segment));
+
+        // A decoding that fails later has a side, which must not count the WAL as free of commits.
+        await service.StopAsync();
+        var failed = new ExportSummary(manifest.WrittenAt, [new("node-1", manifest.Fork, 0, [])], ["Damaged."]);
+        failed.Write(Path.Combine(directory, SplitStore.DecodedRows));
+        Assert.Null(CopyCatalog.ReadEntry(directory)[1].To);
     }
 
     [Fact]

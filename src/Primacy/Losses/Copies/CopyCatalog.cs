@@ -70,7 +70,8 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
                     System = wal.System,
                     Timeline = wal.Timeline,
                     Lineage = wal.Lineage,
-                    To = one.To ?? wal.To,
+                    // A failed reading without a commit does not show that the WAL has none.
+                    To = one.To ?? (one.Commits > 0 ? wal.To : null),
                 }
             ),
         ];
