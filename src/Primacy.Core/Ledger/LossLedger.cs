@@ -156,7 +156,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             var delay = loss.IsCertain ? CertainDelay : PossibleDelay;
             var isAwaited = (Now - readingSince)?.Duration() < ReadingDelay;
             // The alert of a split ends when its entry opens, and counted commits must not be without one.
-            var followsSplit = loss is { Split: not null, IsCounted: true, Export: not null };
+            var followsSplit = loss is { Split: not null, IsCounted: true, IsCountMerged: false, Export: not null };
             if (followsSplit || ((Now - incident.Since).Duration() >= delay && !isAwaited))
                 ledger = ledger.Put(
                     incident with

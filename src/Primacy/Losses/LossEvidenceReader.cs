@@ -52,8 +52,20 @@ internal sealed class LossEvidenceReader(
         );
 
     /// <summary>Includes all merged losses, because a merge or an undo has just ended.</summary>
-    public Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
-        ReadAsync(snapshot, one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged, cancellation);
+    public async Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
+    {
+        await ReadAsync(snapshot, one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged, cancellation);
+        // The rows of a former primary that has returned can be merged before its split ends.
+        using var deadline = new Deadline(Timeout, time, cancellation);
+        foreach (var (incident, loss) in losses.LedgerOf(snapshot.Cluster).Entries)
+        {
+            if (
+                snapshot.Branches.IsLive(loss)
+                && snapshot.View.Primaries.FirstOrDefault(one => one.Id == loss.Kept) is { } kept
+            )
+                await ReadMergesAsync(snapshot, incident, kept, deadline.Token);
+        }
+    }
 
     async Task ReadAsync(ClusterSnapshot snapshot, Func<Incident, bool> isWanted, CancellationToken cancellation)
     {
@@ -79,29 +91,29 @@ internal sealed class LossEvidenceReader(
             }
             if (await ReadShutdownAsync(loss, view, primary, deadline.Token) is { } isShutdown)
                 Update(one => one with { IsShutdownAtFork = isShutdown });
-            if (
-                loss is { Fork: { } fork, Outcome: null or { Kind: LossEnding.Merged } }
-                && (loss.IsCertain || incident.FiredAt is { })
-            )
-            {
-                var (merges, unmerged) = await MergeHistory.ReadAsync(
-                    settings,
-                    DatabasesOf(loss),
-                    fork,
-                    loss.Timeline,
-                    deadline.Token
-                );
-                var lineage = Lineage.Of(view, primary);
-                var lacking = snapshot.Branches.Undisputed == primary.Id ? unmerged : [];
-                Update(one =>
-                    one.WithoutLostMerges(primary.Id, lineage, lacking)
-                        .WithMerges([.. merges.Select(merge => merge with { Lineage = lineage })])
-                );
-            }
+            if (loss.IsCertain || incident.FiredAt is { })
+                await ReadMergesAsync(snapshot, incident, primary, deadline.Token);
 
             void Update(Func<Loss, Loss> change) =>
                 losses.Change(view.Cluster, ledger => ledger.Update(incident.Key, change));
         }
+    }
+
+    async Task ReadMergesAsync(ClusterSnapshot snapshot, Incident incident, Member primary, CancellationToken stop)
+    {
+        if (
+            incident.Loss is not { Fork: { } fork, Outcome: null or { Kind: LossEnding.Merged } } loss
+            || FindConnection(snapshot.View, primary.Id) is not { } settings
+        )
+            return;
+        var (merges, unmerged) = await MergeHistory.ReadAsync(settings, DatabasesOf(loss), fork, loss.Timeline, stop);
+        var lineage = Lineage.Of(snapshot.View, primary);
+        var lacking = snapshot.Branches.Undisputed == primary.Id ? unmerged : [];
+        losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, WithResults));
+
+        Loss WithResults(Loss one) =>
+            one.WithoutLostMerges(primary.Id, lineage, lacking)
+                .WithMerges([.. merges.Select(merge => merge with { Lineage = lineage })]);
     }
 
     static bool MayHaveLostMerge(Incident incident, ClusterView view) =>

@@ -70,6 +70,24 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
+    public async Task Merge_BesideTheReturnedPrimary_ClosesTheLoss()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await LoseAsync(servers, service, "INSERT INTO t VALUES (20)");
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
+        var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
+        await servers.Lab.StartAsync(1, Cancellation);
+        await service.NotifiedAsync("MultiplePrimaries");
+
+        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+
+        Assert.Equal(200, await service.PostAsync("/api/v1/clusters/orders/losses/refresh", "{}"));
+        Assert.Equal("[]", await service.GetAsync(Losses));
+    }
+
+    [Fact]
     public async Task Recording_DamagedAfterAKill_IsKeptAndNamed()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
