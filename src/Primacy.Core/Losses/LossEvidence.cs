@@ -151,7 +151,7 @@ internal static class LossEvidence
         return lost.Count == 0 ? loss : loss with { Kept = primary, Merges = [.. loss.Merges.Except(lost)] };
     }
 
-    /// <summary>Returns the first reading of a result in the same history, which is the nearest to its commit.</summary>
+    /// <summary>Returns the first reading of a result in the same history, which is nearest to its commit.</summary>
     static LossMerge? FindUnchanged(Loss loss, LossMerge read) =>
         loss.Merges.FirstOrDefault(known =>
             known == read with { Lineage = read.Lineage ?? known.Lineage, CommittedBefore = known.CommittedBefore }

@@ -142,7 +142,7 @@ internal sealed partial class LossRegistry(
             );
     }
 
-    /// <summary>A waiting event is delivered again when it is written, and must not give outdated advice then.</summary>
+    /// <summary>A waiting event is delivered again when it is written, and must not give outdated advice.</summary>
     void UpdateUnwritten(Incident newest)
     {
         for (var i = 0; i < _unwritten.Count; i++)
