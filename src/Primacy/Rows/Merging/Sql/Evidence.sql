@@ -11,8 +11,8 @@ CREATE TEMP TABLE merge_samples (slot text, number int8, is_old bool, traits tex
 CREATE INDEX ON merge_samples (slot);
 -- The traits of the loser's rows that mention a key.
 CREATE TEMP TABLE merge_traits (slot text, parent regclass, parent_col name, trait text);
--- The highest key that a table can have had at the fork, and until now.
-CREATE TEMP TABLE merge_bounds (parent regclass, parent_col name, at_fork numeric, now numeric);
+-- The highest key that a table can have had at the fork, and until now. "last_old" is that of its old rows.
+CREATE TEMP TABLE merge_bounds (parent regclass, parent_col name, at_fork numeric, now numeric, last_old numeric);
 -- The tables that a slot may refer to:
 --   score       how well a name points to the table; 0 if only values do
 --   matches     the loser's values that are new keys of the table, and "close" those from the same transaction
@@ -141,7 +141,7 @@ END $$;
 -- count as the numbers that directly followed the fork.
 CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
     INSERT INTO merge_bounds
-    SELECT root, col, bounds[1], bounds[2]
+    SELECT root, col, greatest(before_lost, bounds[1]), bounds[2], bounds[1]
       FROM (SELECT DISTINCT root, col, before FROM merge_serials JOIN merge_counters USING (seq)
               JOIN pg_sequence ON seqrelid = seq
              WHERE (step, seqcache, seqcycle) = (1, 1, false) AND rest = '{}' AND is_drawn
@@ -149,16 +149,23 @@ CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
            SELECT max(value::numeric) - count(*) FROM merge_new_keys AS k
             WHERE (k.root, k.col, state) = (s.root, s.col, 'new')) AS lost (before_lost),
            consult(root, col, format(
-               'SELECT ARRAY[greatest(%3$L::numeric, '
-               '(SELECT %1$I FROM %2$s WHERE %4$s AND %1$I IS NOT NULL ORDER BY 1 DESC LIMIT 1)), '
-               'greatest(%5$s, (SELECT max(%1$I) FROM %2$s))]',
-               col, whole(root), before_lost, is_old(), before)) AS answer,
+               'SELECT ARRAY[(SELECT %1$I FROM %2$s WHERE %3$s AND %1$I IS NOT NULL ORDER BY 1 DESC LIMIT 1), '
+               'greatest(%4$s, (SELECT max(%1$I) FROM %2$s))]',
+               col, whole(root), is_old(), before)) AS answer,
            CAST(answer AS numeric[]) AS bounds
 $$;
 
 CREATE TEMP VIEW merge_impossible AS
 SELECT slot, parent, parent_col, number, traits FROM merge_samples, merge_bounds
  WHERE number > CASE WHEN is_old THEN at_fork ELSE now END;
+
+-- The loser may have skipped keys, which raises "at_fork". So a number also counts if no old row reaches it, neither in
+-- the parent nor in the slot.
+CREATE FUNCTION recent_numbers(s merge_slots, b merge_bounds) RETURNS SETOF int8 LANGUAGE sql AS $$
+    SELECT n FROM unnest(s.numbers) AS n
+     WHERE n > b.at_fork
+        OR n > b.last_old AND n > (SELECT max(number) FROM merge_samples WHERE slot = s.slot AND is_old)
+$$;
 
 CREATE FUNCTION count_keys(parent regclass, col name, numbers int8[]) RETURNS int8 LANGUAGE sql AS $$
     SELECT consult(parent, col, format('SELECT count(DISTINCT %1$I) FROM %2$s WHERE %1$I = ANY (%3$L::int8[])',
@@ -177,7 +184,7 @@ CREATE PROCEDURE collect_evidence() LANGUAGE sql AS $$
        SET (rows, numbers) = (SELECT count(*), array_agg(DISTINCT number) FROM merge_samples WHERE slot = s.slot);
     UPDATE merge_candidates AS c
        SET recent = (SELECT count(*) FROM (SELECT unnest(mentioned) UNION
-                                           SELECT n::text FROM unnest(numbers) AS n WHERE n > at_fork) AS both_sides),
+                                           SELECT recent_numbers(s, b)::text) AS both_sides),
            impossible = ARRAY(SELECT DISTINCT number::text FROM merge_impossible AS i
                                WHERE (i.slot, i.parent, i.parent_col) = (c.slot, c.parent, c.parent_col))
       FROM merge_slots AS s, merge_bounds AS b

@@ -185,7 +185,7 @@ BEGIN
     GRANT USAGE ON SCHEMA primacy_merge_run TO PUBLIC;
     GRANT EXECUTE ON FUNCTION enter_gate, run_statement, fits TO PUBLIC;
     GRANT INSERT ON merge_answers TO PUBLIC;
-    GRANT SELECT ON merge_places TO PUBLIC;
+    GRANT SELECT ON merge_places, merge_disputed TO PUBLIC;
     GRANT SELECT (g) ON merge_held TO PUBLIC;
     CALL grant_staged_rows();
 END $$;
