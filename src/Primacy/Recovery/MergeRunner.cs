@@ -5,8 +5,10 @@ using Primacy.Rows.Merging;
 namespace Primacy.Recovery;
 
 /// <summary>Runs merges and undos on the primary. The failure of one database is a result, not an exception.</summary>
+/// <param name="checkPrimary">Precedes each change. It throws if the server is no longer the only primary.</param>
 internal sealed class MergeRunner(
     ConnectionSettings primary,
+    Func<Task> checkPrimary,
     Action<string> warn,
     TimeProvider time,
     CancellationToken cancellation
@@ -83,6 +85,8 @@ internal sealed class MergeRunner(
         var isCommitting = false;
         try
         {
+            if (!options.IsDryRun)
+                await checkPrimary();
             await using var session = await OpenAsync(database);
             session.Warn = warn;
             await session.RunAsync(statements(options));
@@ -91,7 +95,8 @@ internal sealed class MergeRunner(
             await session.RunAsync(new MergeStatement(isCommitting ? MergeStatements.End(options) : "ROLLBACK"));
             return result with { Committed = isCommitting };
         }
-        catch (Exception fault) when (fault is InvalidDataException || ConnectionErrors.IsExpected(fault))
+        catch (Exception fault)
+            when (fault is InvalidDataException or RecoveryException || ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
             var reason = fault is ServerErrorException error ? MergeSession.Describe(error) : fault.Message;

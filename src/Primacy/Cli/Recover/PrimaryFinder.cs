@@ -27,6 +27,9 @@ internal sealed class PrimaryFinder(
 
     readonly List<string> _refusals = [];
 
+    /// <summary>The given servers that were not found to be the primary.</summary>
+    readonly List<(string Name, ConnectionSettings Settings)> _others = [];
+
     public static bool IsHostGiven(CommandCall call) =>
         ReadGiven(call, new()).Keywords.Any(one => one is "host" or "hostaddr");
 
@@ -59,8 +62,11 @@ internal sealed class PrimaryFinder(
                 .Where(user => user.Length > 0)
                 .Distinct()
                 .Select(user => server.ApplyTo(own) with { User = user });
-            if (await TryAsync(server.Name ?? $"{server.Host}:{server.Port}", [.. logins], dialog.MayAsk) is { } login)
+            var name = server.Name ?? $"{server.Host}:{server.Port}";
+            if (await TryAsync(name, [.. logins], dialog.MayAsk) is { } login)
                 found.Add(login);
+            else
+                _others.Add((name, server.ApplyTo(own)));
         }
         return found switch
         {
@@ -73,6 +79,46 @@ internal sealed class PrimaryFinder(
                 $"{found[0].Name} and {found[1].Name} are both primaries: name only the one to keep in --primary"
             ),
         };
+    }
+
+    /// <summary>Throws after a failover or a split, which can happen while the operator is asked.</summary>
+    public async Task CheckAgainAsync(PrimaryLogin primary)
+    {
+        if (service is not null && !IsHostGiven(call))
+        {
+            var current = await service.FindPrimaryAsync();
+            if (current.Name != primary.Name)
+                throw Promoted(current.Name);
+        }
+        foreach (var (name, settings) in _others)
+        {
+            if (
+                await IsPrimaryAsync(
+                    settings with
+                    {
+                        User = primary.Settings.User,
+                        Password = primary.Settings.Password,
+                    }
+                )
+            )
+                throw Promoted(name);
+        }
+
+        static RecoveryException Promoted(string name) =>
+            new($"{name} has become a primary, so nothing was changed: check the cluster, and repeat this");
+    }
+
+    /// <summary>A server that is down does not prevent a merge: it is often the loser.</summary>
+    async Task<bool> IsPrimaryAsync(ConnectionSettings login)
+    {
+        try
+        {
+            return await ReadStateAsync(login) is ["f", ..];
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
+        {
+            return false;
+        }
     }
 
     static ConnectionLayer ReadGiven(CommandCall call, Problems problems) =>

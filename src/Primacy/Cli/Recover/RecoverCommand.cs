@@ -45,6 +45,8 @@ internal sealed class RecoverCommand(
 
     readonly RecoveryOutput _output = new(call);
 
+    PrimaryFinder Primaries => field ??= new(call, dialog, service, configured);
+
     public static Command Create(CliServices services) =>
         new CliCommand(
             "recover",
@@ -94,7 +96,7 @@ internal sealed class RecoverCommand(
         if (call.GetValue(RecoverOptions.Answers) || call.GetValue(RecoverOptions.Forget) is not null)
         {
             var answers = service is null
-                ? KeptAnswers.OfUser(call, await FindPrimaryAsync())
+                ? KeptAnswers.OfUser(call, await Primaries.FindAsync())
                 : KeptAnswers.Of(call, service);
             await answers.EditAsync();
             return ExitCodes.Success;
@@ -111,8 +113,11 @@ internal sealed class RecoverCommand(
         var from = call.GetValue(RecoverOptions.From);
         var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
         if (from is null && losses is [])
+        {
+            await service!.RequireNoSplitAsync();
             return await ReportAsync(null, []);
-        var primary = await FindPrimaryAsync();
+        }
+        var primary = await Primaries.FindAsync();
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
         await answers.LoadAsync();
         var runner = CreateRunner(primary);
@@ -156,14 +161,13 @@ internal sealed class RecoverCommand(
 
     async Task<RecoveryReport> UndoAsync()
     {
-        var primary = await FindPrimaryAsync();
+        var primary = await Primaries.FindAsync();
         var undone = await new MergeUndo(call, dialog, primary, CreateRunner(primary)).RunAsync();
         return await ReportAsync(primary, undone is null ? [] : [undone]);
     }
 
-    Task<PrimaryLogin> FindPrimaryAsync() => new PrimaryFinder(call, dialog, service, configured).FindAsync();
-
-    MergeRunner CreateRunner(PrimaryLogin primary) => new(primary.Settings, dialog.Warn, call.Time, call.Cancellation);
+    MergeRunner CreateRunner(PrimaryLogin primary) =>
+        new(primary.Settings, () => Primaries.CheckAgainAsync(primary), dialog.Warn, call.Time, call.Cancellation);
 
     async Task<RecoveryReport> ReportAsync(PrimaryLogin? primary, IReadOnlyList<CopyReport> copies)
     {

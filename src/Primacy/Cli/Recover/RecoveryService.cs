@@ -58,6 +58,20 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
         };
     }
 
+    /// <summary>The transactions of a split are not a loss yet, but "no open loss" would hide them.</summary>
+    public async Task RequireNoSplitAsync()
+    {
+        var report = await RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
+        if (report.Primaries.Count < 2)
+            return;
+        var kept = await FindPrimaryAsync();
+        throw new RecoveryException(
+            $"{cluster} is still split, and {kept.Name} may lack transactions of the fenced side. Rejoin that side as "
+                + $"'primacy plan {cluster}' shows, and repeat this. To merge before the rejoin, run "
+                + $"'primacy divergence {cluster} --export DIR' and 'primacy recover {cluster} --from DIR'."
+        );
+    }
+
     public Task<IReadOnlyList<LossReport>> ListLossesAsync() =>
         RequestAsync(
             ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(cluster)}"),
