@@ -162,5 +162,5 @@ internal sealed class CatalogChanges
         return row.GetNumber(change.Catalog.SchemaColumn) is not 0 and var schema ? $"{NameOf(schema)}.{name}" : name;
     }
 
-    string NameOf(uint oid) => _names.GetValueOrDefault(oid) ?? $"OID {oid}";
+    public string NameOf(uint oid) => _names.GetValueOrDefault(oid) ?? $"OID {oid}";
 }

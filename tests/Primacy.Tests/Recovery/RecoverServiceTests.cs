@@ -59,4 +59,31 @@ public sealed class RecoverServiceTests
         string[] Orders(params string[] options) =>
             ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token", .. options];
     }
+
+    [Fact]
+    public async Task Recover_DuringASplit_NamesItAndChangesNothing()
+    {
+        await using var lab = await LostMergeTests.StartAsync();
+        await lab.Servers.Lab.StopAsync(3, Cancellation);
+        await using var service = await ConfiguredRepairService.StartAsync(
+            lab.Servers.Lab.Instances.Take(2).Select(one => one.Port),
+            lab.Servers.Lab.Password,
+            "mode: propose"
+        );
+        await Eventually.Holds(() => service.Primaries is ["node-1"], "the primary is known");
+        var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
+        string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", token];
+        var terminal = new Terminal(new() { ["PGPASSWORD"] = lab.Servers.Lab.Password })
+        {
+            Meanwhile = async () =>
+            {
+                await lab.Servers.Lab.PromoteAsync(2, Cancellation);
+                await Eventually.Holds(() => service.Primaries is [_, _], "the split is known");
+            },
+        };
+
+        Expect(await terminal.RecoverAsync([.. orders, .. LostMergeTests.From(lab, 3)], "y"), 1, "end the split first");
+        Assert.Equal("0", await lab.Servers.QueryAsync(1, "SELECT count(*)::text FROM orders"));
+        Expect(await terminal.RecoverAsync(orders), 1, "end the split first");
+    }
 }

@@ -73,10 +73,13 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         }
     }
 
-    public Task<DataDivergence> ExportAsync(string export = "rows", params string[] added)
+    public Task<DataDivergence> ExportAsync(string export = "rows", params string[] added) =>
+        ExportAsync([Lost, Kept], export, added);
+
+    public Task<DataDivergence> ExportAsync(int[] numbers, string export, params string[] added)
     {
         var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout) { Added = added };
-        var sides = ((int[])[Lost, Kept]).Select(number =>
+        var sides = numbers.Select(number =>
             (
                 WalEvidenceLab.Id(number),
                 WalEvidenceLab.Settings(servers.Lab, number) with

@@ -51,8 +51,8 @@ internal sealed class RecordedDatabase(ExportedSide side, MergeScript script, Ro
         var hasDefinitions = relations.Any(relation =>
             relation is { Schema: "pg_catalog", IsTable: false, IsShared: false } && FindRows(relation) is { }
         );
-        Unapplied = await UnappliedReader.ReadAsync(side, cancellation);
-        script.Finish(side.Database, sequences, hasDefinitions, Unapplied);
+        (Unapplied, var merges) = await UnappliedReader.ReadAsync(side, cancellation);
+        script.Finish(side.Database, sequences, hasDefinitions, Unapplied, merges);
     }
 
     /// <summary>Returns the changed tables, including those whose rows are held back.</summary>

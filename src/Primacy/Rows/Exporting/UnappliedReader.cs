@@ -27,11 +27,15 @@ internal static class UnappliedReader
          WHERE o.oid = ANY
         """;
 
-    public static async Task<List<UnappliedChange>> ReadAsync(ExportedSide side, CancellationToken cancellation)
+    public static async Task<(List<UnappliedChange> Unapplied, LostMerges Merges)> ReadAsync(
+        ExportedSide side,
+        CancellationToken cancellation
+    )
     {
-        var changes = await ReadChangesAsync(side, cancellation);
+        var byTransaction = await ReadChangesAsync(side, cancellation);
+        var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
         if (changes is [])
-            return [];
+            return ([], new());
         var oids = changes.SelectMany(one =>
             (uint[])[one.Parent, one.Schema, one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0]
         );
@@ -43,9 +47,18 @@ internal static class UnappliedReader
             where
                 file.Id.Database == side.Database.Oid && file is { Content: FileContent.Emptied, HasCopiedPages: false }
             select file.Id.Number;
-        return
+        var catalog = new CatalogChanges(changes, names, [.. emptied]);
+        var merges = await LostMerges.ReadAsync(side, byTransaction, catalog, cancellation);
+        var writers = changes
+            .Select(change => change.Table.File)
+            .Distinct()
+            .SelectMany(file => side.Log.Files[file].Transactions);
+        // A merge defines only its history, and rights that it takes back.
+        if (writers.All(merges.Contains))
+            return ([], merges);
+        List<UnappliedChange> unapplied =
         [
-            .. new CatalogChanges(changes, names, [.. emptied])
+            .. catalog
                 .Describe()
                 .Select(line => new UnappliedChange(
                     side.Wal.Instance,
@@ -53,9 +66,10 @@ internal static class UnappliedReader
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
                 )),
         ];
+        return (unapplied, merges);
     }
 
-    static async Task<List<CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
+    static async Task<ILookup<int, CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
     {
         var changed = side
             .Database.Relations.Where(table =>
@@ -73,12 +87,12 @@ internal static class UnappliedReader
         var largeObjects = new Dictionary<uint, StoredCatalogRow>();
         var wanted = changed.Select(row => row.Old).Concat(changed.Select(row => row.New)).OfType<RowVersion>();
         await ForkValues.ReplayAsync(side, [.. wanted], Add, cancellation);
-        return
-        [
-            .. changed
-                .Select(row => new CatalogChange(row.Table, row.Operation, Find(row.Old), Find(row.New)))
-                .Distinct(),
-        ];
+        return changed
+            .Select(row =>
+                (row.Transaction, Change: new CatalogChange(row.Table, row.Operation, Find(row.Old), Find(row.New)))
+            )
+            .Distinct()
+            .ToLookup(row => row.Transaction, row => row.Change);
 
         void Add(RowVersion version, StoredRow stored)
         {
@@ -97,16 +111,34 @@ internal static class UnappliedReader
         if (!side.Log.Files.TryGetValue(table.File, out var history))
             yield break;
         foreach (var (origin, row) in history.Deleted)
-            yield return new(table, RowOperation.Delete, new RowVersion(table.File, origin, row.First), null);
+            yield return new(
+                table,
+                row.Transaction,
+                RowOperation.Delete,
+                new RowVersion(table.File, origin, row.First),
+                null
+            );
         foreach (var (at, row) in history.Present)
         {
             var present = new RowVersion(table.File, at, row.Last);
             yield return row.Origin == default
-                ? new(table, RowOperation.Insert, null, present)
-                : new(table, RowOperation.Update, new RowVersion(table.File, row.Origin, row.First), present);
+                ? new(table, row.Transaction, RowOperation.Insert, null, present)
+                : new(
+                    table,
+                    row.Transaction,
+                    RowOperation.Update,
+                    new RowVersion(table.File, row.Origin, row.First),
+                    present
+                );
         }
     }
 
     /// <summary>Where the WAL has a changed row as it was at the fork, and as it is now.</summary>
-    sealed record ChangedVersions(CatalogRelation Table, RowOperation Operation, RowVersion? Old, RowVersion? New);
+    sealed record ChangedVersions(
+        CatalogRelation Table,
+        int Transaction,
+        RowOperation Operation,
+        RowVersion? Old,
+        RowVersion? New
+    );
 }

@@ -81,12 +81,18 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CatalogDatabase database,
         IEnumerable<SequenceState> sequences,
         bool hasDefinitions,
-        IReadOnlyList<UnappliedChange> unapplied
+        IReadOnlyList<UnappliedChange> unapplied,
+        LostMerges merges
     )
     {
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
-            Hold(file, "changed a table that was dropped, truncated or rewritten");
+        {
+            var isHistory =
+                merges.Files.Contains(file.Number) && from.Log.Files[file].Transactions.TrueForAll(merges.Contains);
+            if (!isHistory)
+                Hold(file, "changed a table that was dropped, truncated or rewritten");
+        }
         foreach (var (number, transaction) in from.Log.Transactions.Index())
         {
             if (transaction.HasUnknownStart && transaction.Database == database.Oid)
@@ -110,11 +116,12 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                         from.Log.FindGroup(one.Index),
                         one.Item.Id,
                         ValuePrinter.PrintTimestamp(one.Item.At),
-                        one.Item.ChangesFiles || defining.Contains(one.Index),
+                        (one.Item.ChangesFiles || defining.Contains(one.Index)) && !merges.Contains(one.Index),
                         one.Item.BeganBeforeFork
                     )
                 )
         );
+        CopyOriginals(merges);
         CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_branch_end", [Line(from.Wal.Changes.To)]);
@@ -166,6 +173,20 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         );
         WriteLine("CALL check_target();");
     }
+
+    void CopyOriginals(LostMerges merges) =>
+        Copy(
+            "merge_originals",
+            merges.Originals.SelectMany(
+                merge => merge.Value,
+                (merge, original) =>
+                    Line(
+                        from.Log.Transactions[merge.Key].Id,
+                        original.Transaction,
+                        ValuePrinter.PrintTimestamp(original.At)
+                    )
+            )
+        );
 
     void CopyIncrements(CatalogDatabase database)
     {

@@ -19,6 +19,7 @@ internal static class MergeSql
         "Journal",
         "History",
         "Continuation",
+        "LostMerges",
         "Holds",
         "Values",
         "Definitions",

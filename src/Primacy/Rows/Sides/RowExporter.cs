@@ -62,9 +62,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)
             await ExportAsync(script, relation, table);
-        var unapplied = await UnappliedReader.ReadAsync(side, cancellation);
+        var (unapplied, merges) = await UnappliedReader.ReadAsync(side, cancellation);
         export.Unapplied.AddRange(unapplied);
-        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, unapplied);
+        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, unapplied, merges);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";

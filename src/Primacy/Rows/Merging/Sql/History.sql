@@ -49,6 +49,7 @@ BEGIN
      WHERE NOT EXISTS (SELECT FROM merge_carried WHERE id = m.id);
     INSERT INTO merge_carried
     SELECT id FROM primacy_merge.transactions JOIN merge_transactions USING (id, committed) ON CONFLICT DO NOTHING;
+    CALL read_indirect_runs();
     CALL continue_groups();
     SET LOCAL enable_nestloop = on;
 END $$;

@@ -9,6 +9,8 @@ CREATE TEMP TABLE merge_branch (fork text, commits int8);
 CREATE TEMP TABLE merge_branch_end (lsn text);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
+-- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
+CREATE TEMP TABLE merge_originals (transaction int8, id int8, committed timestamptz);
 -- The loser's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- Groups that are not carried. Those that an earlier run has carried have no reason.

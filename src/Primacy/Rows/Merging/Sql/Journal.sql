@@ -8,6 +8,7 @@
 --   table        "name" is the staged table, and "facts" has the columns of its rows
 --   decision     "facts" has a reference or a rule
 --   transaction  a carried transaction
+--   original     a transaction that a carried one has merged on the loser (LostMerges.sql)
 --   row          its values at the "fork" and on the "loser", and on this server "before" and "after" the run, each as
 --                the text of a record. "fork" is null if it equals "before", and "loser" if it equals "after".
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
@@ -123,6 +124,9 @@ DECLARE
     queries text[] := ARRAY(SELECT row_entries(t) FROM merge_writable) || ARRAY[
         'TABLE merge_journal',
         entries('transaction', 'merge_transactions' || carried,
+                'g', 'g', 'transaction', 'id', 'committed', 'committed'),
+        entries('original', '(SELECT g, o.* FROM merge_originals AS o '
+                            'JOIN merge_transactions AS t ON t.id = o.transaction)' || carried,
                 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
         entries('sum', 'merge_sums', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',

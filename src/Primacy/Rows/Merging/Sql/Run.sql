@@ -10,6 +10,7 @@ BEGIN
     CALL check_sums();
     CALL select_sequences();
     CALL open_gates();
+    CALL hold_repeated_merges();
     CALL hold_transactions();
     CALL hold_definitions();
     CALL hold_troubles();
@@ -43,6 +44,7 @@ BEGIN
     CALL list_questions();
     CALL warn_of_unused_prefixes();
     CALL draft_decisions();
+    CALL settle_repeated_merges();
 
     PERFORM count_changes(t) FROM merge_tables AS t;
     IF is_real THEN
@@ -52,5 +54,6 @@ BEGIN
     END IF;
 END $$;
 
+CALL omit_lost_history();
 CALL read_earlier_runs();
 CALL run_steps('merge_steps');
