@@ -140,11 +140,11 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         return lost;
     }
 
-    /// <summary>Waits for the alert about lost commits, and prints it.</summary>
-    public async Task UntilAlertAsync()
+    /// <summary>Waits for the alert about lost commits, and returns its headline.</summary>
+    public async Task<string> UntilAlertAsync()
     {
         var losses = await UntilAsync(service.GetLossesAsync, all => all.Any(IsFiring), "an alert");
-        output.WriteEvent("ALERT", "red", losses.First(IsFiring).State.Headline);
+        return losses.First(IsFiring).State.Headline;
     }
 
     /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>

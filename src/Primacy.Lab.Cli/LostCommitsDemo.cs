@@ -21,7 +21,7 @@ internal sealed class LostCommitsDemo(Demo demo)
         await demo.UntilCommittedAsync(clients, UnreplicatedOrders);
         await demo.FailOverAsync();
         var lost = await demo.CountLostAsync(clients);
-        await demo.UntilAlertAsync();
+        Output.WriteEvent("ALERT", "red", await demo.UntilAlertAsync());
         var source = await RescueAsync();
         await Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
         Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the {Orders(lost)} now.");

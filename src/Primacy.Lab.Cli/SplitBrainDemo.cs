@@ -28,7 +28,9 @@ internal sealed class SplitBrainDemo(Demo demo)
         // The fence may have been faster than the clients.
         if (lost == 0)
             return;
+        // The alert also counts commits that the fence kept from being acknowledged, so its number may be higher.
         await demo.UntilAlertAsync();
+        Output.WriteEvent("ALERT", "red", "Primacy keeps an alert open until the missing orders are back.");
         await demo.RecoverAsync(stale, lost);
     }
 
