@@ -131,7 +131,8 @@ public sealed class ManagedRejoinTests
             "managers: { repmgr: true }"
         );
         await repmgr.StopWithoutManagerAsync(1, Cancellation);
-        const string IsFollowed = "SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_stat_replication WHERE application_name = 'node-3')";
+        const string IsFollowed =
+            "SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_stat_replication WHERE application_name = 'node-3')";
         await LabPolling.UntilAsync(() => PeerEnvironment.ScalarAsync<bool>(repmgr.Ports[1], IsFollowed, Cancellation));
         await repmgr.ExecuteAsync(2, "CHECKPOINT", Cancellation);
         await WriteAsync(repmgr, 2);
