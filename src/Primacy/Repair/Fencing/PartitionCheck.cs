@@ -11,7 +11,6 @@ namespace Primacy.Repair.Fencing;
 internal static class PartitionCheck
 {
     const string ProgramFailed = "38000";
-    const string InsufficientPrivilege = "42501";
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
 
@@ -38,7 +37,7 @@ internal static class PartitionCheck
             await session.QueryAsync($"COPY (SELECT 1 WHERE false) TO PROGRAM {SqlLiteral.Of(CommandFor(keep))}");
             return null;
         }
-        catch (ServerErrorException denied) when (denied.SqlState is InsufficientPrivilege)
+        catch (ServerErrorException denied) when (denied.SqlState is SqlStates.InsufficientPrivilege)
         {
             return null;
         }
