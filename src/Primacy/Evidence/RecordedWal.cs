@@ -12,6 +12,8 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
 {
     const int PieceBytes = 256 << 10;
 
+    (string Path, SegmentFile File)? _last;
+
     /// <summary>Supplies the next data to a reader, up to an end position; false if it is not recorded.</summary>
     public bool TryReadInto(WalReader reader, Lsn end)
     {
@@ -22,8 +24,11 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
         var wanted = (int)Math.Min(Math.Min(segmentBytes - offset, end.BytesSince(reader.Position)), PieceBytes);
         try
         {
-            using var file = File.OpenHandle(path);
-            var count = RandomAccess.Read(file, reader.GetMemory(wanted).Span[..wanted], (long)offset);
+            if (_last is not { } last || last.Path != path)
+                _last = last = (path, new(path));
+            using var file = last.File.Open();
+            file.Position = (long)offset;
+            var count = file.Read(reader.GetMemory(wanted).Span[..wanted]);
             reader.Advance(count);
             return count > 0;
         }

@@ -49,8 +49,8 @@ internal sealed record WalDirectory(string Path)
     }
 
     static bool IsSegment(FileInfo file) =>
-        file.Extension is "" or WalSegmentWriter.PartialSuffix
-        && file.Name.Length == NameLength + file.Extension.Length
+        SegmentFile.PlainName(file.Name) is { Length: >= NameLength } name
+        && name[NameLength..] is "" or WalSegmentWriter.PartialSuffix
         && file.Name.Take(NameLength).All(char.IsAsciiHexDigitUpper);
 
     /// <summary>Derives from the files what a manifest would state. The server was on their highest timeline.</summary>
@@ -97,7 +97,7 @@ internal sealed record WalDirectory(string Path)
         public static Segment? Read(FileInfo file)
         {
             Span<byte> header = stackalloc byte[WalPageHeader.LongBytes];
-            using var content = file.OpenRead();
+            using var content = SegmentFile.Open(file.FullName);
             content.ReadAtLeast(header, header.Length, throwOnEndOfStream: false);
             var bytes = WalPageHeader.SegmentBytes(header);
             var start = WalPageHeader.Read(header).Address;

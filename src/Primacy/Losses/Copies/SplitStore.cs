@@ -207,12 +207,12 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
                     && (manifest.Instance, manifest.SystemIdentifier, manifest.ServerStartedAt, manifest.Timeline)
                         == (instance.Name, server.System, server.StartedAt, server.Timeline?.Value)
                 from file in Directory.GetFiles(directory)
-                orderby Path.HasExtension(file) descending, manifest.BeganAt
+                where withPartial || !SegmentFile.IsPartial(file)
+                orderby SegmentFile.IsPartial(file) descending, manifest.BeganAt
                 select file;
             foreach (var file in files)
             {
-                var name = withPartial ? Path.GetFileNameWithoutExtension(file) : Path.GetFileName(file);
-                if (WalSegmentWriter.ParseFileName(name, server.SegmentBytes) is { } start)
+                if (WalSegmentWriter.FindStart(file, server.SegmentBytes) is { } start)
                     segments[start] = file;
             }
         }

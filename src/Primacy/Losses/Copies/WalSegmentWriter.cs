@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Topology;
 
@@ -39,6 +40,10 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
         && ulong.TryParse(name.AsSpan(8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var halves)
             ? new Lsn((halves >> 32 << 32) + (uint)halves * segmentBytes)
             : null;
+
+    /// <summary>Returns the start of a segment that may be partial or compressed; null for other files.</summary>
+    public static Lsn? FindStart(string path, ulong segmentBytes) =>
+        ParseFileName(SegmentFile.PlainName(path).Replace(PartialSuffix, "", StringComparison.Ordinal), segmentBytes);
 
     /// <summary>Appends WAL, which has to follow the data before it.</summary>
     /// <exception cref="IOException">The disk is full or failing.</exception>

@@ -1,11 +1,12 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
+using Primacy.Evidence;
 using Primacy.Losses.Copies;
 
 namespace Primacy.Losses.Downloads;
 
-/// <summary>A compressed tar archive of files that only their owner may read.</summary>
+/// <summary>A compressed tar archive of files that only their owner may read. Segments in it are plain.</summary>
 internal sealed class DownloadArchive(TarWriter archive, CancellationToken cancellation)
 {
     const int OpenAttemptsMax = 5;
@@ -34,7 +35,7 @@ internal sealed class DownloadArchive(TarWriter archive, CancellationToken cance
 
     public async Task AddFileAsync(string name, string path)
     {
-        await using var file = Open(path);
+        await using var file = SegmentFile.Open(path);
         await AddAsync(name, file);
     }
 
@@ -44,13 +45,16 @@ internal sealed class DownloadArchive(TarWriter archive, CancellationToken cance
         var files = OpenAll(directory);
         try
         {
-            foreach (var file in files)
-                await AddAsync($"{name}/{Path.GetRelativePath(directory, file.Name)}", file);
+            foreach (var (path, file) in files)
+            {
+                await using (file)
+                    await AddAsync($"{name}/{Path.GetRelativePath(directory, path)}", file);
+            }
             return files.Count > 0;
         }
         finally
         {
-            foreach (var file in files)
+            foreach (var (_, file) in files)
                 await file.DisposeAsync();
         }
     }
@@ -67,30 +71,31 @@ internal sealed class DownloadArchive(TarWriter archive, CancellationToken cance
         return archive.WriteEntryAsync(entry, cancellation);
     }
 
-    static FileStream Open(string path) =>
-        new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+    static string PlainPath(string path) => Path.Join(Path.GetDirectoryName(path), SegmentFile.PlainName(path));
 
     /// <summary>
     /// Opens all files at once. At any moment, an export may be deleted for a newer one, and a segment be renamed.
     /// </summary>
-    static List<FileStream> OpenAll(string directory)
+    static List<(string Path, Stream Content)> OpenAll(string directory)
     {
         for (var attempt = 1; Directory.Exists(directory); attempt++)
         {
-            List<FileStream> files = [];
+            List<(string Path, Stream Content)> files = [];
             try
             {
                 var unfinished = Path.Combine(directory, SplitStore.DecodedRows + WalSegmentWriter.PartialSuffix);
-                foreach (var path in Directory.GetFiles(directory, "*", SearchOption.AllDirectories))
+                foreach (
+                    var path in Directory.GetFiles(directory, "*", SearchOption.AllDirectories).DistinctBy(PlainPath)
+                )
                 {
                     if (Path.GetExtension(path) != ".new" && !path.StartsWith(unfinished, StringComparison.Ordinal))
-                        files.Add(Open(path));
+                        files.Add((PlainPath(path), SegmentFile.Open(path)));
                 }
                 return files;
             }
             catch (IOException)
             {
-                files.ForEach(file => file.Dispose());
+                files.ForEach(file => file.Content.Dispose());
                 if (attempt == OpenAttemptsMax)
                     throw;
             }

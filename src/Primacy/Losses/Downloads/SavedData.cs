@@ -1,3 +1,4 @@
+using Primacy.Evidence;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
@@ -149,7 +150,7 @@ internal sealed class SavedData(
                 .GetFiles(path)
                 .Where(file => Path.GetExtension(file) is ".json" or ".history")
                 .Concat(new RecordingDecoder(path).Segments.Values)
-                .ToDictionary(file => Path.GetFileName(file))
+                .ToDictionary(SegmentFile.PlainName)
             : [];
 
     string NameWorkDirectory() => Path.Combine(store.Root, $".download-{Guid.NewGuid():N}");

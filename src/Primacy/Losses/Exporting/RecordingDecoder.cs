@@ -37,7 +37,9 @@ internal sealed class RecordingDecoder
         var beside = SplitStore.List(Path.GetDirectoryName(_directory) ?? _directory);
         Segments = SplitStore.FindSegments(beside, new(_manifest.Instance), _server, withPartial: true);
         _start = Lsn.Parse(_manifest.From);
-        while (Segments.TryGetValue(new(_start.Value - _server.SegmentBytes), out var file) && !Path.HasExtension(file))
+        while (
+            Segments.TryGetValue(new(_start.Value - _server.SegmentBytes), out var file) && !SegmentFile.IsPartial(file)
+        )
             _start = new(_start.Value - _server.SegmentBytes);
     }
 
@@ -143,24 +145,17 @@ internal sealed class RecordingDecoder
     {
         var (path, start) = Directory
             .GetFiles(_directory)
-            .Select(file =>
-                (
-                    file,
-                    Start: WalSegmentWriter.ParseFileName(
-                        Path.GetFileNameWithoutExtension(file),
-                        _manifest.SegmentBytes
-                    )
-                )
-            )
+            .Select(file => (file, Start: WalSegmentWriter.FindStart(file, _manifest.SegmentBytes)))
             .OrderBy(segment => segment.Start)
             .LastOrDefault();
         if (start is not { Value: var first })
             return default;
-        using var last = File.OpenHandle(path);
+        using var last = SegmentFile.Open(path);
         var piece = new byte[64 << 10];
         for (var offset = (long)_manifest.SegmentBytes - piece.Length; offset >= 0; offset -= piece.Length)
         {
-            var written = piece.AsSpan(0, RandomAccess.Read(last, piece, offset)).LastIndexOfAnyExcept((byte)0) + 1;
+            last.Position = offset;
+            var written = piece.AsSpan(0, last.Read(piece)).LastIndexOfAnyExcept((byte)0) + 1;
             if (written > 0)
                 return new(first + (ulong)(offset + written));
         }
