@@ -36,7 +36,7 @@ internal static class CommandLine
     [
         ("to set up", ["init", "config", "notify", "discover"]),
         ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
-        ("to repair", ["recover", "plan", "divergence", "rescue", "rejoin", "guard"]),
+        ("to repair", ["recover", "plan", "divergence", "hooks", "rescue", "rejoin", "guard"]),
         ("to mute alerts", ["ack", "dismiss", "silence", "maintenance"]),
         ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
@@ -54,6 +54,7 @@ internal static class CommandLine
             RecoverCommand.Create(services),
             DivergenceCommand.Create(services),
             PlanCommand.Create(services),
+            HooksCommand.Create(services),
             RescueCommand.Create(services),
             RejoinCommand.Create(services),
             GuardCommand.Create(services),

@@ -1,0 +1,161 @@
+using System.CommandLine;
+using Primacy.Analysis;
+using Primacy.DataDirectory;
+using Primacy.Hooks;
+using Primacy.Programs;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy hooks</c> installs, checks and removes what the HA manager of a member calls.</summary>
+internal sealed class HooksCommand(CommandCall call, ManagedMember member)
+{
+    static readonly Option<string?> Data = new("--data-directory", "-D")
+    {
+        Description = "The data directory, if this host has several members.",
+        HelpName = "DIR",
+    };
+
+    static readonly Option<string?> ManagerConfig = new("--manager-config")
+    {
+        Description = "The patroni.yml or repmgr.conf, if it is not found.",
+        HelpName = "FILE",
+    };
+
+    static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Make the changes without asking." };
+    static readonly Option<bool> DryRun = new("--dry-run") { Description = "Only show the changes." };
+    static readonly Option<bool> Purge = new("--purge")
+    {
+        Description = "Also delete saved WAL and rows of lost commits.",
+    };
+
+    const string InstallExample = """
+        primacy hooks install
+            Make Patroni or repmgr save this member's WAL before each rewind. Run it as root on each member.
+        """;
+
+    const string CheckExample = """
+        primacy hooks check
+            Try the hooks as the server's user, and list what they have saved. Exit with 0 if they work.
+        """;
+
+    const string RemoveExample = """
+        primacy hooks remove
+            Restore the manager's configuration. What may be the only copy of lost commits stays.
+        """;
+
+    readonly ConsoleOutput _screen = call.Screen;
+    readonly RewindHook _rewind = new();
+
+    IHook[] All => [_rewind];
+
+    /// <summary>The hooks that the command line asks to install.</summary>
+    IHook[] Requested => [_rewind];
+
+    public static Command Create(CliServices services) =>
+        new CliCommand("hooks", "Make a member save its WAL before it is rewound.", InstallExample)
+        {
+            new CliCommand("install", "Install the hooks on this member, and try them.", InstallExample)
+            {
+                Options = { Data, ManagerConfig, Yes, DryRun },
+                Action = new CommandAction(call => RunAsync(call, command => command.InstallAsync()), services),
+            },
+            new CliCommand("check", "Try the hooks of this member.", CheckExample)
+            {
+                Options = { Data, ManagerConfig },
+                Action = new CommandAction(call => RunAsync(call, command => command.CheckAsync()), services),
+            },
+            new CliCommand("remove", "Remove the hooks from this member.", RemoveExample)
+            {
+                Options = { Data, ManagerConfig, Yes, DryRun, Purge },
+                Action = new CommandAction(call => RunAsync(call, command => command.RemoveAsync()), services),
+            },
+        };
+
+    static async Task<int> RunAsync(CommandCall call, Func<HooksCommand, Task> run)
+    {
+        if (call.GetValue(Data) is "" || call.GetValue(ManagerConfig) is "")
+            return call.Fail("-D and --manager-config must not be empty");
+        try
+        {
+            var member = await new MemberSearch(call.Cancellation).FindAsync(
+                call.GetValue(Data),
+                call.GetValue(ManagerConfig)
+            );
+            call.Screen.Line(
+                $"Found {member.ManagerName} with {member.Configuration.Path}, for {member.DataDirectory}"
+            );
+            await run(new(call, member));
+            return ExitCodes.Success;
+        }
+        catch (Exception fault)
+            when (fault
+                    is HookException
+                        or RejoinException
+                        or ProgramStartException
+                        or IOException
+                        or UnauthorizedAccessException
+            )
+        {
+            return call.Fail(ConsoleOutput.Sanitize(fault.Message));
+        }
+    }
+
+    async Task InstallAsync()
+    {
+        var changes = await member.PlanDirectoryAsync(call.Cancellation);
+        foreach (var hook in Requested)
+            changes.AddRange(await hook.PlanInstallAsync(member, call.Cancellation));
+        await ApplyAsync(changes);
+        if (!call.GetValue(DryRun))
+            await CheckAsync();
+    }
+
+    async Task CheckAsync()
+    {
+        foreach (var hook in All.Where(one => one == _rewind || member.IsMarked(one.Name)))
+            _screen.Line($"The {hook.Name} hook works. {await hook.TestAsync(member, call.Cancellation)}");
+        foreach (var kept in KeptRescue.List(member))
+            _screen.Line($"Saved: {kept.Path}, {HumanReadable.Bytes(kept.Bytes)}");
+    }
+
+    async Task RemoveAsync()
+    {
+        var changes = new List<HookChange>();
+        foreach (var hook in All)
+            changes.AddRange(await hook.PlanRemoveAsync(member, call.Cancellation));
+        var stays = KeptRescue.List(member).ToLookup(one => !one.HasNoCommits && !call.GetValue(Purge));
+        changes.AddRange(stays[false].Select(one => member.Delete(one.Path)));
+        changes.Add(member.Delete(member.HookDirectory));
+        await ApplyAsync(changes);
+        // That fails while the directory has content, which may be a person's.
+        if (!call.GetValue(DryRun))
+            await Account.Current.RunAsync("rmdir", [member.KeptDirectory], call.Cancellation);
+        foreach (var kept in stays[true])
+            _screen.Line($"{kept.Path} stays, because it may be the only copy of lost commits. --purge deletes it.");
+    }
+
+    /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>
+    async Task ApplyAsync(List<HookChange> changes)
+    {
+        if (changes.Exists(one => one is { NeedsReload: true, IsDone: false }))
+            await member.FindWriterAsync(member.Configuration.Path, call.Cancellation);
+        // An interrupted run may have changed the file without a reload.
+        if (changes.FindLastIndex(one => one.NeedsReload) is >= 0 and var last && changes.Exists(one => !one.IsDone))
+            changes.Insert(last + 1, member.Reload());
+        changes.RemoveAll(one => one.IsDone);
+        _screen.Line(changes.Count == 0 ? "Nothing needs to be changed." : "Changes:");
+        foreach (var change in changes)
+            _screen.Line($"  {change.Description}");
+        if (changes.Count == 0 || call.GetValue(DryRun))
+            return;
+        var mustAsk = !call.GetValue(Yes) && call.Services.ReadLine is not null;
+        if (
+            mustAsk
+            && (await new Prompt(call).AskAsync("Make these changes? [y/N]"))?.ToUpperInvariant() is not ("Y" or "YES")
+        )
+            throw new HookException("nothing was changed");
+        foreach (var change in changes)
+            await change.ApplyAsync(call.Cancellation);
+        _screen.Line("The changes are made.");
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text;
+using Primacy.Programs;
+
+namespace Primacy.Hooks;
+
+/// <summary>
+/// Runs programs as a user of the host. The server's user can replace its files by links and choose its programs, so
+/// root neither writes nor runs those itself.
+/// </summary>
+internal sealed record Account(string Name)
+{
+    /// <summary>The user of this process.</summary>
+    public static Account Current { get; } = new(Environment.UserName);
+
+    /// <summary>Returns the owner of a file; null if it does not exist.</summary>
+    public static async Task<Account?> OwnerOfAsync(string path, CancellationToken cancellation) =>
+        await Current.RunAsync("stat", ["-Lc", "%U", path], cancellation) is { IsSuccess: true } result
+            ? new(result.Output.Trim())
+            : null;
+
+    /// <exception cref="ProgramStartException">The program cannot be started.</exception>
+    public Task<ProgramResult> RunAsync(
+        string program,
+        IEnumerable<string> arguments,
+        CancellationToken cancellation,
+        string input = ""
+    ) =>
+        new ProgramCall(program, arguments)
+        {
+            User = this == Current ? null : Name,
+            Inherits = name => name is "PATH" or "DOTNET_ROOT" or "DPKG_ADMINDIR",
+            WorkingDirectory = "/",
+            Input = Encoding.UTF8.GetBytes(input),
+            // That also takes root's terminal away from the program.
+            KillsChildren = true,
+        }.RunAsync(cancellation);
+
+    /// <summary>Runs a constant shell script, which gets its values as $1, $2 and so on. Returns its output.</summary>
+    /// <exception cref="HookException">One of its commands has failed.</exception>
+    public async Task<string> RunScriptAsync(
+        string script,
+        IEnumerable<string> values,
+        CancellationToken cancellation,
+        string input = ""
+    )
+    {
+        var result = await RunAsync("/bin/sh", ["-ec", $"umask 077\n{script}", "sh", .. values], cancellation, input);
+        return result.IsSuccess ? result.Output.Trim() : throw new HookException($"as {Name}: {result.Errors.Trim()}");
+    }
+
+    /// <summary>Checks that a shell command about a path, which it gets as $1, succeeds.</summary>
+    public async Task<bool> SucceedsAsync(string command, string path, CancellationToken cancellation) =>
+        (await RunAsync("/bin/sh", ["-c", command, "sh", path], cancellation)).IsSuccess;
+
+    /// <summary>Replaces a file atomically, and creates its directory.</summary>
+    public Task WriteAsync(string path, string content, UnixFileMode mode, CancellationToken cancellation) =>
+        RunScriptAsync(
+            """
+            mkdir -p "${1%/*}"
+            cat >"$1.new"
+            chmod "$2" "$1.new"
+            sync "$1.new"
+            mv -f "$1.new" "$1"
+            """,
+            [path, Convert.ToString((int)mode, 8)],
+            cancellation,
+            content
+        );
+}

@@ -1,0 +1,30 @@
+namespace Primacy.Hooks;
+
+/// <summary>A program that the HA manager of a member calls. All methods throw <see cref="HookException"/>.</summary>
+internal interface IHook
+{
+    /// <summary>The name of the hook and of its marker file.</summary>
+    string Name { get; }
+
+    /// <summary>Returns the changes in their order. After any part of them, the manager still works.</summary>
+    Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation);
+
+    /// <summary>Returns no change if the hook is not installed.</summary>
+    Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation);
+
+    /// <summary>Tries the hook as the server's user, and returns what works, in sentences.</summary>
+    Task<string> TestAsync(ManagedMember member, CancellationToken cancellation);
+}
+
+/// <summary>A change on the host of a member, which is shown before it is made. It can be repeated.</summary>
+internal sealed record HookChange(string Description, Func<CancellationToken, Task> ApplyAsync)
+{
+    /// <summary>True if the host is in that state already, so that the change is left out.</summary>
+    public bool IsDone { get; init; }
+
+    /// <summary>True if the manager has to read its configuration again.</summary>
+    public bool NeedsReload { get; init; }
+}
+
+/// <summary>A hook cannot be changed or does not work, for a reason that is given to the user.</summary>
+internal sealed class HookException(string message, Exception? cause = null) : Exception(message, cause);

@@ -1,0 +1,124 @@
+using System.Text.Json.Nodes;
+using Primacy.DataDirectory;
+using Primacy.Topology;
+
+namespace Primacy.Hooks;
+
+/// <summary>A server on this host with its HA manager, and the changes that hooks make to them.</summary>
+/// <param name="ConfiguredDirectory">The data directory as the manager and the server name it.</param>
+/// <param name="Process">The manager; null if it does not run.</param>
+internal sealed record ManagedMember(
+    HaManagers Manager,
+    ManagerConfiguration Configuration,
+    string ConfiguredDirectory,
+    Account Owner,
+    ManagerProcess? Process
+)
+{
+    public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    public const UnixFileMode Executable = Private | UnixFileMode.UserExecute;
+
+    /// <summary>The data directory, without symbolic links.</summary>
+    public string DataDirectory { get; } = RejoinDirectories.ResolveLinks(ConfiguredDirectory);
+
+    public string ManagerName => Manager is HaManagers.Patroni ? "Patroni" : "repmgr";
+
+    /// <summary>The directory of all that the hooks keep. Neither a rewind nor a clone changes it.</summary>
+    public string KeptDirectory => $"{DataDirectory}.rescue";
+
+    public string HookDirectory => $"{KeptDirectory}/hooks";
+
+    /// <summary>The directory in which the manager finds PostgreSQL's programs without the hooks.</summary>
+    public string Programs =>
+        Configuration.GetFormer(Manager is HaManagers.Patroni ? "bin_dir" : "pg_bindir") is { } configured
+            ? Path.GetFullPath($"{configured}".TrimEnd('/'), Process?.WorkingDirectory ?? "/")
+            : Process
+                ?.Variables.GetValueOrDefault("PATH")
+                ?.Split(':')
+                .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
+                ?? Path.GetDirectoryName(LocalServer.Open(DataDirectory, null, null).Programs.PathOf("postgres"))!;
+
+    /// <summary>Returns a setting of repmgr, or one in Patroni's section "postgresql"; null if it is empty.</summary>
+    public string? GetSetting(string name) => Configuration.Get(name)?.ToString();
+
+    /// <inheritdoc cref="ManagerConfiguration.GetFormer"/>
+    public string? GetFormerSetting(string name) => Configuration.GetFormer(name)?.ToString();
+
+    public HookChange Set(string name, JsonNode value) => Configuration.Set(name, value);
+
+    public HookChange Reset(string name) => Configuration.Reset(name);
+
+    public HookChange Write(string path, string content, UnixFileMode mode) =>
+        new($"Write {path}", cancellation => Owner.WriteAsync(path, content, mode, cancellation))
+        {
+            IsDone = File.Exists(path) && new FileInfo(path).UnixFileMode == mode && File.ReadAllText(path) == content,
+        };
+
+    public HookChange Link(string path, string target) =>
+        Run($"Link {path} to {target}", """mkdir -p "${1%/*}"; ln -sfnT "$2" "$1" """, path, target) with
+        {
+            IsDone = new FileInfo(path).LinkTarget == target,
+        };
+
+    public HookChange Delete(string path) =>
+        Run($"Delete {path}", """rm -rf "$1" """, path) with
+        {
+            IsDone = !Path.Exists(path),
+        };
+
+    /// <summary>Returns a change that runs a shell script as the server's user.</summary>
+    public HookChange Run(string description, string script, params string[] values) =>
+        new(description, cancellation => Owner.RunScriptAsync(script, values, cancellation));
+
+    /// <summary>Writes the marker by which the service knows a hook. It counts while a file contains a text.</summary>
+    /// <param name="file">That file; null for the manager's configuration.</param>
+    public HookChange Mark(string hook, string text, string? file = null) =>
+        Write(MarkerOf(hook), $"{file ?? Configuration.Path}\n{text}\n", Private) with
+        {
+            Description = $"Write {MarkerOf(hook)}, which shows the hook to Primacy's service",
+        };
+
+    public HookChange Unmark(string hook) => Delete(MarkerOf(hook));
+
+    public bool IsMarked(string hook) => File.Exists(MarkerOf(hook));
+
+    /// <summary>Creates <see cref="KeptDirectory"/>, under each name that the data directory has.</summary>
+    public async Task<List<HookChange>> PlanDirectoryAsync(CancellationToken cancellation)
+    {
+        var (changes, alias) = (new List<HookChange>(), $"{ConfiguredDirectory}.rescue");
+        if (!Directory.Exists(KeptDirectory))
+        {
+            var writer = await FindWriterAsync(Path.GetDirectoryName(KeptDirectory)!, cancellation);
+            const string Create = """mkdir "$1"; chown -h "$2": "$1" """;
+            changes.Add(
+                new($"Create {KeptDirectory}", stop => writer.RunScriptAsync(Create, [KeptDirectory, Owner.Name], stop))
+            );
+        }
+        if (RejoinDirectories.ResolveLinks(alias) != RejoinDirectories.ResolveLinks(KeptDirectory))
+        {
+            var writer = await FindWriterAsync(Path.GetDirectoryName(alias)!, cancellation);
+            changes.Add((this with { Owner = writer }).Link(alias, KeptDirectory));
+        }
+        return changes;
+    }
+
+    /// <summary>Returns the server's user if that may change a file or directory, and otherwise root.</summary>
+    /// <exception cref="HookException">It takes root, and this process is not root.</exception>
+    public async Task<Account> FindWriterAsync(string path, CancellationToken cancellation) =>
+        await Owner.SucceedsAsync("""[ -w "$1" ] || [ -O "$1" ]""", path, cancellation) ? Owner
+        : Environment.IsPrivilegedProcess ? Account.Current
+        : throw new HookException($"{Owner.Name} may not change {path}: run this as root");
+
+    public HookChange Reload() =>
+        Run(
+            $"Make {ManagerName} read its configuration again. PostgreSQL keeps running",
+            """kill -s HUP "$1" """,
+            $"{Process?.Id}"
+        ) with
+        {
+            IsDone = Process is null,
+        };
+
+    string MarkerOf(string hook) => $"{HookDirectory}/{hook}";
+}

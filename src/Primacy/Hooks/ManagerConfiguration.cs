@@ -1,0 +1,105 @@
+using System.Text;
+using System.Text.Json.Nodes;
+
+namespace Primacy.Hooks;
+
+/// <summary>
+/// The configuration file of an HA manager. A change adds one line with a comment, and turns the former lines of that
+/// setting into comments. So the file itself has all that is needed to reverse it.
+/// </summary>
+internal abstract class ManagerConfiguration(string path)
+{
+    static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+
+    /// <summary>The file that is edited.</summary>
+    public string Path => path;
+
+    /// <summary>Returns the comment that ends the line of a setting which Primacy has written.</summary>
+    public static string SignatureOf(string name) => $" # {name} is set by primacy hooks";
+
+    public JsonNode? Get(string name) => Find(Read(), name);
+
+    /// <summary>Returns the value that a setting would have without the hooks.</summary>
+    public JsonNode? GetFormer(string name) => Find(Without(Read(), name), name);
+
+    /// <exception cref="HookException">The file has a form that cannot be edited.</exception>
+    public HookChange Set(string name, JsonNode value) =>
+        Edit($"Set in {path}: {Format(name, value)}", text => With(text, name, value)) with
+        {
+            IsDone =
+                Read().Contains(SignatureOf(name), StringComparison.Ordinal) && JsonNode.DeepEquals(Get(name), value),
+        };
+
+    public HookChange Reset(string name) => Edit($"Restore {name} in {path}", text => Without(text, name));
+
+    /// <summary>Returns the value that a setting has if the edited file has this text.</summary>
+    protected abstract JsonNode? Find(string text, string name);
+
+    /// <summary>Returns the line of a setting, without indentation.</summary>
+    protected abstract string Format(string name, JsonNode value);
+
+    /// <summary>Returns the indexes of the present lines of a setting, and the place for a new line.</summary>
+    protected abstract (IEnumerable<int> Present, int Index, int Indent) Locate(string[] lines, string name);
+
+    static string FormerPrefixOf(string name) => $"# {name} before primacy hooks: ";
+
+    string Read() => Decode(File.ReadAllBytes(path));
+
+    string Decode(byte[] content)
+    {
+        try
+        {
+            return StrictUtf8.GetString(content);
+        }
+        catch (DecoderFallbackException fault)
+        {
+            throw new HookException($"{path} is not in UTF-8, at byte {fault.Index}", fault);
+        }
+    }
+
+    string With(string text, string name, JsonNode value)
+    {
+        var lines = Without(text, name).Split('\n');
+        var (present, index, indent) = Locate(lines, name);
+        foreach (var at in present.ToArray())
+            lines[at] = FormerPrefixOf(name) + lines[at];
+        var line = new string(' ', indent) + Format(name, value) + SignatureOf(name);
+        var changed = string.Join('\n', [.. lines[..index], line, .. lines[index..]]);
+        return JsonNode.DeepEquals(Find(changed, name), value)
+            ? changed
+            : throw new HookException($"{name} in {path} would have no effect, because another place sets it");
+    }
+
+    /// <summary>If a person has replaced the line, theirs applies, and the former lines stay comments.</summary>
+    static string Without(string text, string name)
+    {
+        var (lines, prefix) = (text.Split('\n').ToList(), FormerPrefixOf(name));
+        var wasSet = lines.RemoveAll(line => line.TrimEnd().EndsWith(SignatureOf(name), StringComparison.Ordinal)) > 0;
+        return string.Join('\n', lines).Replace(prefix, wasSet ? "" : "# ", StringComparison.Ordinal);
+    }
+
+    HookChange Edit(string description, Func<string, string> change)
+    {
+        var text = Read();
+        return new(description, cancellation => Task.Run(() => Rewrite(change), cancellation))
+        {
+            IsDone = change(text) == text,
+            NeedsReload = true,
+        };
+    }
+
+    /// <summary>Writes in place, which keeps the file's owner and labels, and works for a mounted file.</summary>
+    void Rewrite(Func<string, string> change)
+    {
+        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite, bufferSize: 0);
+        var before = new byte[file.Length];
+        file.ReadExactly(before);
+        var after = StrictUtf8.GetBytes(change(Decode(before)));
+        // Empty lines reserve the space first, so that a full disk leaves a valid file.
+        file.Write([.. Enumerable.Repeat((byte)'\n', Math.Max(0, after.Length - before.Length))]);
+        file.Position = 0;
+        file.Write(after);
+        file.SetLength(after.Length);
+        file.Flush(flushToDisk: true);
+    }
+}
