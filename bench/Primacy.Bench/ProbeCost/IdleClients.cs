@@ -3,7 +3,7 @@ using Primacy.Bench.ScrapeCost;
 
 namespace Primacy.Bench.ProbeCost;
 
-/// <summary>Idle client sessions on the primary, like those of a connection pool.</summary>
+/// <summary>Idle client sessions on each server, like those of a connection pool.</summary>
 internal sealed class IdleClients : IAsyncDisposable
 {
     readonly List<NpgsqlConnection> _connections = [];
@@ -11,9 +11,9 @@ internal sealed class IdleClients : IAsyncDisposable
     public static async Task<IdleClients> OpenAsync(ScrapedServers servers, int count)
     {
         var clients = new IdleClients();
-        for (var i = 0; i < count; i++)
+        foreach (var server in servers.ClientConnections.SelectMany(one => Enumerable.Repeat(one, count)))
         {
-            var connection = new NpgsqlConnection(servers.PrimaryConnection);
+            var connection = new NpgsqlConnection(server);
             clients._connections.Add(connection);
             await connection.OpenAsync();
         }

@@ -23,7 +23,6 @@ internal static class ProbeBench
     static async Task RunAsync(ProbeOptions options, int instances)
     {
         var directory = Directory.CreateTempSubdirectory("primacy-bench-").FullName;
-        var sides = new List<ProbeSide>();
         try
         {
             var progress = new Progress<string>(step => Console.Error.WriteLine($"  {step} …"));
@@ -34,17 +33,10 @@ internal static class ProbeBench
             );
             await using var clients = await IdleClients.OpenAsync(servers, options.Sessions);
             var processes = new ServerProcesses(servers);
-            sides.Add(await ProbeSide.StartAsync("primacy", ScrapeSides.Executable(), servers, processes, directory));
+            var settings = options.Protects ? await servers.ProtectAsync(ScrapeSides.Executable()) : "";
+            var builds = new Dictionary<string, string> { ["primacy"] = ScrapeSides.Executable() };
             if (options.Other is { } other)
-                sides.Add(await ProbeSide.StartAsync("other", other, servers, processes, directory));
-
-            await Task.Delay(TimeSpan.FromSeconds(options.WarmUpSeconds), TimeProvider.System);
-            foreach (var side in sides)
-                await side.BeginAsync();
-            await Task.Delay(TimeSpan.FromSeconds(options.WindowSeconds), TimeProvider.System);
-            foreach (var side in sides)
-                await side.EndAsync(instances);
-
+                builds["other"] = other;
             Console.WriteLine(
                 string.Create(
                     CultureInfo.InvariantCulture,
@@ -52,9 +44,16 @@ internal static class ProbeBench
                 )
             );
             Console.WriteLine("processor time, ms             process     server      total");
-            foreach (var side in sides)
+            // One after the other, because a postmaster does not record whose connections have ended.
+            foreach (var (name, executable) in builds)
             {
-                Print($"one probe by {side.Name}", side.OwnMilliseconds, side.ServerMilliseconds);
+                using var side = await ProbeSide.StartAsync(name, executable, servers, settings, directory);
+                await Task.Delay(TimeSpan.FromSeconds(options.WarmUpSeconds), TimeProvider.System);
+                var cost = await side.MeasureAsync(processes, instances, TimeSpan.FromSeconds(options.WindowSeconds));
+                Print($"one probe by {name}", cost.Own, cost.Sessions + cost.Connections);
+                Console.WriteLine(
+                    string.Create(CultureInfo.InvariantCulture, $"  of it new connections {cost.Connections, 25:0.00}")
+                );
                 Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  threads {side.Threads, 28}"));
             }
             if (options.Scrapes > 0)
@@ -65,7 +64,6 @@ internal static class ProbeBench
         }
         finally
         {
-            sides.ForEach(side => side.Dispose());
             Directory.Delete(directory, recursive: true);
         }
     }
@@ -77,16 +75,16 @@ internal static class ProbeBench
         ServerProcesses processes
     )
     {
-        var watched = await processes.SessionsAsync();
+        var postmasters = await processes.PostmastersAsync();
         using var exporters = ScrapeSides.Exporters(servers, ScrapedServers.ServersOfCluster);
         await exporters.ReadyAsync(ScrapedServers.ServersOfCluster, Deadline);
         await Task.Delay(SettleTime, TimeProvider.System);
-        var sessions = (await processes.SessionsAsync()).Except(watched).ToArray();
-        var before = ServerProcesses.CpuOf(sessions) + await processes.EndedCpuAsync();
+        var sessions = await processes.SessionsAsync();
+        var before = ServerProcesses.CpuOf(sessions) + ServerProcesses.ConnectionCpuOf(postmasters);
         for (var i = 0; i < options.Scrapes; i++)
             await exporters.ScrapeAsync(isMeasured: true);
         await Task.Delay(SettleTime, TimeProvider.System);
-        var server = ServerProcesses.CpuOf(sessions) + await processes.EndedCpuAsync() - before;
+        var server = ServerProcesses.CpuOf(sessions) + ServerProcesses.ConnectionCpuOf(postmasters) - before;
         var scrapes = options.Scrapes * ScrapedServers.ServersOfCluster;
         return (exporters.ScrapeCpu.TotalMilliseconds / scrapes, server.TotalMilliseconds / scrapes);
     }

@@ -5,7 +5,7 @@ using Primacy.Peers;
 
 namespace Primacy.Bench.ProbeCost;
 
-/// <summary>A running build of Primacy that monitors all instances, with its sessions on the servers.</summary>
+/// <summary>A running build of Primacy that monitors all instances.</summary>
 internal sealed class ProbeSide : IDisposable
 {
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
@@ -14,18 +14,10 @@ internal sealed class ProbeSide : IDisposable
     readonly HttpClient _http = new();
     readonly ChildProcess _process;
     readonly Uri _page;
-    int[] _sessions = [];
-    (TimeSpan Own, TimeSpan Server, double Cycles) _begin;
 
     ProbeSide(string name, ChildProcess process, Uri page) => (Name, _process, _page) = (name, process, page);
 
     public string Name { get; }
-
-    /// <summary>Processor time of Primacy per probe, in milliseconds.</summary>
-    public double OwnMilliseconds { get; private set; }
-
-    /// <summary>Processor time of the server per probe, in milliseconds.</summary>
-    public double ServerMilliseconds { get; private set; }
 
     public int Threads => _process.Threads;
 
@@ -34,11 +26,10 @@ internal sealed class ProbeSide : IDisposable
         string name,
         string executable,
         ScrapedServers servers,
-        ServerProcesses processes,
+        string clusterSettings,
         string directory
     )
     {
-        var before = await processes.SessionsAsync();
         var port = FreePort.Take();
         Directory.CreateDirectory(Path.Combine(directory, name));
         var file = Path.Combine(directory, name, "primacy.yaml");
@@ -49,7 +40,7 @@ internal sealed class ProbeSide : IDisposable
             state: {{Path.Combine(directory, name, "state")}}
             defaults: { user: {{ScrapedServers.User}}, sslmode: disable }
             clusters:
-            {{ScrapeSides.Clusters(servers)}}
+            {{ScrapeSides.Clusters(servers, clusterSettings)}}
             """
         );
         var environment = new Dictionary<string, string> { ["PGPASSWORD"] = servers.Password };
@@ -57,19 +48,32 @@ internal sealed class ProbeSide : IDisposable
         var page = new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}/metrics"));
         var side = new ProbeSide(name, process, page);
         await side.ReadyAsync(servers.Addresses.Count);
-        side._sessions = [.. (await processes.SessionsAsync()).Except(before)];
         return side;
     }
 
-    public async Task BeginAsync() =>
-        _begin = (_process.Cpu, ServerProcesses.CpuOf(_sessions), await SumAsync("primacy_cycles_total"));
-
-    public async Task EndAsync(int instances)
+    /// <summary>Divides all processor time during a window, also that of other checks, by its probes.</summary>
+    public async Task<CostOfProbe> MeasureAsync(ServerProcesses processes, int instances, TimeSpan window)
     {
-        var (own, server) = (_process.Cpu - _begin.Own, ServerProcesses.CpuOf(_sessions) - _begin.Server);
+        var postmasters = await processes.PostmastersAsync();
+        var sessions = await processes.LastingSessionsAsync();
+        var cyclesBefore = await SumAsync("primacy_cycles_total");
+        var before = Read();
+        await Task.Delay(window, TimeProvider.System);
+        var after = Read();
         var clusters = Math.Ceiling(instances / (double)ScrapedServers.ServersOfCluster);
-        var probes = (await SumAsync("primacy_cycles_total") - _begin.Cycles) / clusters * instances;
-        (OwnMilliseconds, ServerMilliseconds) = (own.TotalMilliseconds / probes, server.TotalMilliseconds / probes);
+        var probes = (await SumAsync("primacy_cycles_total") - cyclesBefore) / clusters * instances;
+        return new(
+            (after.Own - before.Own) / probes,
+            (after.Sessions - before.Sessions) / probes,
+            (after.Connections - before.Connections) / probes
+        );
+
+        CostOfProbe Read() =>
+            new(
+                _process.Cpu.TotalMilliseconds,
+                ServerProcesses.CpuOf(sessions).TotalMilliseconds,
+                ServerProcesses.ConnectionCpuOf(postmasters).TotalMilliseconds
+            );
     }
 
     public void Dispose()
@@ -105,3 +109,9 @@ internal sealed class ProbeSide : IDisposable
 
     Task<double> SumAsync(string metric) => MetricsPage.SumAsync(_http, _page, metric);
 }
+
+/// <summary>Processor time in milliseconds.</summary>
+/// <param name="Own">That of Primacy.</param>
+/// <param name="Sessions">That of its lasting sessions on the servers.</param>
+/// <param name="Connections">That of the checks for a smart shutdown and of the protection, on the servers.</param>
+internal sealed record CostOfProbe(double Own, double Sessions, double Connections);

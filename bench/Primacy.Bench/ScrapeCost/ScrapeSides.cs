@@ -28,7 +28,7 @@ internal static class ScrapeSides
     }
 
     /// <summary>Returns the clusters for the configuration file.</summary>
-    public static string Clusters(ScrapedServers servers) =>
+    public static string Clusters(ScrapedServers servers, string settings = "") =>
         string.Concat(
             servers
                 .Addresses.Chunk(ScrapedServers.ServersOfCluster)
@@ -36,7 +36,7 @@ internal static class ScrapeSides
                     (members, i) =>
                         string.Create(CultureInfo.InvariantCulture, $"  - name: cluster-{i + 1}\n    instances: [")
                         + string.Join(", ", members.Select(Text))
-                        + "]\n"
+                        + $"]\n{settings}"
                 )
         );
 

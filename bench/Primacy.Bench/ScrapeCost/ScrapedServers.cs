@@ -29,8 +29,9 @@ internal sealed class ScrapedServers : IAsyncDisposable
 
     public string Password => _lab.Password;
 
-    /// <summary>Connection string for other client sessions on the primary.</summary>
-    public string PrimaryConnection => _lab.ConnectionString(1) + ";Pooling=false";
+    /// <summary>Connection strings for other client sessions, one for each real server.</summary>
+    public IEnumerable<string> ClientConnections =>
+        _lab.Instances.Select(one => _lab.ConnectionString(one.Number) + ";Pooling=false");
 
     public static string User => LabCluster.MonitorRole;
 
@@ -58,6 +59,8 @@ internal sealed class ScrapedServers : IAsyncDisposable
                         $"ALTER SYSTEM SET max_connections = {300 + otherSessions}"
                     )
                 );
+                // Its workers would count as ended sessions.
+                await lab.ExecuteAsync(number, "ALTER SYSTEM SET autovacuum = off");
                 await lab.StopAsync(number);
                 await lab.StartAsync(number);
             }
@@ -76,6 +79,14 @@ internal sealed class ScrapedServers : IAsyncDisposable
             await lab.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>Creates the roles of <c>init</c>, and returns the settings of a cluster that uses them.</summary>
+    public async Task<string> ProtectAsync(string executable)
+    {
+        await _lab.RunInitAsync([executable], LabCluster.RepairRole, CancellationToken.None);
+        var login = $"user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(_lab)}";
+        return $"    managers: none\n    repair: {{ mode: protect, {login} }}\n";
     }
 
     public string DataSource((string Host, int Port) server) =>
