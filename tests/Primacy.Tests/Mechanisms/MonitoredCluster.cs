@@ -112,12 +112,15 @@ internal sealed class MonitoredCluster : IAsyncDisposable
     }
 
     /// <summary>Inserts rows as a client, independently of simulated network faults.</summary>
-    public Task InsertOrdersAsync(int number, int count = 20) =>
-        Lab.ExecuteAsync(
+    public Task InsertOrdersAsync(int number, int count = 20)
+    {
+        _service?.AddWriter(_setup.Members[number - 1]);
+        return Lab.ExecuteAsync(
             number,
             $"INSERT INTO orders (placed) SELECT 'on {number}' FROM generate_series(1, {count})",
             Cancellation
         );
+    }
 
     /// <summary>Waits until all standbys have replayed the WAL of server 1.</summary>
     public async Task WaitForReplayAsync()

@@ -52,12 +52,15 @@ internal sealed class MonitoredManagedCluster : IAsyncDisposable
     }
 
     /// <summary>Inserts rows as a client.</summary>
-    public Task InsertOrdersAsync(int number) =>
-        PeerEnvironment.ScalarAsync<object>(
+    public Task InsertOrdersAsync(int number)
+    {
+        Service.AddWriter($"node-{number}");
+        return PeerEnvironment.ScalarAsync<object>(
             _cluster.Ports[number - 1],
             $"INSERT INTO orders (placed) SELECT 'on {number}' FROM generate_series(1, 20)",
             MonitoredCluster.Cancellation
         );
+    }
 
     public ValueTask DisposeAsync() => Service.DisposeAsync();
 

@@ -90,6 +90,7 @@ public sealed class ReturnedPrimaryTests
         {
             lab.BeginSmartShutdown(1);
             await lab.PromoteAsync(2, MonitoredCluster.Cancellation);
+            cluster.Service.AddWriter("node-1");
             await session.InsertOrderAsync();
         });
 
@@ -112,6 +113,7 @@ public sealed class ReturnedPrimaryTests
         {
             lab.FreezePostmaster(1);
             await lab.PromoteAsync(2, MonitoredCluster.Cancellation);
+            cluster.Service.AddWriter("node-1");
             await session.InsertOrderAsync();
         });
 

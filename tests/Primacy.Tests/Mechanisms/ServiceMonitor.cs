@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Lab;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications.Webhook;
 using Primacy.Tests.Notifications;
@@ -29,6 +31,8 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     readonly RecordingReceiver _receiver;
     readonly TemporaryDirectory _state = new();
     readonly ConcurrentQueue<ReceivedNotification> _notifications = new();
+    readonly HashSet<string> _writers = [];
+    InstanceId? _firstPrimary;
     WatchHost? _watcher;
     long _faultAt;
     int _previousNotifications;
@@ -48,12 +52,27 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     /// <summary>The notifications since the last fault, in order.</summary>
     IReadOnlyList<ReceivedNotification> Received => [.. _notifications.Skip(_previousNotifications)];
 
-    /// <summary>A failover or a split that prepares a fault may lose commits, which is rightly notified.</summary>
-    IEnumerable<ReceivedNotification> WithoutLosses =>
-        Received.Where(one =>
-            one.Alert != VerdictCode.LostCommits.AlertName
-            || (Newest is { Succession.Failovers: 0 } now && now.Losses.All(loss => loss.Loss?.Split is null))
-        );
+    LossRegistry Losses => _watcher!.Services.GetRequiredService<LossRegistry>();
+
+    /// <summary>The notifications, without those about losses if the test has caused each notified loss.</summary>
+    IEnumerable<ReceivedNotification> WithoutCausedLosses
+    {
+        get
+        {
+            var received = Received;
+            var notified = Losses.Of(ClusterName).Where(one => one.FiredAt is not null).ToArray();
+            var areCaused = notified.Length > 0 && notified.All(one => IsCaused(one.Loss!));
+            return received.Where(one => !areCaused || one.Alert != VerdictCode.LostCommits.AlertName);
+        }
+    }
+
+    /// <summary>Notes that the test commits on a member. Only such a member can lose transactions.</summary>
+    public void AddWriter(string member) => _writers.Add(member);
+
+    /// <summary>Without a commit of the test, only an uncounted loss of the replaced first primary is right.</summary>
+    bool IsCaused(Loss loss) =>
+        loss.Instance != loss.Kept
+        && (_writers.Contains(loss.Instance.Name) || (loss.Instance == _firstPrimary && !loss.IsCounted));
 
     /// <summary>Starts the service and waits until the cluster is reported as healthy.</summary>
     public static async Task<ServiceMonitor> StartAsync(string mechanism, int major, ClusterOptions cluster)
@@ -68,6 +87,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
                 "every member has answered"
             );
             await monitor.WaitUntilHealthyAsync();
+            monitor._firstPrimary = monitor.Newest!.View.Primaries is [var first] ? first.Id : null;
             return monitor;
         }
         catch (Exception)
@@ -84,7 +104,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     public async Task BreakAsync(Func<Task> cause)
     {
         if (_faultAt == 0)
-            Assert.Empty(WithoutLosses);
+            Assert.Empty(WithoutCausedLosses);
         _previousNotifications = _notifications.Count;
         _faultAt = TimeProvider.System.GetTimestamp();
         await cause();
@@ -103,7 +123,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
             () => !expected.Evidence.Except(Evidence(Newest!)).Any(),
             string.Join('\n', expected.Evidence)
         );
-        Assert.DoesNotContain(WithoutLosses, expected.IsContradictedBy);
+        Assert.DoesNotContain(WithoutCausedLosses, expected.IsContradictedBy);
         // A notification may contain less while the WAL is being compared again; the last one must be complete.
         await WaitForAsync(
             () =>
@@ -119,6 +139,9 @@ internal sealed class ServiceMonitor : IAsyncDisposable
     public async Task ExpectNoNotificationAsync()
     {
         await WaitUntilHealthyAsync();
+        // A loss that is still open would be notified after this test has ended.
+        await WaitForAsync(() => Losses.Of(ClusterName).All(one => one.ResolvedAt is not null), "no loss is open");
+        Assert.DoesNotContain(Losses.Of(ClusterName), one => one.FiredAt is not null);
         Assert.Empty(Received);
         NotificationTimes.RecordQuiet(_mechanism, _major);
     }

@@ -104,6 +104,7 @@ public sealed class TwinPromotionTests
         await cluster.ExpectNotificationAsync(
             new(VerdictCode.MultiplePrimaries) { Kind = SubKind.TwinPromotion, IsUndecidable = true }
         );
+        cluster.Service.AddWriter("node-3");
         await cluster.Lab.WriteUntilPositionsMatchAsync(2, 3);
 
         await cluster.BreakAsync(async lab =>
