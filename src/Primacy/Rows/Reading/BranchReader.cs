@@ -112,29 +112,30 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     public async Task ReplayAsync(Func<RowReplay> begin, CancellationToken cancellation)
     {
         var segment = Server.SegmentBytes;
-        // In segments before the start: the farthest that was read, and the nearest that is known to be missing.
-        var (read, missing) = (-1L, (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment) + 1);
-        // A recording begins at that checkpoint, so there is no need to search within it.
-        var recorded = Math.Min((long)(_start.BytesSince(Recorded?.Start ?? _start) / segment), missing - 1);
-        while (read + 1 < missing && server.Error is null && begin() is { IsDone: false } replay)
+        var search = new BackwardSearch(
+            farthest: (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment),
+            recorded: (long)(_start.BytesSince(Recorded?.Start ?? _start) / segment)
+        );
+        while (!search.IsOver && server.Error is null && begin() is { IsDone: false } replay)
         {
-            var back =
-                read == 0 && recorded > 0 ? recorded : Math.Min(Math.Max(4 * read, read + 1), (read + missing) / 2);
+            var back = search.NextDistance();
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
             try
             {
                 while (!replay.IsDone && reader.Error is null && await ReadIntoAsync(reader, cancellation))
                     replay.AddAll(reader);
-                read = replay.HasCheckpoint ? missing : back;
+                search.MarkRead(back);
+                if (replay.HasCheckpoint)
+                    search.Stop();
             }
             catch (ServerErrorException e) when (ReplicationErrors.IsWalRemoved(e))
             {
-                missing = back;
+                search.MarkRemoved(back);
             }
             catch (Exception e) when (MalformedData.HasCaused(e))
             {
                 // The server was built with another size of pages. The versions stay unknown.
-                read = missing;
+                search.Stop();
             }
             await server.StopStreamAsync();
         }

@@ -61,7 +61,12 @@ internal sealed class TableExporter(
             ?.Present.Where(row => row.Origin is { })
             .Concat(changes.Present.Where(row => row.Origin is null));
         await foreach (var (changed, row, others) in ReadPresentAsync(present))
-            Write(table.Rows.IsTooLarge(changed.At) ? null : files, merge, changed, row, others);
+        {
+            if (table.Rows.IsTooLarge(changed.At))
+                HoldOversizedRow(merge, changed, row, others);
+            else
+                Write(files, merge, changed, row, others);
+        }
     }
 
     /// <summary>Exports only the rows that the side has written. Its WAL may not show whether they are new.</summary>
@@ -83,26 +88,39 @@ internal sealed class TableExporter(
         }
     }
 
-    /// <summary>The script also gets rows that are held back, to find those that refer to them.</summary>
-    /// <param name="files">Null for a row that is too large.</param>
-    void Write(ChangeFiles? files, MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
+    /// <summary>Writes a new or changed row to the merge script and, unless it conflicts, to the files.</summary>
+    void Write(ChangeFiles files, MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
     {
         var history = _own.History?.Find(changed.At);
-        if (files is null)
-        {
-            _tooLarge.Add(changed.At);
-            Hold(history, $"wrote a row of {name} that is too large for the export");
-        }
+        var old = AddToScript(merge, history, changed, row, others);
+        if (changed.Origin is not { } origin)
+            files.Insert(history, row);
+        else if (!conflicts.Rows.Contains(origin) && !conflicts.Clashes.Contains(changed.At))
+            files.Update(history, old, row);
+    }
+
+    /// <summary>Holds back a row's transaction. The script still gets the row, to find references to it.</summary>
+    void HoldOversizedRow(MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
+    {
+        var history = _own.History?.Find(changed.At);
+        _tooLarge.Add(changed.At);
+        Hold(history, $"wrote a row of {name} that is too large for the export");
+        AddToScript(merge, history, changed, row, others);
+    }
+
+    /// <summary>Adds an insert or an update, and returns the row at the fork; null if it is new or unknown.</summary>
+    ForkRow? AddToScript(MergeTable? merge, RowHistory? history, ChangedRow changed, string?[] row, string?[]? others)
+    {
         if (changed.Origin is not { } origin)
         {
-            files?.Insert(history, row);
             merge?.Insert(history, row);
-            return;
+            return null;
         }
         var old = FindOld(history, origin, row, others);
-        merge?.Update(history, old ?? new(new string?[row.Length], [.. row.Select(_ => true)]), row);
-        if (!conflicts.Rows.Contains(origin) && !conflicts.Clashes.Contains(changed.At))
-            files?.Update(history, old, row);
+        merge?.Update(history, old ?? UnknownRow(), row);
+        return old;
+
+        ForkRow UnknownRow() => new(new string?[row.Length], [.. row.Select(_ => true)]);
     }
 
     /// <summary>An unknown row is a gap, unless the file of conflicts shows it.</summary>

@@ -24,8 +24,8 @@ internal sealed class PasswordVerifier : IDisposable
     readonly SemaphoreSlim _one = new(1);
     int _waiting;
 
-    /// <summary>Returns whether the password is correct; null if too many requests are waiting.</summary>
-    public async ValueTask<bool?> VerifyAsync(
+    /// <summary>Checks a user's password, from the caches if it was checked before.</summary>
+    public async ValueTask<PasswordCheck> VerifyAsync(
         IReadOnlyList<WebUser> users,
         string name,
         string password,
@@ -38,27 +38,31 @@ internal sealed class PasswordVerifier : IDisposable
         // The digest depends on whether the user exists, so that a removed user is rejected at once.
         var digest = Digest(user is null ? "unknown" : "user", name, hash, password);
         if (_right.Contains(digest))
-            return true;
+            return PasswordCheck.Accepted;
         if (_wrong.Contains(digest))
-            return false;
-        var isRight = await AskAsync(hash, password, cancellation);
-        if (isRight is { } known)
-            (known && user is { } ? _right : _wrong).Add(digest);
-        return isRight is true ? user is { } : isRight;
+            return PasswordCheck.Rejected;
+        var check = await CompareAsync(hash, password, cancellation);
+        if (check is PasswordCheck.Busy)
+            return check;
+        var isAccepted = check is PasswordCheck.Accepted && user is not null;
+        (isAccepted ? _right : _wrong).Add(digest);
+        return isAccepted ? PasswordCheck.Accepted : PasswordCheck.Rejected;
     }
 
     public void Dispose() => _one.Dispose();
 
-    async Task<bool?> AskAsync(string hash, string password, CancellationToken cancellation)
+    /// <summary>Waits for its turn, and compares the password with the hash.</summary>
+    async Task<PasswordCheck> CompareAsync(string hash, string password, CancellationToken cancellation)
     {
         try
         {
             if (Interlocked.Increment(ref _waiting) > WaitingMax)
-                return null;
+                return PasswordCheck.Busy;
             await _one.WaitAsync(cancellation);
             try
             {
-                return await Task.Run(() => Verify(hash, password), CancellationToken.None);
+                var matches = await Task.Run(() => Verify(hash, password), CancellationToken.None);
+                return matches ? PasswordCheck.Accepted : PasswordCheck.Rejected;
             }
             finally
             {
@@ -98,6 +102,16 @@ internal sealed class PasswordVerifier : IDisposable
         }
         return Convert.ToBase64String(sum.GetHashAndReset());
     }
+}
+
+/// <summary>The result of checking a password.</summary>
+internal enum PasswordCheck
+{
+    Rejected,
+    Accepted,
+
+    /// <summary>It was not checked, because too many requests are waiting.</summary>
+    Busy,
 }
 
 /// <summary>A set of texts that keeps only the newest ones.</summary>

@@ -27,12 +27,12 @@ internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier 
             );
             return;
         }
-        switch (await IsKnownAsync(context, options))
+        switch (await CheckLoginAsync(context, options))
         {
-            case true:
+            case PasswordCheck.Accepted:
                 await next(context);
                 break;
-            case false:
+            case PasswordCheck.Rejected:
                 context.Response.Headers.WWWAuthenticate = "Basic realm=\"Primacy\", charset=\"UTF-8\"";
                 await context.Error(StatusCodes.Status401Unauthorized, "A user name and password are required.");
                 break;
@@ -47,17 +47,17 @@ internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier 
 
     public void Dispose() => _limit?.Dispose();
 
-    async ValueTask<bool?> IsKnownAsync(HttpContext context, WebOptions options)
+    async ValueTask<PasswordCheck> CheckLoginAsync(HttpContext context, WebOptions options)
     {
         if (options.Users.Count == 0)
-            return true;
+            return PasswordCheck.Accepted;
         var header = context.Request.Headers.Authorization.ToString();
         if (BasicTokenAuthentication.Credentials(header) is not var (name, password))
-            return BearerTokenAuthentication.IsAuthenticated(context);
-        var isRight = await passwords.VerifyAsync(options.Users, name, password, context.RequestAborted);
-        if (isRight is true)
+            return BearerTokenAuthentication.IsAuthenticated(context) ? PasswordCheck.Accepted : PasswordCheck.Rejected;
+        var check = await passwords.VerifyAsync(options.Users, name, password, context.RequestAborted);
+        if (check is PasswordCheck.Accepted)
             context.Features.Set(new ListenerIdentity(name, "basic"));
-        return isRight;
+        return check;
     }
 
     /// <summary>Runs after the endpoint has set its own headers, so that the configuration takes precedence.</summary>

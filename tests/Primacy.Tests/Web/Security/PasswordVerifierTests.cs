@@ -18,9 +18,9 @@ public sealed class PasswordVerifierTests : IDisposable
     {
         WebUser[] users = [new("alice", version + Hash[4..])];
 
-        Assert.True(await AskAsync(users, "alice", "geheim"));
-        Assert.False(await AskAsync(users, "alice", "geheim "));
-        Assert.False(await AskAsync(users, "alice", ""));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(users, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", "geheim "));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", ""));
     }
 
     [Fact]
@@ -30,10 +30,10 @@ public sealed class PasswordVerifierTests : IDisposable
 
         for (var i = 0; i < 2; i++)
         {
-            Assert.True(await AskAsync(users, "alice", "geheim"));
-            Assert.True(await AskAsync(users, "bob", "other"));
-            Assert.False(await AskAsync(users, "bob", "geheim"));
-            Assert.False(await AskAsync(users, "unknown", "geheim"));
+            Assert.Equal(PasswordCheck.Accepted, await AskAsync(users, "alice", "geheim"));
+            Assert.Equal(PasswordCheck.Accepted, await AskAsync(users, "bob", "other"));
+            Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "bob", "geheim"));
+            Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "unknown", "geheim"));
         }
     }
 
@@ -43,32 +43,32 @@ public sealed class PasswordVerifierTests : IDisposable
         WebUser[] with = [new("alice", Cheap("geheim"))];
         WebUser[] without = [with[0] with { Name = "carol" }];
 
-        Assert.True(await AskAsync(with, "alice", "geheim"));
-        Assert.False(await AskAsync(without, "alice", "geheim"));
-        Assert.True(await AskAsync(with, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(with, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(without, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(with, "alice", "geheim"));
     }
 
     [Fact]
     public async Task Verify_PasswordChanged_TakesEffectAtOnce()
     {
-        Assert.True(await AskAsync([new("alice", Cheap("old"))], "alice", "old"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync([new("alice", Cheap("old"))], "alice", "old"));
         WebUser[] changed = [new("alice", Cheap("new"))];
 
-        Assert.False(await AskAsync(changed, "alice", "old"));
-        Assert.True(await AskAsync(changed, "alice", "new"));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(changed, "alice", "old"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(changed, "alice", "new"));
     }
 
     [Fact]
     public async Task Verify_ManyWrongPasswords_KeepKnownUserCached()
     {
         WebUser[] users = [new("alice", Cheap("geheim"))];
-        Assert.True(await AskAsync(users, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(users, "alice", "geheim"));
 
         for (var i = 0; i < 300; i++)
-            Assert.False(await AskAsync(users, "alice", $"guess {i}"));
+            Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", $"guess {i}"));
 
-        Assert.True(await AskAsync(users, "alice", "geheim"));
-        Assert.False(await AskAsync(users, "alice", "guess 0"));
+        Assert.Equal(PasswordCheck.Accepted, await AskAsync(users, "alice", "geheim"));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", "guess 0"));
     }
 
     [Fact]
@@ -76,14 +76,14 @@ public sealed class PasswordVerifierTests : IDisposable
     {
         WebUser[] users = [new("alice", Cheap("geheim"))];
 
-        Assert.False(await AskAsync(users, "alice", new string('x', 100_000)));
-        Assert.False(await AskAsync(users, "alice", "geheim\0more"));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", new string('x', 100_000)));
+        Assert.Equal(PasswordCheck.Rejected, await AskAsync(users, "alice", "geheim\0more"));
     }
 
     public void Dispose() => _passwords.Dispose();
 
     static string Cheap(string password) => BCrypt.Net.BCrypt.HashPassword(password, workFactor: 4);
 
-    async Task<bool?> AskAsync(WebUser[] users, string name, string password) =>
+    async Task<PasswordCheck> AskAsync(WebUser[] users, string name, string password) =>
         await _passwords.VerifyAsync(users, name, password, TestContext.Current.CancellationToken);
 }
