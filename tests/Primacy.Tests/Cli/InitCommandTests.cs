@@ -166,6 +166,27 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.Equal(roles, await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
     }
 
+    [Fact]
+    public async Task PrintedSql_DatabaseOfAnOrdinaryRole_UsesNoneOfItsTypes()
+    {
+        const string Owner = """
+            CREATE SCHEMA own AUTHORIZATION shop;
+            CREATE DOMAIN own.bool AS pg_catalog.bool;
+            """;
+        const string ResultType = """
+            SELECT typnamespace::regnamespace::text FROM pg_proc JOIN pg_type AS t ON t.oid = prorettype
+             WHERE proname = 'terminate'
+            """;
+        await _lab.ExecuteAsync(1, Owner, Cancellation);
+
+        var run = await InitAsync(Primary, null, "--yes");
+        var script = run.Out.Split('\n').SkipWhile(line => !line.Contains(@"\connect", StringComparison.Ordinal));
+        var statements = string.Join('\n', script.Skip(1).TakeWhile(line => line is not ""));
+        await _lab.ExecuteAsync(1, $"SET search_path = own, pg_catalog; SET ROLE shop;\n{statements}", Cancellation);
+
+        Assert.Equal("pg_catalog", await _lab.QueryScalarAsync<string>(1, ResultType, Cancellation));
+    }
+
     async Task AssertChecklistTriesReceiverAsync()
     {
         var before = _receiver.Received.Count;

@@ -85,6 +85,17 @@ internal static class MergeDecisionCases
                 "(1,1,a) (2,41,)",
                 "-v kept=public.desk.t"
             ),
+            ["omitted_name_is_printable"] = new(
+                "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE \"cache\e[2J\" (k int)",
+                "INSERT INTO t VALUES (1); INSERT INTO \"cache\e[2J\" VALUES (1)",
+                "INSERT INTO t VALUES (2)",
+                "TABLE t",
+                "(1) (2)",
+                "Omitted: public.\"cache [2J\""
+            )
+            {
+                Decisions = "omit *cache*",
+            },
             ["rules_settle_conflicts"] = new(
                 "CREATE TABLE t (id int PRIMARY KEY, a int, g int, h int, k text, l text); CREATE TABLE cache (k int UNIQUE);"
                     + "INSERT INTO t VALUES (1, 1, 1, 1, '', '')",

@@ -21,12 +21,18 @@ internal sealed class SetupScript(SurveyedServer primary)
           FROM pg_roles AS r
         """;
 
+    /// <summary>
+    /// A database's owner can preset both for the superuser's session, and so replace the types that the script names.
+    /// </summary>
+    const string SafeSession = "SET ROLE NONE; SET search_path = pg_catalog, pg_temp;";
+
     readonly List<(string Database, string Sql)> _statements = [];
 
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
     public IEnumerable<string> Lines =>
         from one in _statements.GroupBy(one => one.Database, one => one.Sql)
-        from line in one.Prepend($@"\connect -reuse-previous=on {QuoteIdentifier($"dbname={Conninfo.Quote(one.Key)}")}")
+        let connect = $@"\connect -reuse-previous=on {QuoteIdentifier($"dbname={Conninfo.Quote(one.Key)}")}"
+        from line in one.Prepend(SafeSession).Prepend(connect)
         select line;
 
     int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
@@ -66,8 +72,8 @@ internal sealed class SetupScript(SurveyedServer primary)
             var found = await session.QueryAsync($"{RoleSql} WHERE rolname = {QuoteLiteral(login.User)}");
             if (found.Rows is [[{ } administrator]])
                 throw new SetupException(
-                    $"{administrator} administers the existing role {login.QuotedUser}, and would get its rights. Drop "
-                        + $"that role, or accept this with: ALTER ROLE {login.QuotedUser} REPLICATION;"
+                    $"{administrator} administers the existing role {login.QuotedUser}, and would get its privileges. "
+                        + $"Drop that role, or accept this with: ALTER ROLE {login.QuotedUser} REPLICATION;"
                 );
             var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
             var secret =

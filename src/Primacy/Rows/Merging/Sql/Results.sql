@@ -3,7 +3,7 @@
 CREATE TEMP VIEW merge_summary AS
 SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(reason) AS held, count(h.g) - count(reason) AS earlier,
        min(committed) AS first_commit, max(committed) AS last_commit,
-       (SELECT string_agg(name, ', ') FROM merge_incomplete WHERE why = 'is omitted') AS omitted,
+       (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE why = 'is omitted') AS omitted,
        (SELECT fork FROM merge_branch), (SELECT timeline FROM merge_source)
   FROM merge_transactions LEFT JOIN merge_held AS h USING (g);
 
