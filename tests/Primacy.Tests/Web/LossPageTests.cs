@@ -86,10 +86,11 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await CheckLayoutAsync(page, "held");
         await MergeAsync(script, "--set=add=stock.amount");
         // The crash has cut off the recording, so the server may have acknowledged more.
-        await Expect(page.Locator(".loss.info .merges td")).ToHaveTextAsync(["3", "0"]);
-        await Expect(page.Locator(".loss.info .next")).ToContainTextAsync("on the host of node-1");
+        await Expect(page.Locator(".loss.info.line")).ToContainTextAsync("merged");
+        await Expect(page.Locator(".loss table")).ToHaveCountAsync(0);
         await CheckLayoutAsync(page, "merged");
-        await ClickAsync(page, "Timeline");
+        await ClickAsync(page, "Details and next step");
+        await Expect(page.Locator("#story-page .next")).ToContainTextAsync("on the host of node-1");
         await Expect(page.Locator("#story-page .merges td")).ToHaveTextAsync(["3", "0"]);
         await CheckLayoutAsync(page, "incident");
         await Axe.Accept(page);
@@ -131,6 +132,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await Expect(page.Locator(".saved")).ToContainTextAsync($"in /{name} on {name}");
         await Expect(page.Locator(".missing")).ToContainTextAsync("2 more tables");
         await Expect(page.GetByText("Download the rows")).ToHaveCountAsync(0);
+        await Expect(page.Locator("article.info .badge.now")).ToContainTextAsync("healthy, but commits are missing");
         await CheckLayoutAsync(page, "rescued");
 
         await Expect(page.Locator("a[href^='/dismiss']")).ToHaveCountAsync(0);

@@ -143,7 +143,7 @@ internal sealed class ClusterPageFactory(
 /// <summary>Caches the notifications of incidents for two seconds, for all clients.</summary>
 internal sealed class DeliveryCache(DeliveryHistory history, TimeProvider time)
 {
-    const int LinesMax = 12;
+    const int RecordsMax = 200;
 
     static readonly TimeSpan Kept = TimeSpan.FromSeconds(2);
 
@@ -163,7 +163,7 @@ internal sealed class DeliveryCache(DeliveryHistory history, TimeProvider time)
     {
         try
         {
-            return [.. history(incident, LinesMax).Select(DeliveryLine.Of)];
+            return [.. DeliveryLine.Summarize(history(incident, RecordsMax))];
         }
         catch (JournalException fault)
         {

@@ -19,6 +19,7 @@ internal sealed class ManualEndpoints : IEndpoints
             {
                 ".md" => Templates.Of(Manual.Page(file)),
                 ".png" => TypedResults.Stream(Manual.Open(file), "image/png"),
+                ".svg" => TypedResults.Stream(Manual.Open(file), "image/svg+xml"),
                 _ => TypedResults.Text(ReadFor(context.Request, file), "text/plain"),
             };
         return Manual.FindMoved(address) is { } moved

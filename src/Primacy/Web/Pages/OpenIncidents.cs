@@ -9,18 +9,26 @@ namespace Primacy.Web.Pages;
 /// <summary>The open incidents of a cluster and their notifications.</summary>
 internal sealed record OpenIncidents(IReadOnlyList<OpenIncidentLine> Lines);
 
-/// <summary>The delivery of one notification.</summary>
-/// <param name="Event">fired, changed or resolved.</param>
+/// <summary>The notifications of an incident that have the same receiver and state.</summary>
+/// <param name="Count">Their number: "3 notifications".</param>
 /// <param name="Tone">good, doubtful or grave.</param>
-/// <param name="Text">The delivery status.</param>
-internal sealed record DeliveryLine(string Receiver, string Event, string Tone, string Text)
+/// <param name="Text">The status of the newest one, or of the one that is being retried.</param>
+internal sealed record DeliveryLine(string Receiver, string Count, string Tone, string Text)
 {
     const int FaultMax = 160;
 
-    public static DeliveryLine Of(DeliveryRecord record) =>
+    /// <summary>Sums up the notifications in one line for each receiver and state.</summary>
+    public static IEnumerable<DeliveryLine> Summarize(IEnumerable<DeliveryRecord> records) =>
+        from record in records
+        orderby record.Receiver, record.CreatedAt
+        group record by (record.Receiver, record.State) into same
+        let retried = same.FirstOrDefault(one => one is { IsDelivered: null, Attempts: > 0 })
+        select Of(retried ?? same.Last(), same.Count());
+
+    static DeliveryLine Of(DeliveryRecord record, int count) =>
         new(
             PageText.Name(record.Receiver),
-            record.Kind.Word,
+            HumanReadable.Count(count, "notification"),
             record switch
             {
                 { IsDelivered: true } => "good",
@@ -35,7 +43,7 @@ internal sealed record DeliveryLine(string Receiver, string Event, string Tone, 
     static string WordsOf(DeliveryRecord record) =>
         record switch
         {
-            { IsDelivered: true } => $"delivered at {At(record.SettledAt)}{Tries(record)}",
+            { IsDelivered: true } => $"delivered, last at {At(record.SettledAt)}{Tries(record)}",
             { State: "muted" } => $"muted: {record.MutedBy}",
             { State: "held" } => $"held: {record.MutedBy}",
             { IsDelivered: false } => $"given up at {At(record.SettledAt)}{Tries(record)}{Fault(record)}",

@@ -28,7 +28,11 @@ internal sealed record VerdictSection(
 
     public string Icon => VerdictLabels.IconOf(Severity);
 
-    public string Label => State is null ? "Not checked yet" : VerdictLabels.Of(State.Verdict.Code);
+    public string Label =>
+        State is null ? "Not checked yet"
+        : LossBesideHealth is { } loss
+            ? $"Servers healthy, but commits {(loss is Severity.Critical ? "are" : "may be")} missing"
+        : VerdictLabels.Of(State.Verdict.Code);
 
     /// <summary>The start of the condition; null if unknown.</summary>
     public DisplayedTime? Since => DisplayedTime.Of(State?.Incident?.Since, Shown);
@@ -46,5 +50,12 @@ internal sealed record VerdictSection(
     /// <summary>The protection; null if it is unknown, and in an emergency, which has a next step of its own.</summary>
     public ProtectionState? Protection => IsStale || Severity is Severity.Critical ? null : State?.Snapshot.Protection;
 
-    Severity Severity => State?.Verdict.Severity ?? SeverityOfUnknown;
+    /// <summary>The card is not green beside a loss, whose own card has the colour of its severity.</summary>
+    Severity Severity => LossBesideHealth is null ? State?.Verdict.Severity ?? SeverityOfUnknown : Severity.Info;
+
+    /// <summary>The severity of the worst open loss of a healthy cluster; otherwise null.</summary>
+    Severity? LossBesideHealth =>
+        State is { Verdict.Code: VerdictCode.Healthy, Snapshot.Losses: [_, ..] losses }
+            ? losses.Max(loss => loss.Verdict.Severity)
+            : null;
 }
