@@ -5,6 +5,9 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+  # Once a week, on every supported version of PostgreSQL.
+  schedule:
+    - cron: '17 3 * * 0'
 
 permissions:
   contents: read
@@ -12,7 +15,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.event_name == 'schedule' && 300 || 90 }}
     # The tests install packages of Debian 12, split networks and boot a container.
     container:
       image: debian:12
@@ -28,4 +31,4 @@ jobs:
         run: |
           git config --system --add safe.directory '*'
           # The runners have cgroup v2.
-          .ci/run --no-kubelet
+          .ci/run --no-kubelet ${{ github.event_name == 'schedule' && '--versions' || '' }}

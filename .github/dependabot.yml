@@ -1,0 +1,17 @@
+version: 2
+updates:
+  - package-ecosystem: nuget
+    directory: /
+    schedule: { interval: weekly }
+    groups:
+      libraries: { update-types: [minor, patch] }
+  - package-ecosystem: npm
+    directories: [/eng/grafana, /eng/oidc]
+    schedule: { interval: monthly }
+    groups:
+      test-tools: { patterns: ['*'] }
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/tools]
+    schedule: { interval: monthly }
+    groups:
+      actions: { patterns: ['*'] }
