@@ -17,7 +17,7 @@ tests:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: outdated-primary }
             exp_annotations:
               summary: The primary of orders serves outdated data.
-              description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+              description: It lacks the commits of a newer primary. Stop it, and do not overwrite that primary.
               runbook_url: http://primacy:9432/docs/paged#outdated-primary
       - eval_time: 2m
         alertname: LostCommits
@@ -72,5 +72,5 @@ tests:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: outdated-primary }
             exp_annotations:
               summary: The primary of orders serves outdated data.
-              description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+              description: It lacks the commits of a newer primary. Stop it, and do not overwrite that primary.
               runbook_url: http://primacy:9432/docs/paged#outdated-primary

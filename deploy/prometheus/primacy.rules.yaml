@@ -141,7 +141,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The primary of {{ $labels.cluster }} serves outdated data.'
-          description: It lacks the commits of its successor. Stop it, and do not overwrite the successor.
+          description: It lacks the commits of a newer primary. Stop it, and do not overwrite that primary.
           runbook_url: http://primacy:9432/docs/paged#outdated-primary
 
       - alert: LostCommits

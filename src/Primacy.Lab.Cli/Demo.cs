@@ -70,7 +70,7 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         output.WriteEvent(
             "keep",
             "blue",
-            "The servers and the web UI keep running. To rehearse an approval, cause a split:"
+            "The servers and the web UI keep running. To try an approval, cause a split:"
         );
         output.WriteDetail($"primacy lab promote {Standby} --name {lab.Name}");
         output.WriteDetail($"Then follow the button on {service.Address}clusters/{lab.Name}");

@@ -9,6 +9,9 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
 {
     bool HasQuorum => view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum);
 
+    string Stops =>
+        $"Primacy stops the writes on the {(HasQuorum ? "primary that is not the leader" : "wrong primary")}";
+
     public EquatableArray<SplitOutlook> Describe() =>
         [
             Describe("passed-over", SplitKind.PassedOver),
@@ -20,23 +23,26 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
     SplitOutlook Describe(string name, SplitKind kind)
     {
         if (!context.Rules.IsAutomatic)
-            return new(name, false, "An operator approves a plan. For automation, set 'repair: protect'.");
+            return new(name, false, "Primacy alerts, and waits for you. To let it act, set 'repair: protect'.");
         var action = context.Rules.FenceFor(HasQuorum ? SplitKind.PassedOver : kind);
         if (FindObjection(action ?? RepairAction.Fence) is { } objection)
             return new(name, false, objection.Reason);
         if (Lacking("fence") is [_, ..] open)
-            return new(name, false, $"There is no fence for {HumanReadable.List(open)}.");
+            return new(name, false, $"Primacy cannot stop the writes on {HumanReadable.List(open)}.");
         return (action, kind, HasQuorum) switch
         {
-            (null, _, _) => new(name, false, "An operator decides."),
-            (_, SplitKind.PassedOver, false) => new(name, false, "No HA manager with a quorum is configured."),
-            (_, SplitKind.UnusedPrimary or SplitKind.WritesOnBoth, true) => new(
+            (null, _, _) => new(name, false, "Primacy alerts, and you choose the primary to keep."),
+            (_, SplitKind.PassedOver, false) => new(
+                name,
+                false,
+                "This does not apply: no HA manager with a leader lock is configured."
+            ),
+            (RepairAction.UrgentFence, _, _) => new(name, true, $"{Stops} at once. {DescribeRejoin()}"),
+            _ => new(
                 name,
                 true,
-                "The quorum decides, as for passed-over."
+                $"{Stops} after {HumanReadable.Elapsed(context.Options.VetoTime)}{DescribeRest(kind)}"
             ),
-            (RepairAction.UrgentFence, _, _) => new(name, true, $"Fenced at once. {DescribeRejoin()}"),
-            _ => new(name, true, $"Fenced after {HumanReadable.Elapsed(context.Options.VetoTime)}{DescribeRest(kind)}"),
         };
     }
 
@@ -52,13 +58,12 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             return $", only if it has no client transaction. {DescribeRejoin()}";
         var wait =
             context.Rules.FencesFirst || context.Managers.Listed is not HaManagers.None
-                ? $" A new primary is only fenced if clients keep using the old one for {HumanReadable.Elapsed(options.RouterTime)}."
+                ? " If that is the new primary, clients must first stay with the old one for "
+                    + $"{HumanReadable.Elapsed(options.RouterTime)}."
                 : "";
         return $".{wait} "
             + (
-                context.Managers.InPods
-                    ? DescribeRejoin()
-                    : "If a standby follows it, an operator has to complete the repair."
+                context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, you have to complete the repair."
             );
     }
 
@@ -67,17 +72,17 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
     string DescribeRejoin()
     {
         if (context.Options.RejoinCommand.Count == 0 && view.FindLockManager() is { } manager)
-            return $"{manager} rejoins it.";
+            return $"{manager} makes it a standby.";
         if (
             context is { Rules.FencesFirst: true, Options.RejoinCommand.Count: 0 }
             && ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni)
         )
-            return "Patroni rejoins it.";
+            return "Patroni makes it a standby.";
         if (!context.Rules.Rejoins || Lacking("rejoin").Length > 0)
-            return "An operator rejoins it.";
+            return "You make it a standby.";
         return FindObjection(RepairAction.Rejoin) is { } brake
-            ? $"An operator rejoins it. {brake.Reason}"
-            : $"Rejoined {Limit}.{DescribeProbes()}";
+            ? $"You make it a standby. {brake.Reason}"
+            : $"Primacy makes it a standby {Limit}.{DescribeProbes()}";
     }
 
     string DescribeProbes() =>

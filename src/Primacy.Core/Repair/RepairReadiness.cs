@@ -32,19 +32,34 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
         yield return RepairRequirement.Of("record", actions.BranchRecording);
         var usable = mode is RepairMode.Fence or RepairMode.Protect ? AutomationPolicy.OnlyFence(actions) : actions;
         var fences = SelectedActions.From(usable, isLossless: true).Fences;
+        var ways = string.Join(" and ", fences.Select(one => DescribeWay(one.Name)));
         yield return fences.Count > 0
-            ? new("fence", true, $"By {string.Join(", ", fences.Select(fence => fence.Name))}.")
+            ? new("fence", true, $"Primacy can stop the server's writes {ways}.")
             : Missing("fence", usable.Fences.Select(one => one.Availability), "stopCommand");
         var rejoin =
             SelectedActions.From(actions, isLossless: true).Rejoin is { } way
-                ? new("rejoin", true, $"By {way.Name}{(way.IsLosslessOnly ? ", if clients lose nothing" : "")}.")
-            : lockManager is not null ? new("rejoin", true, $"By {lockManager} itself.")
+                ? new("rejoin", true, DescribeRejoin(way.Name, way.IsLosslessOnly))
+            : lockManager is not null ? new("rejoin", true, $"{lockManager} makes the server a standby again.")
             : Missing("rejoin", actions.RejoinRequirements, "rejoinCommand");
         yield return rejoin with
         {
             IsOptional = mode is not RepairMode.Rejoin,
         };
     }
+
+    static string DescribeRejoin(string way, bool isLosslessOnly) =>
+        $"Primacy can make the server a standby again {DescribeWay(way)}."
+        + (isLosslessOnly ? " If that would delete commits, it is left to the HA manager or to you." : "");
+
+    static string DescribeWay(string name) =>
+        name switch
+        {
+            "sql" => "by SQL",
+            "command" => "with your command",
+            "pod" => "by deleting its pod",
+            "patroni" => "through Patroni",
+            _ => $"by {name}",
+        };
 
     static RepairRequirement Missing(string name, IEnumerable<ActionAvailability> ways, string setting)
     {

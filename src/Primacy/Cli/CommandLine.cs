@@ -14,6 +14,11 @@ namespace Primacy.Cli;
 /// </summary>
 internal static class CommandLine
 {
+    const string Description = """
+        Detect and stop a second primary in a PostgreSQL cluster.
+        Save the commits that a failover or a split brain has lost, and get their rows back.
+        """;
+
     static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
     static readonly HelpSection[] Sections =
@@ -21,11 +26,11 @@ internal static class CommandLine
         new(
             "Examples",
             """
-            primacy init 'host=db1 user=postgres'             set up Primacy for a cluster
-            primacy check 'host=db1,db2,db3 user=primacy'     check a cluster once
-            primacy watch 'host=db1,db2,db3 user=primacy'     monitor a cluster and send alerts
+            primacy status                                    show whether all is well, and what to do
             primacy recover orders                            get lost rows back after a failover or split
-            primacy lab split-brain                           demonstrate the repair of a split brain
+            primacy init 'host=db1 user=postgres' --apply     set up Primacy for a cluster
+            primacy check 'host=db1,db2,db3 user=primacy'     check a cluster once, without a service
+            primacy lab lost-commits                          see a failover lose rows, and get them back
             primacy watch --help                              show help for a command
             """
         ),
@@ -34,9 +39,10 @@ internal static class CommandLine
 
     static readonly (string Purpose, string[] Names)[] Groups =
     [
+        ("for every day", ["status", "recover", "plan", "explain"]),
         ("to set up", ["init", "config", "notify", "discover"]),
-        ("to monitor", ["watch", "check", "status", "top", "explain", "incidents"]),
-        ("to repair", ["recover", "plan", "divergence", "hooks", "rescue", "rejoin", "guard"]),
+        ("to monitor", ["watch", "check", "top", "incidents", "divergence"]),
+        ("on a database host", ["hooks", "rescue", "rejoin", "guard"]),
         ("to mute alerts", ["ack", "dismiss", "silence", "maintenance"]),
         ("for other tasks", ["lab", "mcp", "completion", "version"]),
     ];
@@ -78,15 +84,13 @@ internal static class CommandLine
     /// <summary>Returns a command line with these commands, help and version.</summary>
     public static RootCommand CreateRoot(params Command[] commands)
     {
-        var root = new RootCommand("Monitor PostgreSQL clusters and alert when one does not have exactly one primary.")
-        {
-            HelpName = "primacy",
-        };
+        var root = new RootCommand(Description) { HelpName = "primacy" };
         foreach (var command in commands)
             root.Add(command);
         var groups =
             from one in Groups
-            from command in commands.Where(command => one.Names.Contains(command.Name))
+            from name in one.Names
+            join command in commands on name equals command.Name
             group $"{command.Name, -13}{command.Description}" by one.Purpose into lines
             select new HelpSection($"Commands {lines.Key}", string.Join('\n', lines));
         HelpSection usage = new("Usage", "primacy COMMAND [options]\nprimacy [COMMAND] --help\nprimacy --version");

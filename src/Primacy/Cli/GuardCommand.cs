@@ -19,12 +19,12 @@ internal static class GuardCommand
 
     static readonly Option<bool> Rejoin = new("--rejoin")
     {
-        Description = "Make the server a standby of its successor, unless it may be the better copy, and let it start.",
+        Description = "Start the server as a standby of the new primary, unless it may be the better copy.",
     };
 
     static readonly Option<string?> Wait = new("--wait")
     {
-        Description = "Wait this long for a successor. Make it longer than a failover takes. Default: 0s.",
+        Description = "Wait this long for a new primary. Make it longer than a failover takes. Default: 0s.",
         HelpName = "TIME",
     };
 
@@ -44,7 +44,7 @@ internal static class GuardCommand
     static readonly HelpSection Exits = new(
         "Exit codes",
         """
-        0  the server may start: it is a standby, or a primary without a successor
+        0  the server may start: it is a standby, or a primary that no other has replaced
         1  the data directory cannot be read, the rejoin has failed, or the command line is invalid
         2  the server would be a second primary
         3  no other member answers, and --if-alone is 'refuse'
@@ -199,14 +199,14 @@ internal static class GuardCommand
     static string? FindRefusal(LocalServer local, MemberAnswer[] answers, Succession? succession)
     {
         if (succession is { Objection: null })
-            return "the server has a successor and must not start as a primary. Make it a standby: primacy rejoin "
+            return "the server was replaced and must not start as a primary. Make it a standby: primacy rejoin "
                 + $"--no-copy -D {local.DataDirectory} --primary CONNINFO";
         var reason = answers switch
         {
             _ when succession is not null => $"but {succession.Objection}",
-            _ when Has(MemberRole.Successor) => "but not all members support its successor",
-            _ when Has(MemberRole.FollowsSuccessor) => "and its successor does not answer",
-            _ when Has(MemberRole.OtherPrimary) => "and the other one is not its successor",
+            _ when Has(MemberRole.Successor) => "but not all members support the new primary",
+            _ when Has(MemberRole.FollowsSuccessor) => "and the new primary does not answer",
+            _ when Has(MemberRole.OtherPrimary) => "and the other one has not replaced it",
             _ when Has(MemberRole.Foreign) => "and it or the other members were initialized again",
             _ => null,
         };
@@ -238,13 +238,13 @@ internal static class GuardCommand
             ),
             _ when answers.Any(one => one.Role is MemberRole.Unknown) => (
                 ExitCodes.Success,
-                "warning: the server starts as a primary, although a member that does not answer may be its successor"
+                "warning: the server starts as a primary, although a member that does not answer may have replaced it"
             ),
             _ => (ExitCodes.Success, null),
         };
         var output = result is null ? call.Output : call.Error;
         output.WriteLine(
-            result is null ? "The server has no successor." : ConsoleOutput.Sanitize($"primacy: {result}")
+            result is null ? "No other primary has replaced the server." : ConsoleOutput.Sanitize($"primacy: {result}")
         );
         foreach (var line in answers.Select(one => one.Text).Append(work).OfType<string>())
             output.WriteLine($"  {ConsoleOutput.Sanitize(line)}");

@@ -32,6 +32,23 @@ internal sealed class InitCommand(CommandCall call)
             Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
         """;
 
+    const string ModeQuestion = """
+        What should Primacy do when it finds a second primary?
+          propose  alert, and stop the writes on the wrong primary when you approve (default)
+          observe  only alert
+          protect  alert, and stop those writes by itself if it is clear which primary is wrong
+        Your choice
+        """;
+
+    const string SequenceQuestion = """
+        A new primary may give new rows the same IDs that lost rows have. Those lost rows get other IDs
+        when you recover them. To avoid that, Primacy can make sequences skip numbers. When should it?
+          repair   only after it has stopped a second primary (default)
+          gap      also after every promotion: most lost rows keep their IDs, but the numbers jump
+          no       never
+        Your choice
+        """;
+
     readonly ConsoleOutput _screen = call.Screen;
 
     /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
@@ -79,7 +96,7 @@ internal sealed class InitCommand(CommandCall call)
             var role = one == survey.Primary ? ", the primary" : "";
             _screen.Line($"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}");
         }
-        _screen.Line("A standby that does not stream now is not found. Run this again when it does.");
+        _screen.Line("If a standby is missing here, run this command again when that standby streams.");
         var files = await WriteFilesAsync(survey);
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
@@ -129,12 +146,15 @@ internal sealed class InitCommand(CommandCall call)
         }
         if (ClusterNames.FindError(name) is { } error)
             throw new SetupException($"--name: {error}");
-        const string Modes =
-            "In a split: only alert (observe), repair on approval (propose), or fence at once (protect)?";
-        var webhook = await ChooseAsync(Webhook, "Send alerts to which URL, of Slack or a webhook?", "none", "URL");
-        var mode = await ChooseAsync(Repair, Modes, "propose", "observe", "protect");
+        var webhook = await ChooseAsync(
+            Webhook,
+            "Where should alerts go? Enter the URL of a webhook, or of Slack.",
+            "none",
+            "URL"
+        );
+        var mode = await ChooseAsync(Repair, ModeQuestion, "propose", "observe", "protect");
         string[] answers = mode is "protect" ? ["yes"] : ["yes", "no"];
-        var rows = await ChooseAsync(Rows, "May Primacy read all tables, to save the rows of a split?", answers);
+        var rows = await ChooseAsync(Rows, "May Primacy read all tables? It needs that to save lost rows.", answers);
         var sequences = await ChooseSequencesAsync(mode);
         await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences);
         return files;
@@ -143,14 +163,11 @@ internal sealed class InitCommand(CommandCall call)
     /// <summary>Scripts that set the other options work without this one.</summary>
     async Task<string> ChooseSequencesAsync(string mode)
     {
-        const string Question =
-            "Skip numbers of sequences, so that keys do not clash: "
-            + "in a repair (default), or also at each promotion (gap)?";
         if (mode is "observe" && call.GetValue(Sequences) is "gap")
             throw new SetupException("--sequences gap requires --repair propose or protect");
         return call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
             ? "repair"
-            : await ChooseAsync(Sequences, Question, "repair", "gap", "no");
+            : await ChooseAsync(Sequences, SequenceQuestion, "repair", "gap", "no");
     }
 
     async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)

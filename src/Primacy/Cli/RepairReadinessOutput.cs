@@ -1,3 +1,4 @@
+using Primacy.Repair;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -10,19 +11,36 @@ internal static class RepairReadinessOutput
         screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {(report.Ready ? "ready" : "not ready")} for a repair");
         foreach (var member in report.Requirements.GroupBy(one => one.Instance))
         {
-            screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} loses:");
+            screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes the wrong primary:");
             foreach (var one in member)
                 screen.Line($"    {one.State, -8} {one.Name, -10} {ConsoleOutput.Sanitize(one.Detail)}");
         }
         // A released service does not send the field.
-        if (report.Automation is not { Count: > 0 } kinds)
-            return;
-        screen.Line("  automation, by the kind of split:");
-        foreach (var same in kinds.GroupBy(one => (one.Acts, one.Detail)))
+        if (report.Automation is { Count: > 0 } kinds)
+            WriteOutlook(screen, [.. kinds.Select(one => new SplitOutlook(one.Kind, one.Acts, one.Detail))]);
+    }
+
+    /// <summary>Prints what would happen in each kind of split, or one line if that is the same in all.</summary>
+    public static void WriteOutlook(ConsoleOutput screen, IReadOnlyList<SplitOutlook> kinds)
+    {
+        screen.Line("If a second primary appears:");
+        var outcomes = kinds.ToLookup(one => one.Detail, one => one.Kind);
+        foreach (var outcome in outcomes)
         {
-            var names = string.Join(", ", same.Select(one => one.Kind));
-            var detail = ConsoleOutput.Sanitize($"{names}: {same.Key.Detail}");
-            screen.Line($"    {(same.Key.Acts ? "acts" : "no"), -8} {detail}");
+            if (outcomes.Count > 1)
+                foreach (var kind in outcome)
+                    screen.Line($"  when {Describe(kind)}:");
+            screen.Line($"    {ConsoleOutput.Sanitize(outcome.Key)}");
         }
     }
+
+    static string Describe(string kind) =>
+        kind switch
+        {
+            "passed-over" => "the HA manager names one of the two as its leader",
+            "returned" => "the old primary returns after a failover",
+            "unused-primary" => "clients write to only one of the two",
+            "writes-on-both" => "clients write to both",
+            _ => ConsoleOutput.Sanitize(kind),
+        };
 }

@@ -80,7 +80,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 Write(
                     cluster.Repair is RepairMode.Observe && name is not "rows"
                         ? Advice(name, "Repairs are off. Set their mode to 'propose', and run 'primacy init'.")
-                        : Advice(name, "It is tried when a login works.")
+                        : Advice(name, "This is checked once the roles can log in.")
                 );
         }
         foreach (var report in view.Evidence.ManagerReports.Where(one => one.Error is not null && answering > 0))
@@ -91,8 +91,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 }
             );
         if (cluster.Repair >= RepairMode.Fence && _isReady)
-            foreach (var kind in readiness.Outlook)
-                screen.Line($"  {(kind.Acts ? "acts" : "no"), -8} {kind.Kind}: {kind.Detail}");
+            RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
     }
 
     /// <summary>Returns the points of a member. A dry run stands for the rejoin, which fails if that does.</summary>

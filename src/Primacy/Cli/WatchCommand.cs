@@ -74,7 +74,7 @@ internal static class WatchCommand
     public static Command Create(CliServices services) =>
         new CliCommand(
             "watch",
-            "Monitor clusters and send alerts when one does not have exactly one primary.",
+            "Run the service: monitor clusters, send alerts and save lost commits.",
             Examples,
             Rights,
             SharedOptions.Connections,

@@ -83,8 +83,9 @@ internal sealed class ServerRejoin(
         // In every other case, the server's data is kept as a whole.
         if (loss > options.AcceptedLoss && final.Kind is RejoinKind.Rewind && options.IsNoCopy)
             throw new RejoinException(
-                "the rewind would overwrite rows that are not exported. Run 'primacy rejoin' without --no-copy to keep "
-                    + "the whole directory, or with --accept-loss to keep only its WAL"
+                "the rewind would overwrite rows that are not exported, so the server stays stopped. To keep the whole "
+                    + $"old directory, run: primacy rejoin -D {Data} --primary CONNINFO. To keep only its WAL, add "
+                    + "--no-copy --accept-loss to that command"
             );
         await ReplaceAsync(final, cancellation);
         await StartAsync(settings, cancellation);

@@ -34,6 +34,6 @@ internal static class ObjectOwners
     public static ConnectionFailureException Refusal(string schema, string owner, string remedy) =>
         new(
             Topology.ProbeFailure.Permission,
-            $"{owner} owns the schema {schema} or objects in it, and could run code with Primacy's rights: {remedy}"
+            $"{owner} owns the schema {schema} or objects in it, and could run code with Primacy's privileges: {remedy}"
         );
 }

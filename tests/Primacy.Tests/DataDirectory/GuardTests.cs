@@ -25,10 +25,10 @@ public sealed class GuardTests
 
         Assert.Equal(new(0, "The server is a standby.\n", ""), await GuardAsync(3, [1, 2, 3]));
         Assert.Equal(
-            new(0, $"The server has no successor.\n  {Name(2)} is a standby\n", ""),
+            new(0, $"No other primary has replaced the server.\n  {Name(2)} is a standby\n", ""),
             await GuardAsync(1, [1, 2])
         );
-        await AssertAsync(0, "may be its successor", GuardAsync(1, [1, 2, 3]));
+        await AssertAsync(0, "may have replaced it", GuardAsync(1, [1, 2, 3]));
         await AssertAsync(0, "warning: no other member answers", GuardAsync(1, [1, 3]));
         await AssertAsync(3, $"{Name(3)} does not answer", GuardAsync(1, [1, 3], "--if-alone", "refuse"));
         Assert.Equal(0, (await GuardAsync(1, [1, 2], "--wait", "300ms")).Exit);
@@ -40,7 +40,7 @@ public sealed class GuardTests
 
         // The promotion may be a mistake, as long as the other standby follows the first server.
         await lab.StartAsync(3, Cancellation);
-        await AssertAsync(2, "not all members support its successor", GuardAsync(1, [1, 2, 3], "--rejoin"));
+        await AssertAsync(2, "not all members support the new primary", GuardAsync(1, [1, 2, 3], "--rejoin"));
         await lab.StopAsync(3, Cancellation);
 
         // A standby shows the successor, too.
@@ -67,7 +67,7 @@ public sealed class GuardTests
         // Servers that were promoted to one timeline are no successors of each other.
         await lab.StopAsync(3, Cancellation);
         File.Move($"{server.DirectoryOf(3)}/standby.signal", $"{server.DirectoryOf(3)}/signal");
-        await AssertAsync(2, "is not its successor", GuardAsync(3, [2], "--rejoin"));
+        await AssertAsync(2, "has not replaced it", GuardAsync(3, [2], "--rejoin"));
 
         await server.PrimacyAsync(
             0,

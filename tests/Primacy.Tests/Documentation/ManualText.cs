@@ -58,7 +58,7 @@ static partial class ManualText
     )]
     private static partial Regex Example();
 
-    [GeneratedRegex(@"^(?: {4,}|\$ )(?:sudo -u primacy )?primacy (?<arguments>.*)$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^(?: {4,}| *\w*[$#] )(?:sudo (?:-u \w+ )?)?primacy (?<arguments>.*)$", RegexOptions.Multiline)]
     private static partial Regex Command();
 
     [GeneratedRegex("`primacy (?<arguments>[^`]*)`")]

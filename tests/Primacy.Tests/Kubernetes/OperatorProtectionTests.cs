@@ -41,7 +41,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
         await using var client = new OrderClient(patroni.Ports[0], patroni.Password);
         await client.StartAsync();
         await using var service = await ConfiguredRepairService.DiscoverAsync(plane.Kubeconfig, ns, patroni.Password);
-        await service.PlanShowsAsync("Fenced at once. Patroni rejoins it.", "--readiness");
+        await service.PlanShowsAsync("at once. Patroni makes it a standby.", "--readiness");
 
         await patroni.FreezeManagerAsync(1, Cancellation);
         // Otherwise the fence may be so quick that there is nothing to bring back.
@@ -78,7 +78,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
         await using var client = new OrderClient(lab.Instances[0].Port, lab.Password);
         await client.StartAsync();
         await using var service = await ConfiguredRepairService.DiscoverAsync(plane.Kubeconfig, ns, lab.Password);
-        await service.PlanShowsAsync("Fenced at once. CloudNativePG rejoins it.", "--readiness");
+        await service.PlanShowsAsync("at once. CloudNativePG makes it a standby.", "--readiness");
 
         await manager.CutAsync();
         // The operator takes more than 20 s to react, in which the client may be idle.

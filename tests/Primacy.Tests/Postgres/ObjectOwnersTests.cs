@@ -13,7 +13,7 @@ namespace Primacy.Tests.Postgres;
 public sealed class ObjectOwnersTests(ObjectOwnersTests.OwnedDatabase database)
     : IClassFixture<ObjectOwnersTests.OwnedDatabase>
 {
-    const string Refusal = "could run code with Primacy's rights";
+    const string Refusal = "could run code with Primacy's privileges";
 
     ProbeLab Lab => database.Lab;
 
@@ -52,7 +52,7 @@ public sealed class ObjectOwnersTests(ObjectOwnersTests.OwnedDatabase database)
         await Lab.RunAsync(1, $"ALTER SCHEMA {schema} OWNER TO CURRENT_USER");
         Assert.Contains(Refusal, (await client.GetReportAsync(Cancellation)).Error);
 
-        // A role that has Primacy's rights gains nothing. This also shows that the function would have run.
+        // A role that has Primacy's privileges gains nothing. This also shows that the function would have run.
         await Lab.RunAsync(1, $"ALTER VIEW {schema}.{table} OWNER TO CURRENT_USER");
         Assert.Contains($"ran as {LabCluster.MonitorRole}", (await client.GetReportAsync(Cancellation)).Error);
     }

@@ -174,7 +174,10 @@ public sealed class ProtectionTests : IAsyncLifetime
         await using var service = await ConfiguredRepairService.StartAsync(Lab, $"{Settings}, routerTime: 1h");
         await service.PlanShowsAsync("The HA manager is not stated.", "--readiness");
         service.Configure($"{Settings}, routerTime: 1h", None);
-        await service.PlanShowsAsync("acts     returned: Fenced at once.", "--readiness");
+        await service.PlanShowsAsync(
+            "after a failover:\n    Primacy stops the writes on the wrong primary at once.",
+            "--readiness"
+        );
 
         await Lab.PromoteAsync(2, Cancellation);
         await RunAsync(2, "INSERT INTO repmgr.events VALUES ('standby_promote'); INSERT INTO beat DEFAULT VALUES");
