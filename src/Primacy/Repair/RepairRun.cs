@@ -72,6 +72,12 @@ internal sealed record RepairRun
             || (step.State is RepairStepState.Failed && !(WasReplaced && step.Slug is "verify"))
         );
 
+    /// <summary>True while the loser's first fence may show already, but is not verified.</summary>
+    public bool IsFencing =>
+        State is RepairRunState.Running
+        && !WasFenced
+        && Steps.FirstOrDefault(step => step.Slug is "fence") is { State: RepairStepState.Begun };
+
     /// <summary>Whether all servers are stopped and only the result is awaited.</summary>
     public bool IsVerifying => Steps is [.., { Slug: "verify", State: RepairStepState.Begun }];
 

@@ -108,6 +108,9 @@ public sealed class ProtectionTests : IAsyncLifetime
 
         var repair = service.RepairAsync("node-2");
 
+        // Until the step has verified the fence, a client may still override it.
+        await service.PageShowsAsync("/api/v1/clusters/orders", "\"fenced\":true");
+        Assert.NotEqual("", service.Run?.FenceOutcomes);
         await service.ReportShowsAsync("| Rows | node-1: The rows are in ");
         await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
         await Eventually.Holds(() => service.Run is { IsVerifying: true }, "the repair waits for the rejoin");

@@ -2,6 +2,7 @@ using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;
 
@@ -27,7 +28,10 @@ internal sealed class ClusterStatusReader(
             var run = log.GetLatestRun(snapshot.Cluster);
             if (time.GetUtcNow() - run?.EndedAt > RunKept || (open is not null && open.Key != run?.Incident))
                 run = null;
-            if (open is not null && headline.Split is not null && automation.FindFencing(snapshot.Cluster) is { } loser)
+            var fencing = run is { IsFencing: true }
+                ? new InstanceId(run.Loser)
+                : automation.FindFencing(snapshot.Cluster);
+            if (open is not null && headline.Split is not null && fencing is { } loser)
                 return (IncidentStatus.WhileFencing(headline, loser), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
                 return (
