@@ -100,7 +100,7 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
         CancellationToken cancellation
     )
     {
-        var files = await new BookkeepingReader([], time).ReadAsync(server.Settings, server.Settings, cancellation);
+        var files = await new BookkeepingReader([], time).ReadAsync([server], cancellation);
         var bookkeeping = new Bookkeeping(files, OperatorWrites.None);
         var own = _wal.Count(fork.At, bookkeeping, cancellation);
         var bytes = own?.Bytes ?? Lsn.Max(control.ReplayEnd, _wal.FindLastRecord(cancellation)).BytesSince(fork.At);

@@ -22,27 +22,34 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     public bool HasTimedOut { get; private set; }
 
     /// <summary>
-    /// Returns the files that are bookkeeping on both servers. After the fork, a number may mean different tables.
+    /// Returns the files that are bookkeeping on all servers. After the fork, a number may mean different tables.
     /// </summary>
-    public async Task<IReadOnlySet<RelationFile>> ReadAsync(
-        ConnectionSettings one,
-        ConnectionSettings other,
-        CancellationToken cancellation
-    )
+    /// <param name="servers">Servers that are identified, and do not stream yet.</param>
+    public async Task<IReadOnlySet<RelationFile>> ReadAsync(ComparedServer[] servers, CancellationToken cancellation)
     {
         using var deadline = new Deadline(Timeout, time, cancellation);
-        var sides = await Task.WhenAll(ReadAsync(one, deadline.Token), ReadAsync(other, deadline.Token));
+        var sides = await Task.WhenAll(servers.Select(server => ReadAsync(server, deadline.Token)));
         HasTimedOut = deadline.HasExpired;
-        return sides[0].Intersect(sides[1]).ToHashSet();
+        return sides.Aggregate(Enumerable.Intersect).ToHashSet();
     }
 
-    async Task<IEnumerable<RelationFile>> ReadAsync(ConnectionSettings server, CancellationToken cancellation)
+    /// <summary>Uses the open connection: a fence waits for this, and a server gets one login at a time.</summary>
+    async Task<IEnumerable<RelationFile>> ReadAsync(ComparedServer server, CancellationToken cancellation)
     {
-        var databases = await QueryAsync(server, DatabasesSql, cancellation);
-        var files = await Task.WhenAll(
-            databases.Select(row => QueryAsync(server with { Database = row[0]! }, FilesSql(row[0]!), cancellation))
-        );
+        var databases = await OrNoneAsync(server.QueryRowsAsync(DatabasesSql, cancellation));
+        var files = await Task.WhenAll(databases.Select(row => OrNoneAsync(ReadFilesAsync(row[0]!))));
         return files.SelectMany(rows => rows).Select(row => new RelationFile(Oid(row[0]), Oid(row[1]), Oid(row[2])));
+
+        async Task<IReadOnlyList<string?[]>> ReadFilesAsync(string database)
+        {
+            // A query that is given up must not keep its WAL sender.
+            var limit = $"SET LOCAL lock_timeout = {(int)Timeout.TotalMilliseconds}";
+            if (database == server.Settings.Database)
+                return await server.QueryRowsAsync($"{limit}; {FilesSql(database)}", cancellation);
+            var login = server.Settings with { Database = database };
+            await using var connection = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
+            return (await connection.QueryAsync(FilesSql(database))).Rows;
+        }
     }
 
     string DatabasesSql =>
@@ -85,16 +92,11 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
             """;
     }
 
-    static async Task<IReadOnlyList<string?[]>> QueryAsync(
-        ConnectionSettings settings,
-        string sql,
-        CancellationToken cancellation
-    )
+    static async Task<IReadOnlyList<string?[]>> OrNoneAsync(Task<IReadOnlyList<string?[]>> query)
     {
         try
         {
-            await using var connection = await PostgresConnection.OpenAsync(settings, Timeout, cancellation);
-            return (await connection.QueryAsync(sql)).Rows;
+            return await query;
         }
         catch (Exception fault) when (ReplicationErrors.IsExpected(fault))
         {

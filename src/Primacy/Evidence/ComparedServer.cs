@@ -131,6 +131,28 @@ internal sealed class ComparedServer(
         return (await _connection!.QueryRowAsync(sql))[0] ?? "";
     }
 
+    /// <summary>
+    /// Runs a query before any WAL is read, which saves a login. After a failure, reading starts with a new one.
+    /// </summary>
+    public async Task<IReadOnlyList<string?[]>> QueryRowsAsync(string sql, CancellationToken cancellation)
+    {
+        if (_connection is not { } connection)
+            throw new IOException("its connection was closed");
+        var isUsable = false;
+        try
+        {
+            await using var abort = connection.AbortOn(cancellation);
+            var result = await connection.QueryAsync(sql);
+            isUsable = true;
+            return result.Rows;
+        }
+        finally
+        {
+            if (!isUsable || cancellation.IsCancellationRequested)
+                await CloseAsync();
+        }
+    }
+
     /// <summary>Ends the current stream, so that the next one can start at any position.</summary>
     public async Task StopStreamAsync()
     {

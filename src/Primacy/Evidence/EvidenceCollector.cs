@@ -13,6 +13,9 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     /// <summary>Interval of comparisons, whose transaction counts grow while a split lasts.</summary>
     static readonly TaskPause ComparisonPause = new(TimeSpan.FromSeconds(1));
 
+    /// <summary>The same while a fence may wait for it: a primary that has just returned had not written yet.</summary>
+    static readonly TimeSpan AwaitedComparisonPause = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Delay after a failed or incomplete attempt.</summary>
     static readonly TaskPause FailurePause = new(TimeSpan.FromSeconds(5), IsAfterFailure: true);
 
@@ -79,6 +82,16 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
             task.EndCycle();
         foreach (var task in _comparisons.Values)
             task.EndCycle();
+    }
+
+    /// <summary>Shortens the delay after a comparison that has found no fork, because the pair has one now.</summary>
+    public void Hurry(InstanceId one, InstanceId other)
+    {
+        if (
+            _comparisons.GetValueOrDefault((one, other)) is
+            { LatestResult: { Relation: WalRelation.Same, UnknownReason: null } } task
+        )
+            task.ReplacePause(AwaitedComparisonPause);
     }
 
     /// <summary>Waits until all requests have completed, up to a time limit.</summary>
@@ -180,6 +193,9 @@ internal sealed class ThrottledBackgroundTask<T>(Func<T?, TaskPause> pause, Time
         _wasInterrupted |= !_isRequested;
         _isRequested = false;
     }
+
+    /// <summary>Changes the delay after the last run.</summary>
+    public void ReplacePause(TimeSpan duration) => _pause = _pause with { Duration = duration };
 
     /// <summary>Takes the result of a completed run; false if there is none.</summary>
     public bool TryTakeResult()

@@ -86,7 +86,7 @@ internal sealed class WalEvidenceReader(
     {
         var (one, other) = (reader.One, reader.Other);
         var bookkeeping = new BookkeepingReader(Bookkeeping, time);
-        var files = await bookkeeping.ReadAsync(one.Settings, other.Settings, cancellation);
+        var files = await bookkeeping.ReadAsync([one, other], cancellation);
         reader.Bookkeeping = new(files, OperatorWrites);
         var comparer = await reader.StartAsync(fork, cancellation);
         var recycled =

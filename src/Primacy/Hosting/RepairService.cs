@@ -31,12 +31,10 @@ internal sealed partial class RepairService(
             var primary = feed.NextPrimary();
             var isBusy = workers.Step(stoppingToken);
             reserved.ReleaseAllBut(IsPossiblyClosed, time);
-            // A new primary ends the long wait, since every moment before a fence loses commits.
-            await (
-                isBusy
-                    ? Task.Delay(BusyInterval, time, stoppingToken)
-                    : primary.WaitAsync(IdleInterval, time, stoppingToken)
-            ).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // A new primary ends the wait, since every moment before a fence loses commits.
+            await primary
+                .WaitAsync(isBusy ? BusyInterval : IdleInterval, time, stoppingToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await Task.WhenAll(refresh, workers.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

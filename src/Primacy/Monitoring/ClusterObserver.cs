@@ -30,12 +30,14 @@ internal sealed class ClusterObserver(
     );
     readonly ClusterPolicy _policy = cluster.Policy.ForPolling(cluster.Interval, cluster.Timeout);
     SupplementaryEvidence _evidence = SupplementaryEvidence.None;
+    Task _nextQuorum = Task.CompletedTask;
 
     /// <summary>Whether every member has been probed.</summary>
     public bool IsComplete => _probes.IsComplete;
 
-    /// <inheritdoc cref="EvidenceCollector.NextComparison"/>
-    public Task? NextComparison => _evidenceCollector.NextComparison;
+    /// <summary>Completes when a comparison under way has ended, or a quorum has answered an urgent query.</summary>
+    public Task NextEvidence =>
+        _evidenceCollector.NextComparison is { } comparison ? Task.WhenAny(comparison, _nextQuorum) : _nextQuorum;
 
     public void Start() => _managers.Start();
 
@@ -46,6 +48,7 @@ internal sealed class ClusterObserver(
     public async Task<ClusterStep> ObserveAsync(ClusterState state, TimeSpan timeout, CancellationToken cancellation)
     {
         await _probes.ProbeAllAsync(timeout, cancellation);
+        _nextQuorum = _managers.NextUrgentReport;
         _evidence = CollectEvidence(_managers.Latest);
         var step = Analyze(ClusterStateMachine.Step, state);
         if (step.InstancesToConfirm.Count > 0)
@@ -59,6 +62,11 @@ internal sealed class ClusterObserver(
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)
             feed.RequestQuorum(cluster.Name, since, cancellation);
+        if (step.Assessment.Split is { Recommendation.IsPending: true } split)
+        {
+            foreach (var pair in split.Divergences.Where(one => !one.IsCounted))
+                _evidenceCollector.Hurry(pair.Older, pair.Newer);
+        }
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical

@@ -82,14 +82,11 @@ internal sealed partial class ClusterWatcher(
             interval = isFast ? step.NextInterval(usual) : usual;
             if (timer.Period != interval)
                 timer.Period = interval;
-            // A fence may only lack this comparison, so the next check does not wait for the timer.
-            if (
-                step.Assessment.Split is { Recommendation.IsPending: true }
-                && observer.NextComparison is { } comparison
-            )
+            // A fence may only lack this evidence, so the next check does not wait for the timer.
+            if (step.Assessment.Split is { Recommendation.IsPending: true })
             {
-                await comparison
-                    .WaitAsync(interval, time, cancellation)
+                await observer
+                    .NextEvidence.WaitAsync(interval, time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
             }

@@ -15,6 +15,10 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
     readonly PolledManager[] _managers = [.. CreateClients(cluster, time).Select(client => new PolledManager(client))];
     readonly Lock _gate = new();
     Task[] _polling = [];
+    TaskCompletionSource _urgentReport = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Completes with the next answer to <see cref="PollQuorumsNow"/>.</summary>
+    public Task NextUrgentReport => Volatile.Read(ref _urgentReport).Task;
 
     /// <summary>
     /// The latest report of each manager that has answered. Rethrows unexpected errors of the poller, which must not
@@ -82,6 +86,10 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
                 var client = manager.Client;
                 var query = isUrgent ? client.GetUrgentReportAsync(cycle.Token) : client.GetReportAsync(cycle.Token);
                 manager.Report = await query;
+                if (isUrgent)
+                    Interlocked
+                        .Exchange(ref _urgentReport, new(TaskCreationOptions.RunContinuationsAsynchronously))
+                        .SetResult();
                 await timer.WaitForNextTickAsync(cycle.Token);
             }
             // A cancelled query may surface as a connection error.

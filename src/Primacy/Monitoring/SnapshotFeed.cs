@@ -36,14 +36,17 @@ internal sealed class SnapshotFeed
         var last = Newest.GetValueOrDefault(snapshot.Cluster);
         var hasNewPrimary =
             (snapshot.FindSplit() is not null && last?.FindSplit() is null)
+            || (IsUndecided(last) && !IsUndecided(snapshot))
             || (last is { IsComplete: true } && snapshot.View.Primaries.Count > last.View.Primaries.Count);
         ImmutableInterlocked.Update(ref _newest, static (all, one) => all.SetItem(one.Cluster, one), snapshot);
         Signal();
         if (hasNewPrimary)
             Interlocked.Exchange(ref _primary, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+
+        static bool IsUndecided(ClusterSnapshot? one) => one?.FindSplit() is { Verdict.Recommendation.IsPending: true };
     }
 
-    /// <summary>Completes when any cluster gets another primary, or its split fires.</summary>
+    /// <summary>Completes when any cluster gets another primary, or its split fires or is decided.</summary>
     public Task NextPrimary() => Volatile.Read(ref _primary).Task;
 
     public void Remove(string cluster)

@@ -19,8 +19,10 @@ internal sealed class SessionKeeper(
     {
         while (!stop.IsCancellationRequested)
         {
+            // A primary that returns gets its session while its WAL is compared.
+            var primary = feed.NextPrimary();
             await UpdateAsync(stop);
-            await Task.Delay(Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await primary.WaitAsync(Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
