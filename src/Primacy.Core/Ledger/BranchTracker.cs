@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Topology;
@@ -140,6 +141,7 @@ internal sealed record BranchTracker
         {
             Lineage = Lineage.Of(view, primary) ?? own.Lineage,
             IsWatched = true,
+            WasSeenToStop = false,
             Synchronous = SynchronousCommits.After(own.Synchronous, primary.State, view.At),
         };
         if (own.Lineage is not { Switches.Count: > 0 } lineage || Histories.Contains(lineage))
@@ -178,12 +180,14 @@ internal sealed record BranchTracker
     {
         if (before.Instances.FirstOrDefault(branch.IsWrittenBy) is { } last && last.Lsn >= branch.Reached)
             branch = branch.At(last) with { Synchronous = branch.Synchronous?.ConfirmedAt(last.SeenAt) };
-        return view[branch.Instance] is { } member && view.IsDown(member)
-            ? branch with
-            {
-                Synchronous = branch.Synchronous?.ConfirmedAt(view.At),
-            }
-            : branch;
+        if (view[branch.Instance] is not { } member || !view.IsDown(member))
+            return branch;
+        var hasJustAnswered = branch.IsWatched && (view.At - branch.SeenAt)?.Duration() <= ForkDetection.UnobservedMax;
+        return branch with
+        {
+            Synchronous = branch.Synchronous?.ConfirmedAt(view.At),
+            WasSeenToStop = branch.WasSeenToStop || hasJustAnswered,
+        };
     }
 
     static LiveBranch WithSplit(LiveBranch branch, Incident? split) =>

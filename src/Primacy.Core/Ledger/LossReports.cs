@@ -16,7 +16,7 @@ internal static class LossReports
     /// is accepted without that.
     /// </summary>
     public static bool Admits(this LossLedger ledger, Loss rescue, ClusterView view) =>
-        ledger.Knows(rescue, view) || !ledger.Losses.Any(one => one is { Outcome: null, Reached: null, Lineage: null });
+        ledger.Knows(rescue, view) || !ledger.Losses.Any(one => one is { Outcome: null, IsOnlyReported: true });
 
     /// <summary>Checks whether an entry, or the history of a primary, has the fork of a rescue.</summary>
     public static bool Knows(this LossLedger ledger, Loss rescue, ClusterView view) =>

@@ -22,6 +22,9 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <summary>True if this process has observed it, so that no failover was missed since.</summary>
     public bool IsWatched { get; init; }
 
+    /// <inheritdoc cref="Loss.WasSeenToStop"/>
+    public bool WasSeenToStop { get; init; }
+
     public SynchronousCommits? Synchronous { get; init; }
 
     /// <summary>Its part in a split that is not settled yet; null if there is none.</summary>
@@ -84,6 +87,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
             System = System,
             Reached = Reached,
             SeenAt = SeenAt,
+            WasSeenToStop = WasSeenToStop,
             Holders = Reached is null ? [.. stopped] : [Instance],
             WasSynchronous = Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
         };

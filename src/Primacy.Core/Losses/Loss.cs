@@ -27,6 +27,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The time of the former primary's last answer; null if unknown.</summary>
     public DateTimeOffset? SeenAt { get; init; }
 
+    /// <summary>True if it was down right after that answer, and so has not continued behind a partition.</summary>
+    public bool WasSeenToStop { get; init; }
+
     /// <summary>Whether the record before the fork is a shutdown checkpoint; null if it was not read.</summary>
     public bool? IsShutdownAtFork { get; init; }
 
@@ -117,6 +120,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
     public bool MayBeSwitchover => Fork is not null && !(Reached >= Fork) && !IsCertain;
+
+    /// <summary>True if it has stopped in plain sight, and was never observed beyond the fork.</summary>
+    public bool MayBeIdleCrash => WasSeenToStop && Reached <= Fork && !IsCertain;
+
+    /// <summary>True if only a rescue has shown it, so that it may be named after a host.</summary>
+    public bool IsOnlyReported => Reached is null && Lineage is null;
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
     public string Branch => IsTwin ? $"{Instance}/{Timeline}@{Fork}" : $"{Instance}/{Timeline}";

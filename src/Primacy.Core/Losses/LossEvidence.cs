@@ -45,6 +45,7 @@ internal static class LossEvidence
             SeenAt = other.SeenAt ?? loss.SeenAt,
             Split = other.Split ?? loss.Split,
             WasSynchronous = hasContinued ? other.WasSynchronous : named.WasSynchronous,
+            WasSeenToStop = hasContinued ? other.WasSeenToStop : named.WasSeenToStop,
             IsCountedToEnd = loss.IsCountedToEnd && !hasContinued,
             LastCommit = Later(loss.LastCommit, other.LastCommit),
             Holders = [.. loss.Holders.Union(other.Holders)],
@@ -87,6 +88,17 @@ internal static class LossEvidence
             Databases = isSame && databases.Count == 0 ? loss.Databases : databases,
         };
     }
+
+    /// <summary>
+    /// Adds the minimum recovery point of the former primary, which streams again. A crashed primary that starts as a
+    /// standby replays its own WAL first, and sets that point to its end. After a rewind or a clone, the point is on
+    /// the new timeline, and after a restore at the end of the snapshot. A snapshot from the very fork would pass, so
+    /// the server must also have been watched until it stopped.
+    /// </summary>
+    public static Loss WithRecoveryPoint(this Loss loss, TimelineId timeline, Lsn point) =>
+        loss.MayBeIdleCrash && timeline == loss.Timeline && point == loss.Fork
+            ? loss.WithCount(0, isExact: true, to: point)
+            : loss;
 
     /// <summary>
     /// Replaces what is known about the copies of this service. Copies of other branches are ignored.

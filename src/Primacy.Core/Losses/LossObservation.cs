@@ -18,8 +18,9 @@ internal static class LossObservation
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
+            // With a position, a report would no longer be recognised as the branch that the tracker finds later.
             Reached = diverged
-                .Where(one => IsPositionCertain(view, one))
+                .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one))
                 .Select(one => (Lsn?)one.ReachedLsn)
                 .Append(loss.Reached)
                 .Max(),

@@ -91,6 +91,8 @@ internal sealed class LossEvidenceReader(
             }
             if (await ReadShutdownAsync(loss, view, primary, deadline.Token) is { } isShutdown)
                 Update(one => one with { IsShutdownAtFork = isShutdown });
+            if (await ReadRecoveryPointAsync(loss, view, deadline.Token) is { } point)
+                Update(one => one.WithRecoveryPoint(point.Timeline, point.At));
             if (loss.IsCertain || incident.FiredAt is { })
                 await ReadMergesAsync(snapshot, incident, primary, deadline.Token);
 
@@ -175,6 +177,13 @@ internal sealed class LossEvidenceReader(
             && await ShutdownEvidence.ReadControlFileAsync(former, fork, time, stop);
         return isProven ? true : null;
     }
+
+    async Task<RecoveryPoint?> ReadRecoveryPointAsync(Loss loss, ClusterView view, CancellationToken stop) =>
+        loss is { Outcome: null, MayBeIdleCrash: true, IsCountedToEnd: false }
+        && view[loss.Instance] is { State.Upstream.IsStreaming: true }
+        && FindConnection(view, loss.Instance) is { } former
+            ? await RecoveryPoint.ReadAsync(former, time, stop)
+            : null;
 
     ConnectionSettings? FindConnection(ClusterView view, InstanceId instance) =>
         lookup.FindInstance(view.Cluster, instance)?.Connection;

@@ -34,7 +34,8 @@ internal sealed record StoredLoss(
     bool WasSynchronous = false,
     CommitSetting LowestSetting = default,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

@@ -185,6 +185,7 @@ internal static partial class StoredMapper
     static IReadOnlyList<string>? ToStored(EquatableArray<string> texts) => NullIfEmpty(texts, text => text);
 
     [MapperIgnoreTarget(nameof(LiveBranch.IsWatched))]
+    [MapperIgnoreTarget(nameof(LiveBranch.WasSeenToStop))]
     [MapperIgnoreTarget(nameof(LiveBranch.Synchronous))]
     [MapperIgnoreTarget(nameof(LiveBranch.Split))]
     private static partial LiveBranch ToBranch(StoredLiveBranch stored);

@@ -11,15 +11,24 @@ static class LedgerChecks
     public static void CheckSettled(LedgerHistory history)
     {
         var abandoned = history.Written.Except(history.Primaries.Single().Wal).ToList();
-        var missing = abandoned.Except(history.Merges.Values.SelectMany(merge => merge.Commits)).ToList();
+        var missing = abandoned.Except(history.Operator.Merges.Values.SelectMany(merge => merge.Commits)).ToList();
+        missing.RemoveAll(commit => history.Operator.Accepted.Exists(loss => Contains(history, loss, commit)));
         CheckAlerts(history, missing);
-        foreach (var commit in missing.Where(one => one.Kind is RecordKind.Commit && history.Saved.Contains(one)))
+        foreach (var commit in missing.Where(one => one.IsAcknowledged && history.Saved.Contains(one)))
             CheckCopy(history, commit);
-        foreach (var (incident, loss) in history.Replicas.SelectMany(replica => replica.Service.Ledger.Entries))
+        foreach (var entries in history.Replicas.Select(replica => replica.Service.Ledger.Entries.ToList()))
+        foreach (var (incident, loss) in entries)
         {
             if (incident is { Phase: IncidentPhase.Firing, Verdict.Severity: Severity.Critical })
-                Require(history, abandoned.Exists(one => Contains(loss, one)), "4: critical without lost WAL", loss);
-            var commits = abandoned.Count(one => one.Kind is RecordKind.Commit && Contains(loss, one));
+                Require(
+                    history,
+                    abandoned.Exists(one => Contains(history, loss, one)),
+                    "4: critical without lost WAL",
+                    loss
+                );
+            var twins = entries.Count(one => (one.Loss.Fork, one.Loss.Timeline) == (loss.Fork, loss.Timeline));
+            Require(history, loss.Lineage is not null || twins == 1, "1: a report has a second entry", loss);
+            var commits = abandoned.Count(one => one.Kind is RecordKind.Commit && Contains(history, loss, one));
             if (loss.Outcome?.Kind is not LossEnding.Restored)
                 Require(
                     history,
@@ -33,10 +42,10 @@ static class LedgerChecks
     /// <summary>Only a merge of all known WAL may leave commits behind, and it must not claim to be complete.</summary>
     public static void CheckAlerts(LedgerHistory history, IEnumerable<ModelRecord> missing)
     {
-        foreach (var commit in missing.Where(one => one.Kind is RecordKind.Commit))
+        foreach (var commit in missing.Where(one => one.IsAcknowledged))
         foreach (var replica in history.Replicas)
         {
-            var entries = replica.Service.Ledger.Entries.Where(one => Contains(one.Loss, commit)).ToList();
+            var entries = replica.Service.Ledger.Entries.Where(one => Contains(history, one.Loss, commit)).ToList();
             var alerts = entries.FindAll(one => one.Incident.Phase is IncidentPhase.Firing);
             var isKnown = replica.Seen.Contains(commit);
             var isWarned = !isKnown && entries.Exists(one => one.Loss is { IsMerged: true, IsExact: false });
@@ -70,23 +79,25 @@ static class LedgerChecks
             .Replicas.SelectMany(replica => replica.Files)
             .Where(file => file.Value.Contains(commit))
             .Select(file => file.Key.Path)
+            .Concat(history.Operator.Rescues.Where(one => one.Value.Commits.Contains(commit)).Select(one => one.Key))
             .ToHashSet<string?>();
         Require(history, paths.Count > 0, "5: the last copy is deleted", commit);
         foreach (var replica in history.Replicas)
         {
             var isAdvised = replica.Service.Ledger.Losses.Any(loss =>
                 loss.Outcome is null
-                && Contains(loss, commit)
-                && loss.FindSource() is LossSource.Service or LossSource.Replica
+                && Contains(history, loss, commit)
+                && loss.FindSource() is LossSource.Service or LossSource.Replica or LossSource.Host
                 && paths.Overlaps([loss.Export?.Path, loss.Recording?.Path])
             );
             Require(history, isAdvised, $"6: {replica.Name} does not name the copy", commit);
         }
     }
 
-    static bool Contains(Loss loss, ModelRecord record) =>
+    /// <summary>The report of a rescue has no history, but the model knows it.</summary>
+    static bool Contains(LedgerHistory history, Loss loss, ModelRecord record) =>
         record.End > loss.Fork
-        && loss.Lineage is { } lineage
+        && (loss.Lineage ?? history.Operator.Reported.GetValueOrDefault((loss.Fork, loss.Timeline))) is { } lineage
         && (
             lineage == record.Lineage
             || lineage.Switches.Any(left => record.End <= left.At && lineage.Before(left) == record.Lineage)

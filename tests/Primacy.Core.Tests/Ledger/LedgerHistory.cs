@@ -5,7 +5,7 @@ using Primacy.Topology;
 namespace Primacy.Ledger;
 
 /// <summary>
-/// A chain of failovers, splits, restores and merges that is drawn from a seed, and watched by two replicas. The model
+/// A chain of failovers, splits, fences and restores that is drawn from a seed, and watched by two replicas. The model
 /// knows every acknowledged commit, and <see cref="LedgerChecks"/> compares the ledgers with it.
 /// </summary>
 sealed class LedgerHistory(int seed)
@@ -14,6 +14,7 @@ sealed class LedgerHistory(int seed)
 
     readonly Random _random = new(seed);
     uint _timeline = 1;
+    bool _isComparing;
 
     public ModelServer[] Servers { get; } = [new("a") { IsPrimary = true }, new("b"), new("c")];
 
@@ -27,14 +28,20 @@ sealed class LedgerHistory(int seed)
     /// <summary>The commits that were readable in some recording.</summary>
     public HashSet<ModelRecord> Saved { get; } = [];
 
-    /// <summary>What the primary notes about merges, and the commits that each has applied.</summary>
-    public Dictionary<(Lsn?, TimelineId?), (LossMerge Result, ModelRecord[] Commits)> Merges { get; } = [];
+    public ModelOperator Operator => field ??= new(this);
+
+    /// <summary>With <see cref="CommitSetting.Local"/>, the clients' role does not wait for standbys.</summary>
+    public CommitSetting LowestSetting => seed % 12 == 0 ? CommitSetting.Local : CommitSetting.Remote;
 
     public List<string> Log { get; } = [$"Seed {seed}"];
 
     public IEnumerable<ModelServer> Primaries => Servers.Where(one => one is { IsPrimary: true, IsRunning: true });
 
-    ModelServer Primary => Primaries.Single();
+    public ModelServer Primary => Primaries.Single();
+
+    bool IsSynchronous => seed % 4 == 0;
+
+    bool CommitsWait => IsSynchronous && LowestSetting is CommitSetting.Remote;
 
     public void Run()
     {
@@ -43,21 +50,53 @@ sealed class LedgerHistory(int seed)
         {
             _random.Shuffle(Replicas);
             Replicas[0].IsFull = OneIn(4);
-            Pick<Action>(SwitchOver, CrashIdle, FailOver, FailOver, FailBack, Restore, Split, Split, Outage)();
+            Pick<Action>(
+                SwitchOver,
+                CrashIdle,
+                FailOver,
+                FailOver,
+                FailBack,
+                Restore,
+                Snapshot,
+                Split,
+                Split,
+                Fence,
+                Outage
+            )();
+            if (OneIn(2))
+                RescueBeforeRewinds();
             Settle();
             LedgerChecks.CheckSettled(this);
             while (OneIn(2))
-                Pick<Action>(Recover, Recover, Undo, Replicas[0].DeleteForSpace)();
+                Operate(
+                    Pick<Action<ModelReplica>>(
+                        Operator.Recover,
+                        Operator.Recover,
+                        Operator.Dismiss,
+                        _ => Operator.Undo(),
+                        one => one.DeleteForSpace()
+                    )
+                );
         }
         for (var number = 0; number < Events; number++)
-            Recover();
+            Operate(Operator.Recover);
     }
+
+    /// <summary>Returns what the servers answer, as lines of a scenario.</summary>
+    public IEnumerable<string> Describe() =>
+        [
+            .. Servers.SelectMany(server => server.Describe(IsSynchronous)),
+            .. from one in Primaries
+            from other in Primaries
+            where _isComparing && one.Lineage.Timeline < other.Lineage.Timeline
+            select one.CompareWith(other),
+        ];
 
     void SwitchOver() => WithoutLoss("switchover", RecordKind.Shutdown);
 
     void CrashIdle() => WithoutLoss("lossless crash", RecordKind.Vacuum);
 
-    /// <summary>A crash leaves no proof, so that one warning is right.</summary>
+    /// <summary>A clone leaves no proof after an asynchronous crash, so that one warning is right.</summary>
     void WithoutLoss(string name, RecordKind last)
     {
         var (former, isCloned) = (Primary, OneIn(3));
@@ -68,7 +107,12 @@ sealed class LedgerHistory(int seed)
         Promote(Standby());
         former.Follow(Primary, Now, isCloned);
         Settle();
-        LedgerChecks.CheckHarmless(this, Replicas[0].Service.Notified[before..], isProven: last is RecordKind.Shutdown);
+        var isProven = last is RecordKind.Shutdown || !isCloned || CommitsWait;
+        // A dismissed loss opens again at any time at which the budget allows counting its commits.
+        var sent = Replicas[0]
+            .Service.Notified[before..]
+            .FindAll(one => !Operator.Accepted.Exists(loss => one.Incident.Loss!.IsSameBranch(loss)));
+        LedgerChecks.CheckHarmless(this, sent, isProven);
     }
 
     void FailOver()
@@ -108,9 +152,64 @@ sealed class LedgerHistory(int seed)
         Promote(server);
     }
 
+    /// <summary>The primary commits behind a partition, and returns as a snapshot from the fork or before it.</summary>
+    void Snapshot()
+    {
+        Log.Add("snapshot");
+        var (former, snapshot) = (Primary, Primary.Wal.Count);
+        Work(former);
+        former.IsCutOff = true;
+        Array.ForEach(Servers, one => one.Upstream = null);
+        Work(former);
+        Wait();
+        (former.IsCutOff, former.IsRunning) = (false, false);
+        Promote(Standby());
+        former.Wal.RemoveRange(snapshot, former.Wal.Count - snapshot);
+    }
+
+    /// <summary>A loser is fenced, counted and exported. A restart may remove the fence before it is stopped.</summary>
+    void Fence()
+    {
+        Log.Add("fence");
+        _isComparing = true;
+        Promote(Standby());
+        Array.ForEach([.. Primaries], Work);
+        var loser = Pick([.. Primaries]);
+        loser.IsFenced = true;
+        Wait();
+        if (!Replicas[0].IsFull)
+            Saved.UnionWith(Replicas[0].Export(loser, Primaries.Single(one => one != loser)));
+        if (OneIn(3))
+        {
+            Log.Add("lost fence");
+            _isComparing = OneIn(2);
+            loser.Start(Now);
+            Work(loser);
+            Crash(loser);
+        }
+        loser.IsRunning = false;
+        Log.Add($"{loser.Name} is stopped at {loser.End}");
+    }
+
+    /// <summary>The reports arrive at once, or after a person has dismissed a loss.</summary>
+    void RescueBeforeRewinds()
+    {
+        if (OneIn(2))
+        {
+            Wait();
+            Operator.Dismiss(Pick(Replicas));
+        }
+        foreach (var server in Servers.Where(one => one.Wal.Except(Primary.Wal).Any() && !OneIn(4)))
+        {
+            Operator.Rescue(server, Pick(Replicas));
+            server.Follow(Primary, Now);
+        }
+    }
+
     void Split()
     {
         Log.Add("split");
+        _isComparing = OneIn(2);
         Promote(Standby());
         var (third, side) = (Standby(), Pick([.. Primaries]));
         third.Follow(side, Now);
@@ -152,42 +251,12 @@ sealed class LedgerHistory(int seed)
         }
     }
 
-    /// <summary>Follows the advice of one loss at one replica.</summary>
-    void Recover()
+    void Operate(Action<ModelReplica> command)
     {
-        var replica = Pick(Replicas);
-        if (
-            replica
-                .Service.Ledger.Losses.Where(one => one.Outcome is null && one.FindSource() is LossSource.Service)
-                .ToArray()
-            is not [_, ..] open
-        )
+        var before = Log.Count;
+        command(Pick(Replicas));
+        if (Log.Count == before)
             return;
-        var loss = Pick(open);
-        if (loss is { Fork: { } fork } && loss.FindUnexportedWal() is { Replica: null } wal)
-            replica.Decode(replica.Files.Keys.Single(one => one.Path == wal.Path), fork);
-        if (CopyPolicy.Recommend([.. replica.Files.Keys], [loss], isSplit: false) is not [var export])
-            return;
-        Log.Add("merge");
-        LedgerChecks.CheckScript(this, replica.Files[export]);
-        if (!(Merges.GetValueOrDefault((loss.Fork, loss.Timeline)).Result?.Exported > export.Commits))
-            Merges[(loss.Fork, loss.Timeline)] = (
-                new("shop", Now, export.Commits, 0, export.Commits, $"{export.To}"),
-                replica.Files[export]
-            );
-        Wait();
-        LedgerChecks.CheckSettled(this);
-    }
-
-    void Undo()
-    {
-        if (Merges.Count == 0)
-            return;
-        Log.Add("undo");
-        var (branch, (result, commits)) = Merges.Last();
-        // Their copies may have been deleted after the merge.
-        Saved.ExceptWith(commits);
-        Merges[branch] = (result with { Carried = 0, Held = result.Exported }, []);
         Wait();
         LedgerChecks.CheckSettled(this);
     }
@@ -235,7 +304,13 @@ sealed class LedgerHistory(int seed)
 
     void Write(ModelServer server, RecordKind kind)
     {
-        Written.Add(new(Written.Count, kind, server.Lineage, ModelServer.EndOf(server.Wal.Count + 1)));
+        var isWaiting = CommitsWait && Servers.All(one => one.Upstream != server);
+        Written.Add(
+            new(Written.Count, kind, server.Lineage, ModelServer.EndOf(server.Wal.Count + 1))
+            {
+                IsAcknowledged = kind is RecordKind.Commit && !isWaiting,
+            }
+        );
         foreach (var one in Servers.Where(one => one == server || one.Upstream == server))
             one.Wal.Add(Written[^1]);
     }
@@ -259,7 +334,7 @@ sealed class LedgerHistory(int seed)
         Poll();
     }
 
-    void Poll()
+    public void Poll()
     {
         var running = Array.FindAll(Replicas, one => one.IsRunning);
         foreach (var replica in running)
@@ -277,5 +352,5 @@ sealed class LedgerHistory(int seed)
 
     bool OneIn(int cases) => _random.Next(cases) == 0;
 
-    T Pick<T>(params T[] choices) => choices[_random.Next(choices.Length)];
+    public T Pick<T>(params T[] choices) => choices[_random.Next(choices.Length)];
 }

@@ -276,6 +276,29 @@ public sealed class LossLedgerTests
         Assert.Equal(Severity.Warning, Assert.Single(_cluster.Notified).Incident.Verdict.Severity);
     }
 
+    [Theory]
+    [InlineData("a refused", 3, 0x5000, true)]
+    [InlineData("a refused", 3, 0x4F00, false)]
+    [InlineData("a refused", 4, 0x5000, false)]
+    [InlineData("a timed-out", 3, 0x5000, false)]
+    public void RecoveryPoint_IsAProofOnlyAtTheForkOfAServerThatWasSeenToStop(
+        string former,
+        uint timeline,
+        ulong point,
+        bool isProven
+    )
+    {
+        Poll(former, "b standby", "c standby");
+        Wait(10);
+        Poll("a refused", Promoted, History);
+
+        var loss = Newest.WithRecoveryPoint(new(timeline), new(point));
+
+        Assert.Equal(isProven, loss.FindOutcome() is not null);
+        Assert.Null((loss with { LastCommit = new(0x5100) }).FindOutcome());
+        Assert.Null((loss with { LowestSetting = CommitSetting.Off }).FindOutcome());
+    }
+
     [Fact]
     public void Merge_OfFewerCommitsThanReported_StaysOpenAndSaysWhy()
     {

@@ -45,11 +45,29 @@ sealed class ModelReplica(string name)
         Seen.UnionWith(saved);
     }
 
+    /// <summary>Exports the commits of a fenced primary that the kept one lacks.</summary>
+    public ModelRecord[] Export(ModelServer loser, ModelServer kept)
+    {
+        var commits = loser.Wal.Except(kept.Wal).Where(one => one.Kind is RecordKind.Commit).ToArray();
+        var fork = ModelServer.EndOf(loser.Wal.Intersect(kept.Wal).Count());
+        var export = new SavedCopy(CopyKind.Export, new(loser.Name), $"{name}/{++_directories}", fork)
+        {
+            System = Service.View.System,
+            Timeline = loser.Lineage.Timeline,
+            To = loser.End,
+            ReachesEnd = true,
+            Commits = commits.Length,
+            Tables = [new("shop", "public.orders", commits.Length, 0, 0)],
+            At = Service.Now,
+        };
+        return Files[export] = commits;
+    }
+
     public void Poll(LedgerHistory history)
     {
         Service.Now = history.Now;
-        Service.Poll([.. history.Servers.SelectMany(server => server.Describe())]);
-        Seen.UnionWith(history.Primaries.SelectMany(server => server.Wal));
+        Service.Poll([.. history.Describe()]);
+        Seen.UnionWith(history.Primaries.Where(server => !server.IsCutOff).SelectMany(server => server.Wal));
         Synchronize();
         foreach (var wal in Files.Keys.Where(one => one.Kind is CopyKind.Wal).ToArray())
         {
@@ -92,8 +110,14 @@ sealed class ModelReplica(string name)
     static Loss Ask(ModelServer primary, Loss loss, LedgerHistory history)
     {
         var last = primary.Wal.Find(one => one.End == loss.Fork && one.Lineage.Timeline == loss.Timeline);
-        loss = loss with { LowestSetting = CommitSetting.Remote, IsShutdownAtFork = last?.Kind is RecordKind.Shutdown };
-        return history.Merges.TryGetValue((loss.Fork, loss.Timeline), out var merge)
+        loss = loss with
+        {
+            LowestSetting = history.LowestSetting,
+            IsShutdownAtFork = last?.Kind is RecordKind.Shutdown,
+        };
+        if (Array.Find(history.Servers, one => one.Name == loss.Instance.Name) is { Upstream: not null } former)
+            loss = loss.WithRecoveryPoint(former.RecoveryPoint.Timeline, former.RecoveryPoint.At);
+        return history.Operator.Merges.TryGetValue((loss.Fork, loss.Timeline), out var merge)
             ? loss.WithMerges([merge.Result])
             : loss;
     }

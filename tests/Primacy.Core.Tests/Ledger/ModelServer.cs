@@ -6,14 +6,17 @@ namespace Primacy.Ledger;
 
 enum RecordKind
 {
-    /// <summary>A commit that was acknowledged to its client.</summary>
     Commit,
     Vacuum,
     Shutdown,
 }
 
 /// <param name="Id">Distinguishes the records of all branches.</param>
-sealed record ModelRecord(int Id, RecordKind Kind, Lineage Lineage, Lsn End);
+sealed record ModelRecord(int Id, RecordKind Kind, Lineage Lineage, Lsn End)
+{
+    /// <summary>True for a commit, unless it still waited for a synchronous standby.</summary>
+    public bool IsAcknowledged { get; init; }
+}
 
 /// <summary>A server whose WAL is a list of records of one size.</summary>
 sealed class ModelServer(string name)
@@ -34,6 +37,14 @@ sealed class ModelServer(string name)
 
     public bool IsRunning { get; set; } = true;
 
+    public bool IsFenced { get; set; }
+
+    /// <summary>True while Primacy cannot reach it.</summary>
+    public bool IsCutOff { get; set; }
+
+    /// <summary>The minimum recovery point in its control file.</summary>
+    public (TimelineId Timeline, Lsn At) RecoveryPoint { get; private set; }
+
     public ModelServer? Upstream { get; set; }
 
     public Lsn End => EndOf(Wal.Count);
@@ -42,7 +53,7 @@ sealed class ModelServer(string name)
 
     public void Start(DateTimeOffset now)
     {
-        IsRunning = true;
+        (IsRunning, IsFenced, IsCutOff) = (true, false, false);
         _startedAt = now;
         _recoveryEnd = null;
         _hasStreamed = false;
@@ -60,6 +71,10 @@ sealed class ModelServer(string name)
     public void Follow(ModelServer primary, DateTimeOffset now, bool isCloned = false)
     {
         isCloned |= Wal.Except(primary.Wal).Any();
+        RecoveryPoint =
+            isCloned ? (primary.Lineage.Timeline, primary.End)
+            : IsPrimary ? (Lineage.Timeline, End)
+            : RecoveryPoint;
         if (isCloned || IsPrimary || !IsRunning)
             Start(now);
         if (isCloned)
@@ -74,10 +89,11 @@ sealed class ModelServer(string name)
     }
 
     /// <summary>Returns its answers to a probe and to a request for its history, as lines of a scenario.</summary>
-    public IEnumerable<string> Describe()
+    public IEnumerable<string> Describe(bool isSynchronous)
     {
-        if (!IsRunning)
-            return [$"{name} refused"];
+        if (IsCutOff || !IsRunning)
+            return [$"{name} {(IsCutOff ? "timed-out" : "refused")}"];
+        var settings = $"{(IsFenced ? "fenced" : "")} {(isSynchronous ? "sync-names=ANY+1+(a,b,c)" : "")}";
         var timeline = $"tl={Lineage.Timeline}";
         var role = Upstream is { IsRunning: true } ? $"standby of={Upstream.Name} {timeline}" : "standby";
         if (IsPrimary)
@@ -87,9 +103,22 @@ sealed class ModelServer(string name)
         var history = switches is "" ? "" : $"from={switches} written={Format(_historyWrittenAt)}";
         return
         [
-            $"{name} {role} lsn={End} started={Format(_startedAt)}",
+            $"{name} {role} lsn={End} started={Format(_startedAt)} {settings}",
             $"lineage {name} {timeline} {history} wal={Format(_walCreatedAt)}@0/5000000",
         ];
+    }
+
+    /// <summary>Returns the comparison of its WAL with that of another primary, as a line of a scenario.</summary>
+    public string CompareWith(ModelServer other)
+    {
+        var fork = EndOf(Wal.Intersect(other.Wal).Count());
+        return $"compare {name} {other.Name} forked={fork} {CountOf(this)} {CountOf(other)}";
+
+        string CountOf(ModelServer side)
+        {
+            var commits = side.Wal.Count(one => one.Kind is RecordKind.Commit && one.End > fork);
+            return $"{side.Name}={commits}/{commits}";
+        }
     }
 
     static string Format(DateTimeOffset time) => $"{(long)(time - ObservationBuilder.Started).TotalSeconds}s";

@@ -59,6 +59,7 @@ sealed class PolledLedger
                         one with
                         {
                             IsWatched = false,
+                            WasSeenToStop = false,
                             Synchronous = null,
                             Split = null,
                         }

@@ -64,6 +64,9 @@ sealed record MemberLine
 
     public bool IsReadOnly { get; init; }
 
+    /// <summary>True if Primacy has closed its databases; "fenced".</summary>
+    public bool IsFenced { get; init; }
+
     public bool HasArchive { get; init; }
 
     /// <summary>
@@ -216,6 +219,7 @@ sealed record MemberLine
             "waits" => this with { ReplayWait = Enum.Parse<ReplayWait>(value, ignoreCase: true) },
             "conninfo" => this with { HasConninfo = true },
             "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
+            "fenced" => this with { IsFenced = true },
             "local" => this with { CommitsLocally = true },
             "clock" => this with { Clock = ScenarioDuration.Parse(value) },
             _ => throw new ScenarioException($"{Name}: unknown setting '{key}'."),

@@ -56,6 +56,10 @@ public sealed class SimulationTests
             "outage of 2",
             "merge",
             "undo",
+            "snapshot",
+            "lost fence",
+            "rescue",
+            "more commits than dismissed",
         ];
         Assert.Empty(rare.Except(runs.SelectMany(run => run.Log)));
     }

@@ -38,8 +38,13 @@ public sealed class LedgerServiceTests
         Assert.Equal("1", await servers.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
     }
 
-    [Fact]
-    public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_WhoseCopyBringsTheRowBack()
+    [Theory]
+    [InlineData("node-1", "node-2")]
+    [InlineData("node-2", "node-1")]
+    public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_AndBothLossesCloseWithOneRow(
+        string first,
+        string second
+    )
     {
         await using var servers = await WalEvidenceLab.StartAsync(instances: 3, segmentMebibytes: 1);
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
@@ -51,22 +56,31 @@ public sealed class LedgerServiceTests
         await servers.Lab.StartAsync(3, Cancellation);
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
         await servers.CatchUpAsync(2, 3);
-        await servers.Lab.StopAsync(3, Cancellation);
-        var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
-        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        await servers.Lab.DetachAsync(3, Cancellation);
+        await Eventually.Holds(
+            async () => await servers.QueryAsync(3, "SELECT count(*)::text FROM pg_stat_wal_receiver") is "0",
+            "node-3 receives no WAL"
+        );
+        await MergeAsync("node-1", 2);
         await service.NotifiedAsync("The merge has brought back 1 transaction");
+        var segment = await servers.QueryAsync(2, "SELECT pg_walfile_name(pg_switch_wal())");
+        await Eventually.Holds(() => service.HasRecorded(segment), "the merge is recorded");
 
         await servers.Lab.KillAsync(2, Cancellation);
-        await servers.Lab.StartAsync(3, Cancellation);
         await servers.Lab.PromoteAsync(3, Cancellation);
 
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-3");
-        await LabPsql.RunAsync(servers.Lab, 3, "postgres", script, [], Cancellation);
-        await Eventually.Holds(
-            async () => !(await service.GetAsync(Losses)).Contains("of node-1 is missing", StringComparison.Ordinal),
-            "the loss is closed again"
-        );
+        await service.PageShowsAsync(Losses, "transaction of node-2 is missing on node-3. The export");
+        await MergeAsync(first, 3);
+        await MergeAsync(second, 3);
+        await Eventually.Holds(async () => await service.GetAsync(Losses) is "[]", "both losses are closed");
         Assert.Equal("1", await servers.QueryAsync(3, "SELECT count(*)::text FROM t WHERE x = 20"));
+
+        string[] ScriptsOf(string side) =>
+            Directory.GetFiles(StateOf(service), $"merge.{side}.sql", SearchOption.AllDirectories);
+
+        Task MergeAsync(string side, int primary) =>
+            LabPsql.RunAsync(servers.Lab, primary, "postgres", ScriptsOf(side)[0], [], Cancellation);
     }
 
     [Fact]
