@@ -96,10 +96,12 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
     }
 
     /// <summary>Does what an HA manager and a router do when the primary dies.</summary>
-    public async Task FailOverAsync()
+    public async Task FailOverAsync(Func<Task>? beforePromotion = null)
     {
         await lab.KillAsync(Primary, cancellation);
         output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed. Its clients keep trying to reach it.");
+        if (beforePromotion is not null)
+            await beforePromotion();
         // A standby that has more WAL than the new primary could not follow it.
         await lab.FollowAsync(Standby, Promoted, cancellation);
         var replayed = await lab.QueryScalarAsync<string>(
@@ -107,7 +109,7 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
             "SELECT pg_last_wal_replay_lsn()::text",
             cancellation
         );
-        var sql = $"SELECT pg_last_wal_receive_lsn() >= '{replayed}'";
+        var sql = $"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '{replayed}'";
         var isLevel = await lab.QueryScalarAsync<bool>(Promoted, sql, cancellation);
         await lab.PromoteAsync(Promoted, cancellation);
         if (!isLevel)

@@ -24,8 +24,9 @@ internal static class DemoCommands
     );
 
     const string LossExamples = """
-        primacy lab lost-commits          run the demonstration, in under a minute
-        primacy lab lost-commits --keep   keep the servers and the web UI running afterwards
+        primacy lab lost-commits              run the demonstration, in under a minute
+        primacy lab lost-commits --catch-up   show the same failover with nothing to merge
+        primacy lab lost-commits --keep       keep the servers and the web UI running afterwards
         """;
 
     static readonly HelpSection LossSteps = new(
@@ -38,21 +39,29 @@ internal static class DemoCommands
         """
     );
 
+    static readonly Option<bool> CatchUp = new("--catch-up")
+    {
+        Description = "Give the standby the missing commits before its promotion.",
+    };
+
     public static Command CreateSplitBrain(Option<string> name) =>
         Complete(
             new("split-brain", "Demonstrate the detection and repair of a split brain.", SplitExamples, SplitSteps),
             name,
-            demo => new SplitBrainDemo(demo).RunAsync()
+            (demo, _) => new SplitBrainDemo(demo).RunAsync()
         );
 
     public static Command CreateLostCommits(Option<string> name) =>
         Complete(
-            new("lost-commits", "Demonstrate the rescue of commits that a failover has lost.", LossExamples, LossSteps),
+            new("lost-commits", "Demonstrate the rescue of commits that a failover has lost.", LossExamples, LossSteps)
+            {
+                CatchUp,
+            },
             name,
-            demo => new LostCommitsDemo(demo).RunAsync()
+            (demo, call) => new LostCommitsDemo(demo, call.GetValue(CatchUp)).RunAsync()
         );
 
-    static CliCommand Complete(CliCommand command, Option<string> name, Func<Demo, Task> story)
+    static CliCommand Complete(CliCommand command, Option<string> name, Func<Demo, CommandCall, Task> story)
     {
         var postgres = LabCommand.PostgresOption();
         var keep = new Option<bool>("--keep")
@@ -71,7 +80,7 @@ internal static class DemoCommands
                     : $"{command.Name}-{Environment.ProcessId}",
                 PostgresMajor = call.GetValue(postgres),
             };
-            return RunAsync(call, options, story, call.GetValue(keep));
+            return RunAsync(call, options, demo => story(demo, call), call.GetValue(keep));
         });
         return command;
     }

@@ -20,6 +20,7 @@ internal static class FailoverRecord
         var course = loss is null
             ? "after both had accepted writes; the incident of the split has the details"
             : $"after at most {HumanReadable.Elapsed(at - since)} without a primary; " + DescribeLoss(loss);
+        var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $" It {received}." : "";
         return new Incident
         {
             Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
@@ -32,7 +33,7 @@ internal static class FailoverRecord
             Verdict = new Verdict
             {
                 Code = VerdictCode.Failover,
-                Summary = $"{successor.Id} took over from {former.Instance} at {at:HH:mm:ss} UTC, {course}.",
+                Summary = $"{successor.Id} took over from {former.Instance} at {at:HH:mm:ss} UTC, {course}.{catchUp}",
                 Primaries = [successor.Id],
                 Subjects = [former.Instance],
                 Evidence = [.. EvidenceOf(succession, view, successor)],

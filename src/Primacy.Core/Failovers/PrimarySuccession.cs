@@ -60,7 +60,10 @@ internal sealed record PrimarySuccession
     /// <summary>
     /// Returns the succession after a step, and the record of the failover that the step completes or explains.
     /// </summary>
-    public (PrimarySuccession Next, IncidentEvent? Failover) After(ClusterStep step)
+    public (PrimarySuccession Next, IncidentEvent? Failover) After(
+        ClusterStep step,
+        EquatableArray<CatchUpReceipt> receipts = default
+    )
     {
         var view = step.View;
         if (IsDeleted(step.State))
@@ -93,7 +96,7 @@ internal sealed record PrimarySuccession
         if (!IsOtherServer(only) || current.Primary is not { } last)
             return next.WithCause(view);
         var branch = LiveBranch.Of(last) with { Lineage = Lineage, Synchronous = Synchronous };
-        var loss = current.WasSplit ? null : branch.AbandonFor(view, only);
+        var loss = current.WasSplit ? null : CatchUpReceipt.AddTo(branch.AbandonFor(view, only), receipts);
         var observed = FailoverRecord.Of(current, view, only, loss);
         var latest = new FailoverAttribution(observed, last, only.LastKnown!).After(view);
         var failover = new IncidentEvent(IncidentEventKind.Resolved, view.At, latest.Record);

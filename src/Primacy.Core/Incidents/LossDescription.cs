@@ -49,10 +49,11 @@ internal static class LossDescription
                     + "and its client may have repeated it.",
             _ => null,
         };
+        var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $"{loss.Kept} took over, and {received}." : null;
         var failure = loss.Export?.Host is null ? loss.Failure : null;
         return string.Join(
             ' ',
-            CopiesOf(loss).Prepend(ShortfallOf(loss)).Append(failure).Append(caveat).OfType<string>()
+            CopiesOf(loss).Prepend(ShortfallOf(loss)).Prepend(catchUp).Append(failure).Append(caveat).OfType<string>()
         );
     }
 

@@ -71,6 +71,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The reason why a rescue has failed, as a sentence; null if none has.</summary>
     public string? Failure { get; init; }
 
+    /// <summary>The transactions that <see cref="Kept"/> received from Primacy before its promotion.</summary>
+    public long CaughtUp { get; init; }
+
     /// <summary>The newest merge in each database.</summary>
     public EquatableArray<LossMerge> Merges { get; init; }
 

@@ -51,6 +51,7 @@ internal static class LossEvidence
             Holders = [.. loss.Holders.Union(other.Holders)],
             Exports = BestOfEachHost(loss.Exports.Concat(other.Exports)),
             Recording = loss.Recording ?? other.Recording,
+            CaughtUp = Math.Max(loss.CaughtUp, other.CaughtUp),
             Failure = other.Failure ?? loss.Failure,
         };
         return other.Commits is { } commits

@@ -49,6 +49,9 @@ internal sealed record RepairOptions
     /// <summary>A repair moves the sequences of the kept primary beyond those of the loser.</summary>
     public bool MovesSequences { get; init; } = true;
 
+    /// <summary>A standby may fetch the WAL that it lacks before its promotion.</summary>
+    public bool AllowsCatchUp { get; init; }
+
     /// <summary>The numbers that each sequence of a new primary skips; 0 for none.</summary>
     public long SequenceGap { get; init; }
 

@@ -35,6 +35,12 @@ internal readonly record struct WalPageHeader(ushort Magic, ushort Flags, Lsn Ad
             BinaryPrimitives.ReadUInt32LittleEndian(page[16..])
         );
 
+    public static TimelineId Timeline(ReadOnlySpan<byte> page) =>
+        new(BinaryPrimitives.ReadUInt32LittleEndian(page[4..]));
+
+    public static SystemIdentifier System(ReadOnlySpan<byte> longHeader) =>
+        new(BinaryPrimitives.ReadUInt64LittleEndian(longHeader[24..]));
+
     public static uint SegmentBytes(ReadOnlySpan<byte> longHeader) =>
         BinaryPrimitives.ReadUInt32LittleEndian(longHeader[32..]);
 

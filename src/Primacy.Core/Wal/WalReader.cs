@@ -50,8 +50,11 @@ internal sealed class WalReader
     /// <summary>The format of the server's version; null before the first page.</summary>
     public WalFormat? Format { get; private set; }
 
-    /// <summary>The segment size; 0 before the first page of a segment.</summary>
-    public uint SegmentBytes { get; private set; }
+    /// <summary>The segment size; 0 before the first page of a segment, unless the caller sets it.</summary>
+    public uint SegmentBytes { get; set; }
+
+    /// <summary>The position up to which an unfinished record was read; null if there is none.</summary>
+    public Lsn? UnfinishedAt => _multiPageRecord.IsOpen ? CurrentPosition : null;
 
     /// <summary>The reason why reading stopped, as a sentence without a full stop.</summary>
     public string? Error { get; private set; }
@@ -261,7 +264,7 @@ internal sealed class WalReader
             return Fail($"the WAL record at {lsn} does not follow the one at {previous}");
         _previous = lsn;
         _skipped = Align(CurrentPosition.Value) - CurrentPosition.Value;
-        if (record is { ResourceManager: ResourceManager.Xlog, Operation: SwitchOperation })
+        if (EndsSegment(record))
         {
             if (SegmentBytes == 0)
                 return Fail($"the WAL record at {lsn} ends its segment, but the segment size is unknown");
@@ -269,6 +272,9 @@ internal sealed class WalReader
         }
         return WalReadResult.Record;
     }
+
+    public static bool EndsSegment(in WalRecord record) =>
+        record is { ResourceManager: ResourceManager.Xlog, Operation: SwitchOperation };
 
     WalReadResult Fail(string error)
     {

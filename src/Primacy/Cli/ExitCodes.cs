@@ -42,6 +42,9 @@ internal static class ExitCodes
     /// <summary><c>guard</c>: no other member answers, and the operator has chosen not to start then.</summary>
     public const int Alone = 3;
 
+    /// <summary><c>hooks catch-up</c>: the standby lacks WAL, and the operator has chosen to refuse it then.</summary>
+    public const int PromotionRefused = 2;
+
     /// <summary>
     /// Returns the exit code for a cluster. "Blind" is not a state of the cluster, so it is neither a warning nor
     /// critical.

@@ -31,6 +31,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     const string InstallExample = """
         primacy hooks install
             Make Patroni or repmgr save this member's WAL before each rewind. Run it as root on each member.
+        primacy hooks install --catch-up --token-file orders-catch-up.token
+            Also make this member fetch the commits that it lacks, before its promotion.
         """;
 
     const string CheckExample = """
@@ -46,17 +48,18 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     readonly ConsoleOutput _screen = call.Screen;
     readonly RewindHook _rewind = new();
 
-    IHook[] All => [_rewind];
+    IHook[] All => [_rewind, CatchUpCommand.CreateHook(call)];
 
     /// <summary>The hooks that the command line asks to install.</summary>
-    IHook[] Requested => [_rewind];
+    IHook[] Requested => call.GetValue(CatchUpCommand.Install) ? All : [_rewind];
 
     public static Command Create(CliServices services) =>
         new CliCommand("hooks", "Make a member save its WAL before it is rewound.", InstallExample)
         {
             new CliCommand("install", "Install the hooks on this member, and try them.", InstallExample)
             {
-                Options = { Data, ManagerConfig, Yes, DryRun },
+                Options = { Data, ManagerConfig, Yes, DryRun, CatchUpCommand.InstallOptions },
+                Validators = { CatchUpCommand.ValidateInstall },
                 Action = new CommandAction(call => RunAsync(call, command => command.InstallAsync()), services),
             },
             new CliCommand("check", "Try the hooks of this member.", CheckExample)
@@ -69,6 +72,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
                 Options = { Data, ManagerConfig, Yes, DryRun, Purge },
                 Action = new CommandAction(call => RunAsync(call, command => command.RemoveAsync()), services),
             },
+            AllowCatchUpCommand.Create(services),
+            CatchUpCommand.Create(services),
         };
 
     static async Task<int> RunAsync(CommandCall call, Func<HooksCommand, Task> run)

@@ -118,7 +118,7 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
             );
     }
 
-    static IReadOnlyList<string> Errors(string body)
+    public static IReadOnlyList<string> Errors(string body)
     {
         try
         {

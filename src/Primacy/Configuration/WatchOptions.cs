@@ -1,4 +1,5 @@
 using System.Net;
+using Primacy.CatchUp;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Losses.Copies;
@@ -53,6 +54,9 @@ internal sealed record WatchOptions
 
     /// <summary>The web configuration file with TLS and users; null for plain HTTP without authentication.</summary>
     public WebConfigSource? Web { get; init; }
+
+    /// <summary>The listener for members that catch up; null for none.</summary>
+    public CatchUpOptions? CatchUp { get; init; }
 
     /// <summary>The directory that contains the journal.</summary>
     public required string StateDirectory { get; init; }

@@ -1,3 +1,4 @@
+using Primacy.CatchUp;
 using Primacy.Configuration;
 using Primacy.Incidents;
 using Primacy.Losses;
@@ -38,6 +39,10 @@ internal static class LossServices
         services.AddSingleton<LossEvidenceReader>();
         services.AddSingleton<LossWorker>();
         services.AddLoop<LossWorker>((worker, stop) => worker.RunAsync(stop));
+        services.AddSingleton<ArchiveWatch>();
+        services.AddSingleton<CatchUpService>();
+        services.AddSingleton<CatchUpListener>();
+        services.AddLoop<CatchUpListener>((listener, stop) => listener.RunAsync(stop));
     }
 
     static SplitRecorder CreateRecorder(IServiceProvider provider)

@@ -101,6 +101,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
         {
             _configured = options;
             Services.GetRequiredService<Authenticator>().Use(options.Access);
+            Services.GetRequiredService<CatchUpListener>().Use(options);
             Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
             Discovery.Changed = ApplyDiscovered;
             ApplyClusters(areReceiversNew: true);

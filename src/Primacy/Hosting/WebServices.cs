@@ -91,6 +91,7 @@ internal static class WebServices
         services.AddSingleton<LossRoutes>();
         services.AddSingleton<DecisionRoutes>();
         services.AddSingleton<RescueRoutes>();
+        services.AddSingleton<CatchUpRoutes>();
         services.AddSingleton<SilenceRoutes>();
         services.AddSingleton<MaintenanceRoutes>();
         services.AddSingleton<ReceiverRoutes>();

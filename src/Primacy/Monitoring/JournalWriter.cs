@@ -132,7 +132,7 @@ internal sealed partial class JournalWriter(
     void Append(ClusterStep step, LastKnownCluster before)
     {
         var (state, events) = (step.State, step.Events);
-        (Succession, var failover) = Succession.After(step);
+        (Succession, var failover) = Succession.After(step, Losses?.ReceiptsOf(cluster) ?? default);
         if (failover is { })
         {
             events = [.. events, failover];

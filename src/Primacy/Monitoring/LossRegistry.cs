@@ -34,8 +34,11 @@ internal sealed partial class LossRegistry(
     ILogger<LossRegistry> logger
 )
 {
+    const int ReceiptsMax = 16;
+
     readonly Lock _gate = new();
     readonly ConcurrentDictionary<string, EquatableArray<Incident>> _byCluster = new();
+    readonly ConcurrentDictionary<string, EquatableArray<CatchUpReceipt>> _receipts = new();
     readonly List<LossChange> _unwritten = [];
     ILookup<string, Loss>? _shared;
     bool _isLoaded;
@@ -55,6 +58,12 @@ internal sealed partial class LossRegistry(
 
     public EquatableArray<Incident> FiringOf(string cluster) =>
         Of(cluster) is { Count: > 0 } all ? [.. all.Where(one => one.Phase is IncidentPhase.Firing)] : default;
+
+    /// <summary>Returns the newest catch-ups of a cluster. The entry of their failover stores them.</summary>
+    public EquatableArray<CatchUpReceipt> ReceiptsOf(string cluster) => _receipts.GetValueOrDefault(cluster);
+
+    public void AddReceipt(string cluster, CatchUpReceipt receipt) =>
+        _receipts.AddOrUpdate(cluster, _ => [receipt], (_, all) => [.. all.Union([receipt]).TakeLast(ReceiptsMax)]);
 
     public LossLedger LedgerOf(string cluster) => new(cluster, Of(cluster), time.GetUtcNow());
 
@@ -87,7 +96,7 @@ internal sealed partial class LossRegistry(
         {
             LogUnlisted(cluster, fault.Message);
         }
-        Change(cluster, ledger => ledger.Add(branch));
+        Change(cluster, ledger => ledger.Add(CatchUpReceipt.AddTo(branch, ReceiptsOf(cluster))));
     }
 
     /// <summary>Notes the losses of the other replicas, by cluster. It never waits for the journal.</summary>

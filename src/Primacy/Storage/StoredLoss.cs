@@ -33,6 +33,7 @@ internal sealed record StoredLoss(
     bool? IsShutdownAtFork = null,
     bool WasSynchronous = false,
     CommitSetting LowestSetting = default,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long CaughtUp = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false

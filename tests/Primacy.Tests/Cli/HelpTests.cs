@@ -23,6 +23,8 @@ public sealed class HelpTests
     [InlineData("hooks install")]
     [InlineData("hooks check")]
     [InlineData("hooks remove")]
+    [InlineData("hooks allow-catch-up")]
+    [InlineData("hooks catch-up")]
     [InlineData("rescue")]
     [InlineData("rejoin")]
     [InlineData("guard")]

@@ -65,6 +65,16 @@ public sealed class LabProgramTests
 
     [Fact]
     [Trait("Category", "Slow")]
+    public async Task LostCommits_WithACatchUp_LacksAtMostTheCommitsOfTheCrash()
+    {
+        var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits --catch-up");
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Matches(@"(?s)received \d{3,} transactions.*(nothing to merge|has the \d orders? back)", run.Out);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
     public async Task SplitBrain_ToItsEnd_StatesOneNumberOfOrders()
     {
         var run = await RunAsync(TestedProgram.WithLab, "lab split-brain");

@@ -40,7 +40,7 @@ internal static class InstanceList
         return clusters?.Count(one => ReferenceEquals(ValueOf(one, "instances"), list)) == 1 ? list : null;
     }
 
-    static YamlNode? ValueOf(YamlNode? node, string key) =>
+    public static YamlNode? ValueOf(YamlNode? node, string key) =>
         (node as YamlNode.Mapping)?.Entries.FirstOrDefault(entry => entry.Key.Value == key).Value;
 
     static int IndentOf(string line) => line.Length - line.TrimStart(' ').Length;

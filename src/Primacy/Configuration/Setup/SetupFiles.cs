@@ -76,13 +76,18 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             ?? throw new SetupException(
                 $"add {string.Join(", ", entries)} to the members of {cluster} in {Configuration}, and run this again"
             );
+        await ReplaceAsync(Configuration, before, after);
+        report($"Added {string.Join(", ", members.Select(survey.NameOf))} to {Configuration}");
+    }
+
+    public static async Task ReplaceAsync(string path, string before, string after)
+    {
         // Writing in place keeps the owner, the permissions and links. The copy remains if that fails.
-        var copy = $"{Configuration}.{RandomNumberGenerator.GetHexString(8, lowercase: true)}.bak";
+        var copy = $"{path}.{RandomNumberGenerator.GetHexString(8, lowercase: true)}.bak";
         await using (var file = new StreamWriter(PrivateFile.Create(copy)))
             await file.WriteAsync(before);
-        await File.WriteAllTextAsync(Configuration, after);
+        await File.WriteAllTextAsync(path, after);
         File.Delete(copy);
-        report($"Added {string.Join(", ", members.Select(survey.NameOf))} to {Configuration}");
     }
 
     /// <summary>Creates a file unless it exists. Without a text, it gets a new secret.</summary>

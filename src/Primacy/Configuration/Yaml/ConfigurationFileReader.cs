@@ -1,3 +1,4 @@
+using Primacy.CatchUp;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications;
@@ -34,6 +35,7 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
             Web = reader.TakeText("webConfigFile") is { } web ? WebFileLoader.Read(web, _directory, problems) : null,
             StateDirectory = reader.TakePath("state") ?? DefaultStateDirectory.Of(environment),
             Splits = reader.TakeMapping("splits") is { } splits ? ReadSplits(splits) : new(),
+            CatchUp = reader.TakeMapping("catchUp") is { } catchUp ? ReadCatchUp(catchUp) : null,
             Webhooks = ReadWebhooks(reader),
             Notifications = NotificationsReader.Read(reader),
             Exporter = new ExporterReader(_directory, problems).Read(reader.Take("exporter")),
@@ -52,6 +54,12 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
         reader.ReportUnknownKeys();
         return new(options, access);
     }
+
+    CatchUpOptions? ReadCatchUp(MappingReader reader) =>
+        reader.TakeRequired("listen", "the address for members, such as :9433") is { } address
+        && ListenAddress.Read("listen", address, problems)?.EndPoint is { } listen
+            ? new(listen, _directory)
+            : null;
 
     SplitOptions ReadSplits(MappingReader reader)
     {

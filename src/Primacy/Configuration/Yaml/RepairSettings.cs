@@ -64,6 +64,7 @@ internal static class RepairSettings
             FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
             MovesSequences = keys.TakeFlag("moveSequences") ?? defaults.MovesSequences,
+            AllowsCatchUp = keys.TakeFlag("catchUp") ?? defaults.AllowsCatchUp,
             SequenceGap = ReadGap(keys, "sequenceGap") ?? defaults.SequenceGap,
             StopCommand = ReadCommand(keys, "stopCommand", RepairCommand.ServerPlaceholders) ?? defaults.StopCommand,
             RejoinCommand = ReadCommand(keys, "rejoinCommand", RepairCommand.AllPlaceholders) ?? defaults.RejoinCommand,

@@ -37,6 +37,11 @@ internal sealed partial class SplitRowExport(
         store.Options.BytesMax > 0
         && (store.Options.ExportsRows ?? lookup.FindCluster(cluster)?.Repair is RepairMode.Protect);
 
+    /// <summary>Checks whether WAL that a member lacks is recorded, for its rows or for a catch-up.</summary>
+    public bool NeedsWal(string cluster) =>
+        IsEnabled(cluster)
+        || (store.Options.BytesMax > 0 && lookup.FindCluster(cluster)?.RepairOptions.AllowsCatchUp is true);
+
     /// <summary>Exports the rows if that is configured and they have changed. Errors are logged.</summary>
     /// <param name="counted">The result of the latest reading without rows.</param>
     /// <param name="export">Reads the servers, and writes the rows to a directory.</param>

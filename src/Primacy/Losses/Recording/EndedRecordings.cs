@@ -177,7 +177,7 @@ internal sealed partial class EndedRecordings(
         );
         if (isOutdated || isNeeded || snapshot.Branches is not { Undisputed: not null, WaitingSince: null })
             return false;
-        if (!manifest.Precaution || !rows.IsEnabled(manifest.Cluster) || snapshot.View.Members.Count == 1)
+        if (!manifest.Precaution || !rows.NeedsWal(manifest.Cluster) || snapshot.View.Members.Count == 1)
             BranchDirectory.WriteManifest(path, manifest with { Spare = true });
         else if (unreplicated.Find(manifest.Cluster, own) is { IsReplicated: true })
             store.Delete(path);

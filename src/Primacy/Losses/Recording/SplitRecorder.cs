@@ -62,7 +62,7 @@ internal sealed partial class SplitRecorder(
         var interval = PollInterval;
         foreach (var snapshot in feed.Newest.Values)
         {
-            var exportsRows = rows.IsEnabled(snapshot.Cluster);
+            var exportsRows = rows.NeedsWal(snapshot.Cluster);
             if (exportsRows && snapshot.View.Members.Count > 1)
                 interval = ShortPollInterval;
             if (exportsRows || _recordings.Count > 0 || snapshot.FindSplit() is not null)

@@ -12,6 +12,7 @@ internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
         .. LossRoutes.All,
         .. DecisionRoutes.All,
         .. RescueRoutes.All,
+        .. CatchUpRoutes.All,
         .. DivergenceRoutes.All,
         .. ExportRoutes.All,
         .. PlanRoutes.All,

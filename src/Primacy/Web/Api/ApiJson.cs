@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using Primacy.CatchUp;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Repair;
@@ -20,6 +21,9 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(DecisionText))]
 [JsonSerializable(typeof(DismissalBody))]
 [JsonSerializable(typeof(RescueRequest))]
+[JsonSerializable(typeof(CatchUpRequest))]
+[JsonSerializable(typeof(CatchUpOffer))]
+[JsonSerializable(typeof(CatchUpResult))]
 [JsonSerializable(typeof(IncidentTimelineReport))]
 [JsonSerializable(typeof(IReadOnlyList<DeliveryReport>))]
 [JsonSerializable(typeof(IReadOnlyList<ReceiverTestReport>))]

@@ -160,6 +160,7 @@ internal sealed record ApiParameter(string Name, string Location, string Type, s
     [
         ("clusters", "name", "The cluster's name."),
         ("incidents", "id", "The incident's key, with each slash escaped as %2F."),
+        ("catch-ups", "id", "The id of the offer."),
         ("silences", "id", "The silence's id."),
         ("maintenance", "id", "The window's id."),
     ];

@@ -1,0 +1,160 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Security.Cryptography;
+using Primacy.Evidence;
+using Primacy.Losses;
+using Primacy.Losses.Copies;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Topology;
+
+namespace Primacy.CatchUp;
+
+/// <summary>Finds the standby that asks for WAL, and the recordings and members that have it.</summary>
+internal sealed class CatchUpService(
+    SnapshotFeed feed,
+    SplitStore store,
+    LossRegistry losses,
+    ArchiveWatch archive,
+    TimeProvider time
+)
+{
+    const string StateSql = """
+        SELECT pg_is_in_recovery()::text,
+               CASE WHEN NOT pg_is_in_recovery() THEN NULL
+                    WHEN current_setting('recovery_min_apply_delay') <> '0' THEN 'it is delayed'
+                    WHEN concat(current_setting('recovery_target'), current_setting('recovery_target_lsn'),
+                                current_setting('recovery_target_name'), current_setting('recovery_target_time'),
+                                current_setting('recovery_target_xid')) <> '' THEN 'it has a recovery target'
+                    WHEN pg_is_wal_replay_paused() THEN 'its replay is paused' END,
+               current_setting('archive_mode'),
+               (SELECT string_agg(name, '/') FROM pg_ls_waldir() WHERE name LIKE 'xlogtemp.%')
+        """;
+
+    /// <summary>The newest catch-up of each member.</summary>
+    readonly ConcurrentDictionary<(string, InstanceId), CatchUpSession> _sessions = [];
+
+    public CatchUpSession? Find(string id) => _sessions.Values.FirstOrDefault(one => one.Offer.Id == id);
+
+    /// <summary>Asks the members again, because a view may be seconds old.</summary>
+    /// <param name="clusters">The clusters that the caller may read. Clones share their system identifier.</param>
+    /// <exception cref="CatchUpException">No member has the marker.</exception>
+    public async Task<CatchUpSession> BeginAsync(
+        IEnumerable<ClusterOptions> clusters,
+        CatchUpRequest request,
+        CancellationToken cancellation
+    )
+    {
+        var wait = TimeSpan.FromMilliseconds(request.WaitMilliseconds);
+        using var deadline = new Deadline(wait, time, cancellation);
+        var faults = new ConcurrentQueue<string>();
+        var asked =
+            from cluster in clusters
+            let snapshot = feed.Newest.GetValueOrDefault(cluster.Name)
+            where snapshot?.View.Members.Any(one => one.LastKnown?.System.ToString() == request.System) is true
+            from instance in cluster.Instances
+            where
+                snapshot.View[instance.Instance.Id] is { } member
+                && !snapshot.View.UnreachablePrimaries.Contains(member)
+            select TryAskAsync(snapshot, instance);
+        var answers = (await Task.WhenAll(asked)).OfType<Answer>().ToArray();
+        var caller =
+            Array.Find(answers, one => one.Markers.Contains(request.Marker) && $"{one.Holder.System}" == request.System)
+            ?? throw new CatchUpException(
+                "This server was not found in a cluster that has 'repair.catchUp' and this credential."
+                    + string.Concat(faults)
+            );
+        var session = Offer(caller, Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot));
+        return _sessions[(session.Cluster, caller.Holder.Id)] = session;
+
+        async Task<Answer?> TryAskAsync(ClusterSnapshot snapshot, InstanceOptions instance)
+        {
+            try
+            {
+                return await AskAsync(snapshot, instance, wait, deadline.Token);
+            }
+            catch (Exception fault) when (deadline.HasExpired || ReplicationErrors.IsExpected(fault))
+            {
+                var reason = deadline.HasExpired ? "no answer in time" : ConnectionErrors.Describe(fault);
+                faults.Enqueue($" {instance.Instance.Id}: {reason}.");
+                return null;
+            }
+        }
+    }
+
+    static async Task<Answer> AskAsync(
+        ClusterSnapshot snapshot,
+        InstanceOptions instance,
+        TimeSpan wait,
+        CancellationToken cancellation
+    )
+    {
+        await using var connection = await PostgresConnection.OpenForReplicationAsync(
+            instance.Connection,
+            wait,
+            cancellation
+        );
+        var server = await WalServerInfo.IdentifyAsync(connection);
+        var timeline = server.Timeline!.Value;
+        var lineage = Lineage.Of(timeline, await WalServerInfo.ReadSwitchesAsync(connection, timeline));
+        var row = await connection.QueryRowAsync(StateSql);
+        var system = new SystemIdentifier(ulong.Parse(server.System ?? "", CultureInfo.InvariantCulture));
+        var holder = new WalHolder(instance.Instance.Id, system, lineage, server.FlushedLsn, row[0] is "true")
+        {
+            ReplayLimit = row[1],
+        };
+        return new(snapshot, holder, new(instance, server), ArchiveMode: row[2], Markers: row[3]?.Split('/') ?? []);
+    }
+
+    CatchUpSession Offer(Answer caller, Answer[] others)
+    {
+        var (standby, cluster, view) = (caller.Holder, caller.Snapshot.Cluster, caller.Snapshot.View);
+        var decision = CatchUpPolicy.Decide(
+            standby,
+            [.. others.Select(one => one.Holder)],
+            view,
+            caller.Snapshot.Branches.Branches,
+            losses.LedgerOf(cluster).Losses
+        );
+        var members = decision.Sources.Select(holder => others.First(one => one.Holder == holder).Wal);
+        IWalSource[] sources = decision.Obstacle is null
+            ? [.. RecordingSource.Find(store, cluster, standby), .. members]
+            : [];
+        var archivedTo = caller.ArchiveMode switch
+        {
+            "on" => archive.Find(cluster, standby),
+            "always" => default,
+            _ => new Lsn(ulong.MaxValue),
+        };
+        var offer = new CatchUpOffer(
+            RandomNumberGenerator.GetHexString(32, lowercase: true),
+            standby.Id.Name,
+            $"{standby.Lineage}",
+            (long)caller.Wal.Server.SegmentBytes,
+            $"{standby.End}",
+            $"{decision.KnownEnd ?? standby.End}",
+            $"{archivedTo}",
+            decision.Obstacle,
+            decision.IsOutdated,
+            [.. sources.Select(one => one.Description)]
+        );
+        return new(cluster, standby, offer, sources);
+    }
+
+    /// <summary>The answer of a member, with the temporary files in its pg_wal.</summary>
+    sealed record Answer(
+        ClusterSnapshot Snapshot,
+        WalHolder Holder,
+        MemberSource Wal,
+        string? ArchiveMode,
+        string[] Markers
+    );
+}
+
+/// <summary>An offer to a standby, with the sources in the same order.</summary>
+internal sealed record CatchUpSession(
+    string Cluster,
+    WalHolder Standby,
+    CatchUpOffer Offer,
+    IReadOnlyList<IWalSource> Sources
+);

@@ -1,0 +1,151 @@
+using System.CommandLine;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Primacy.CatchUp;
+using Primacy.Configuration;
+using Primacy.Configuration.Setup;
+using Primacy.Monitoring;
+using Primacy.Web.Access;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy hooks allow-catch-up</c> sets up the service, and writes the file for the members.</summary>
+internal static class AllowCatchUpCommand
+{
+    static readonly Option<string> Config = new("--config", "-c")
+    {
+        Description = "Change this configuration.",
+        HelpName = "FILE",
+        DefaultValueFactory = _ => "/etc/primacy/primacy.yaml",
+    };
+
+    static readonly Option<string?> Listen = new("--listen")
+    {
+        Description = $"Listen for members at this address. Default: :{CatchUpOptions.PortDefault}.",
+        HelpName = "ADDRESS:PORT",
+    };
+
+    static readonly Option<string?> Host = new("--host")
+    {
+        Description = "Have members connect to this host. Default: the address of --listen, else this host's name.",
+        HelpName = "HOST",
+    };
+
+    const string Examples = """
+        primacy hooks allow-catch-up orders --host watcher.example.org
+            Allow it for the cluster, and write the token file for its members.
+        """;
+
+    public static Command Create(CliServices services) =>
+        new CliCommand("allow-catch-up", "Let the standbys of a cluster fetch WAL. Run it on Primacy's host.", Examples)
+        {
+            Arguments = { SharedOptions.Cluster },
+            Options = { Config, Listen, Host },
+            Action = new CommandAction(RunAsync, services),
+        };
+
+    static async Task<int> RunAsync(CommandCall call)
+    {
+        var (name, path) = (
+            call.GetRequiredValue(SharedOptions.Cluster),
+            Path.GetFullPath(call.GetRequiredValue(Config))
+        );
+        if (call.Load(new() { ConfigFile = path }) is not { } options)
+            return ExitCodes.Failed;
+        if (options.Clusters.FirstOrDefault(one => one.Name == name) is not { } cluster)
+            return call.Fail(
+                $"{path} has no cluster '{name}'.{Spelling.Suggest(name, options.Clusters.Select(one => one.Name))}"
+            );
+        try
+        {
+            var listener = ChooseListener(call.GetValue(Listen), options.CatchUp, path);
+            var before = await File.ReadAllTextAsync(path);
+            var after = Edit(before, cluster, options.CatchUp is null ? listener : null);
+            await WriteCredentialAsync(call, listener, name);
+            if (after != before)
+            {
+                await SetupFiles.ReplaceAsync(path, before, after);
+                call.Output.WriteLine($"Changed {path}: members of {name} may fetch WAL at {listener.Listen}");
+            }
+            call.Output.WriteLine(
+                await TryReloadAsync(call, options) ? "Reloaded the service." : "Now run: systemctl reload primacy"
+            );
+            var file = listener.CredentialFileOf(name);
+            call.Output.WriteLine($"Copy {file} to each member, and run there:");
+            call.Output.WriteLine($"  primacy hooks install --catch-up --token-file {Path.GetFileName(file)}");
+            return ExitCodes.Success;
+        }
+        catch (Exception fault) when (fault is SetupException or UnauthorizedAccessException or CryptographicException)
+        {
+            return call.Fail(fault.Message);
+        }
+    }
+
+    static CatchUpOptions ChooseListener(string? given, CatchUpOptions? configured, string path)
+    {
+        var setting = new Setting(given ?? $":{CatchUpOptions.PortDefault}", new("--listen", 1, 1));
+        if (ListenAddress.Read("--listen", setting, new())?.EndPoint is not { Port: > 0 } address)
+            throw new SetupException($"--listen must be ADDRESS:PORT, or :PORT for all interfaces, got '{given}'");
+        if (given is not null && configured?.Listen.Equals(address) is false)
+            throw new SetupException($"'catchUp' in {path} has the address {configured.Listen}: change it there");
+        return configured ?? new(address, Path.GetDirectoryName(path)!);
+    }
+
+    static string Edit(string text, ClusterOptions cluster, CatchUpOptions? newListener)
+    {
+        if (!cluster.RepairOptions.AllowsCatchUp)
+            text =
+                CatchUpSettings.Allow(text, cluster.Name)
+                ?? throw ByHand($"'catchUp: true' to 'repair' of {cluster.Name}");
+        return newListener?.Listen is { } address
+            ? CatchUpSettings.AddListener(text, $"{address}") ?? throw ByHand($"'catchUp: {{ listen: \"{address}\" }}'")
+            : text;
+
+        static SetupException ByHand(string what) => new($"add {what} in the configuration, and run this again");
+    }
+
+    static async Task WriteCredentialAsync(CommandCall call, CatchUpOptions listener, string cluster)
+    {
+        var (listen, file) = (listener.Listen, listener.CredentialFileOf(cluster));
+        var host = call.GetValue(Host) ?? (IsWildcard(listen) ? Dns.GetHostName() : $"{listen.Address}");
+        if (Uri.CheckHostName(host) is UriHostNameType.Unknown)
+            throw new SetupException($"--host must be a host name or an IP address, got '{host}'");
+        var url = new UriBuilder(Uri.UriSchemeHttps, host, listen.Port).Uri;
+        var files = new SetupFiles(listener.Directory, Environment.IsPrivilegedProcess, call.Output.WriteLine);
+        await files.CreateAsync(listener.CertificateFile, CatchUpCredential.CreateCertificate(call.Time.GetUtcNow()));
+        using var certificate = X509Certificate2.CreateFromPemFile(listener.CertificateFile);
+        await files.CreateAsync(file, CatchUpCredential.Create(url, certificate).Format());
+        var written = CatchUpCredential.Parse(await File.ReadAllTextAsync(file));
+        var hasAddress = call.GetValue(Host) is null ? written?.Url.Port == url.Port : written?.Url == url;
+        if (written?.Trusts(certificate) is not true || !hasAddress)
+            throw new SetupException($"{file} is for another address or certificate: delete it, and run this again");
+    }
+
+    /// <summary>Uses the local token, which exists only if a service has run with this address.</summary>
+    static async Task<bool> TryReloadAsync(CommandCall call, WatchOptions options)
+    {
+        if (options is not { Listen: { } listen } || options.Web?.Options.Tls is not null)
+            return false;
+        var url = new Uri($"http://{(IsWildcard(listen) ? new(IPAddress.Loopback, listen.Port) : listen)}/-/reload");
+        if (LocalToken.FindNewest([options.StateDirectory, DefaultStateDirectory.OfSystem], url) is not { } token)
+            return false;
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+        {
+            Timeout = TimeSpan.FromSeconds(30),
+        };
+        http.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        try
+        {
+            using var response = await http.PostAsync(url, null, call.Cancellation);
+            return response.IsSuccessStatusCode;
+        }
+        catch (Exception fault) when (fault is HttpRequestException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    static bool IsWildcard(IPEndPoint listen) =>
+        listen.Address.Equals(IPAddress.Any) || listen.Address.Equals(IPAddress.IPv6Any);
+}

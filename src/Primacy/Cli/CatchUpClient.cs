@@ -1,0 +1,139 @@
+using System.Net;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Primacy.CatchUp;
+using Primacy.Configuration;
+using Primacy.Topology;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli;
+
+/// <summary>
+/// The requests of a catch-up, to an authenticated service. Each failure is an <see cref="HttpRequestException"/>.
+/// </summary>
+internal sealed class CatchUpClient : IDisposable
+{
+    const int PieceBytes = 256 << 10;
+
+    readonly CommandCall _call;
+    readonly HttpClient _http;
+    readonly Uri _service;
+    readonly TimeSpan _silenceMax;
+
+    /// <param name="silenceMax">The longest wait for a response, or for more of it.</param>
+    /// <exception cref="CatchUpException">The service could not be authenticated.</exception>
+    public CatchUpClient(CommandCall call, TimeSpan silenceMax)
+    {
+        (_call, _silenceMax, _service) = (call, silenceMax, call.GetRequiredValue(SharedOptions.Url));
+        var token = ServiceToken.GetAuthorization(call.Arguments, _service);
+        var credential = CatchUpCredential.Parse(token?.Parameter ?? "");
+        if (credential is not null && call.Arguments.GetResult(SharedOptions.Url) is not { Implicit: false })
+            _service = credential.Url;
+        var isLocal = IPAddress.TryParse(_service.Host, out var address) && IPAddress.IsLoopback(address);
+        if (_service.Scheme != Uri.UriSchemeHttps && (credential is not null || !isLocal))
+            throw new CatchUpException($"WAL is accepted only over https://, got {_service}");
+        _http = credential is null
+            ? ServiceConnection.Connect(call.Arguments, _service, Timeout.InfiniteTimeSpan)
+            : Connect(credential);
+        _http.DefaultRequestHeaders.Authorization ??= token;
+    }
+
+    /// <summary>The service has to answer in time even if a member does not.</summary>
+    public Task<CatchUpOffer> BeginAsync(StandbyWal wal) =>
+        PostAsync(
+            CatchUpRoutes.Path,
+            new($"{wal.System}", wal.Marker, (int)(_silenceMax.TotalMilliseconds / 2)),
+            ApiJson.Compact.CatchUpRequest,
+            ApiJson.Compact.CatchUpOffer
+        );
+
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> DownloadAsync(
+        CatchUpOffer offer,
+        int source,
+        Lsn from,
+        Deadline deadline
+    )
+    {
+        var request = ServiceRequest.Get($"{CatchUpRoutes.Path}/{offer.Id}/wal?source={source}&from={from}");
+        using var response = await WaitAsync(stop => SendAsync(request, stop), deadline.Token);
+        await using var body = await WaitAsync(response.Content.ReadAsStreamAsync, deadline.Token);
+        var buffer = new byte[PieceBytes];
+        while (await WaitAsync(stop => body.ReadAsync(buffer, stop).AsTask(), deadline.Token) is > 0 and var count)
+            yield return buffer.AsMemory(0, count);
+    }
+
+    public Task EndAsync(CatchUpOffer offer, CatchUpResult result) =>
+        PostAsync(
+            $"{CatchUpRoutes.Path}/{offer.Id}/result",
+            result,
+            ApiJson.Compact.CatchUpResult,
+            ApiJson.Compact.CatchUpResult
+        );
+
+    public void Dispose() => _http.Dispose();
+
+    static HttpClient Connect(CatchUpCredential credential)
+    {
+        var handler = new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            MaxResponseDrainSize = 0,
+        };
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) =>
+            credential.Trusts(certificate)
+                ? true
+                : throw new AuthenticationException("its certificate is not the one that the token file names");
+        // Only the fingerprint counts, so no other certificate is looked up.
+        handler.SslOptions.CertificateChainPolicy = new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        return new(handler) { DefaultRequestHeaders = { Authorization = new("Bearer", credential.Secret) } };
+    }
+
+    Task<T> PostAsync<TBody, T>(string path, TBody body, JsonTypeInfo<TBody> bodyType, JsonTypeInfo<T> type) =>
+        WaitAsync(
+            async stop =>
+            {
+                using var response = await SendAsync(ServiceRequest.Send(HttpMethod.Post, path, body, bodyType), stop);
+                return await response.Content.ReadFromJsonAsync(type, stop) ?? throw new JsonException("null");
+            },
+            _call.Cancellation
+        );
+
+    async Task<HttpResponseMessage> SendAsync(ServiceRequest request, CancellationToken stop)
+    {
+        using var message = request.ToMessage(_service);
+        var response = await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead, stop);
+        if (response.StatusCode is HttpStatusCode.OK)
+            return response;
+        using (response)
+        {
+            var errors = ServiceClient.Errors(await response.Content.ReadAsStringAsync(stop));
+            throw new HttpRequestException(errors is [var first, ..] ? first : $"status {(int)response.StatusCode}");
+        }
+    }
+
+    async Task<T> WaitAsync<T>(Func<CancellationToken, Task<T>> step, CancellationToken cancellation)
+    {
+        using var silence = new Deadline(_silenceMax, _call.Time, cancellation);
+        try
+        {
+            return await step(silence.Token);
+        }
+        catch (Exception fault)
+            when (fault is OperationCanceledException or HttpRequestException or IOException or JsonException)
+        {
+            var reason =
+                silence.HasExpired ? $"no answer within {DurationSyntax.Format(_silenceMax)}"
+                : cancellation.IsCancellationRequested ? "the time is over"
+                : fault.GetBaseException().Message;
+            throw new HttpRequestException($"request to {_service} failed: {reason}", fault);
+        }
+    }
+}

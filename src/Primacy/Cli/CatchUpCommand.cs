@@ -1,0 +1,155 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using Primacy.CatchUp;
+using Primacy.Configuration;
+using Primacy.DataDirectory;
+using Primacy.Hooks;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy hooks catch-up</c> gives a standby the WAL that it lacks, before its promotion.</summary>
+internal static class CatchUpCommand
+{
+    /// <summary>The service may be silent for this part of the timeout.</summary>
+    const int SilencesPerTimeout = 10;
+
+    static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(15);
+
+    static readonly Option<bool> RefuseIncomplete = new("--refuse-incomplete")
+    {
+        Description = "Refuse the promotion if the standby is known to lack WAL that it could not get.",
+    };
+
+    static readonly Option<string?> Timeout = new("--timeout")
+    {
+        Description = "End a catch-up after this time, or a tenth of it without an answer. Default: 15s.",
+        HelpName = "TIME",
+        Validators = { ValidateTimeout },
+    };
+
+    static readonly Option<bool> DryRun = new("--dry-run")
+    {
+        Description = "Only check that the service answers and recognises this member.",
+    };
+
+    static readonly Option<string?> TokenFile = new("--token-file")
+    {
+        Description = "Copy this file of 'hooks allow-catch-up' for the hook.",
+        HelpName = "FILE",
+    };
+
+    public static Option<bool> Install { get; } =
+        new("--catch-up") { Description = "Also fetch missing commits from Primacy before a promotion." };
+
+    /// <summary>The options of <c>hooks install</c> for this hook.</summary>
+    public static IReadOnlyList<Option> InstallOptions { get; } = [Install, TokenFile, RefuseIncomplete, Timeout];
+
+    const string Examples = """
+        primacy hooks catch-up -D /var/lib/pgsql/17/data --token-file orders-catch-up.token && pg_ctl promote
+            Fetch the missing commits, and promote the standby.
+        """;
+
+    static readonly HelpSection Exits = new(
+        "Exit codes",
+        """
+        0  the promotion may go on, even if the catch-up has failed
+        1  the command line is invalid, or --dry-run has failed
+        2  the standby is known to lack WAL, and --refuse-incomplete is given
+        """
+    );
+
+    public static Command Create(CliServices services) =>
+        new CliCommand("catch-up", "Give a standby the commits that it lacks, before its promotion.", Examples, Exits)
+        {
+            Options = { RejoinCommand.DataDirectory, RefuseIncomplete, Timeout, DryRun, ServiceConnection.Options },
+            Action = new CommandAction(RunAsync, services),
+        };
+
+    public static CatchUpHook CreateHook(CommandCall call)
+    {
+        List<string> command = [.. LabProgram.CommandOf("primacy"), "hooks", "catch-up"];
+        if (call.GetValue(RefuseIncomplete))
+            command.Add(RefuseIncomplete.Name);
+        if (call.GetValue(Timeout) is { } timeout)
+            command.AddRange(Timeout.Name, timeout);
+        return new(command, call.GetValue(TokenFile));
+    }
+
+    public static void ValidateInstall(CommandResult result)
+    {
+        if (
+            InstallOptions.FirstOrDefault(one => result.GetResult(one) is { Implicit: false }) is { } first
+            && first != Install
+        )
+            result.AddError($"{first.Name} requires {Install.Name}");
+    }
+
+    static void ValidateTimeout(OptionResult result)
+    {
+        if (result.Tokens is [var given] && DurationSyntax.Parse(given.Value) is not { TotalSeconds: >= 1 and <= 600 })
+            result.AddError($"--timeout must be a duration between 1s and 10m, got '{given.Value}'");
+    }
+
+    static async Task<int> RunAsync(CommandCall call)
+    {
+        var timeout = call.GetValue(Timeout) is { } text ? DurationSyntax.Parse(text)!.Value : TimeoutDefault;
+        (string Line, int Code) result;
+        try
+        {
+            // On another thread, because a disk that hangs cannot be cancelled.
+            result = await Task.Run(() => CatchUpAsync(call, timeout)).WaitAsync(timeout, call.Time);
+        }
+        // Not even a defect may prevent the failover.
+        catch (Exception fault)
+        {
+            result = (
+                $"The catch-up failed: {fault.Message.TrimEnd('.')}.",
+                call.GetValue(DryRun) ? ExitCodes.Failed : ExitCodes.Success
+            );
+        }
+        try
+        {
+            call.Output.WriteLine(ConsoleOutput.Sanitize($"primacy: {result.Line}".ReplaceLineEndings(" ")));
+        }
+        catch (IOException)
+        {
+            // Nor may a log on a full disk.
+        }
+        return result.Code;
+    }
+
+    static async Task<(string Line, int Code)> CatchUpAsync(CommandCall call, TimeSpan timeout)
+    {
+        var (directory, silenceMax) = (
+            call.GetRequiredValue(RejoinCommand.DataDirectory),
+            timeout / SilencesPerTimeout
+        );
+        // The rest of the time is for the last write and the report.
+        using var transfers = new Deadline(timeout - (2 * silenceMax), call.Time, call.Cancellation);
+        using var client = new CatchUpClient(call, silenceMax);
+        LocalServer.RefuseRoot();
+        _ = LocalServer.ReadVersion(directory);
+        using var wal = new StandbyWal(Path.GetFullPath(directory));
+        var offer = await client.BeginAsync(wal);
+        if (call.GetValue(DryRun))
+            return ($"The service answers, and knows this server as {offer.Member}.", ExitCodes.Success);
+        var catchUp = new StandbyCatchUp(
+            wal,
+            offer,
+            (source, from) => client.DownloadAsync(offer, source, from, transfers)
+        );
+        await catchUp.RunAsync();
+        var isRefused = catchUp.IsIncomplete && call.GetValue(RefuseIncomplete);
+        try
+        {
+            await client.EndAsync(offer, new($"{catchUp.End}", catchUp.Transactions, isRefused));
+        }
+        catch (HttpRequestException)
+        {
+            return ($"{catchUp.Describe()} The service has not confirmed this result.", ExitCodes.Success);
+        }
+        return isRefused
+            ? ($"{catchUp.Describe()} Its promotion is refused.", ExitCodes.PromotionRefused)
+            : (catchUp.Describe(), ExitCodes.Success);
+    }
+}
