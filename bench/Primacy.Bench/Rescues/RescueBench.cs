@@ -15,7 +15,7 @@ internal static class RescueBench
             ["--managers"] = "patroni,repmgr",
             ["--faults"] = "crash,cut-off,far-side,demotion",
             ["--loads"] = "idle,pgbench",
-            ["--arms"] = "alone,service,stand-in",
+            ["--arms"] = "alone,service,archive,hook",
             ["--sizes"] = "15",
             ["--jobs"] = "4",
             ["--timeout"] = "3",
@@ -121,6 +121,12 @@ internal enum RescueArm
 
     /// <summary>The export of the service is merged, and then that of the stand-in.</summary>
     Both,
+
+    /// <summary>Nothing is installed on the hosts, but archive_mode is on. It ends with primacy recover.</summary>
+    Archive,
+
+    /// <summary>Each member has run primacy hooks install. It ends with primacy recover.</summary>
+    Hook,
 }
 
 /// <param name="Lost">The acknowledged commits that the new primary lacked before the merge.</param>
@@ -137,6 +143,9 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
 
     public required bool IsBalanced { get; init; }
 
+    /// <summary>True if the last commit before the rejoin is in the WAL segment of the fork.</summary>
+    public bool EndsInForkSegment { get; init; }
+
     public required double FailoverSeconds { get; init; }
 
     public required double RejoinSeconds { get; init; }
@@ -147,7 +156,9 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
         {
             _ when !IsBalanced => "the sums of pgbench differ",
             { Arm: RescueArm.Alone } => Lost == 0 ? "the fault has lost nothing" : null,
-            { Arm: RescueArm.StandIn or RescueArm.Both } when Missing > 0 => "commits are missing",
+            { Arm: RescueArm.StandIn or RescueArm.Both or RescueArm.Hook } when Missing > 0 => "commits are missing",
+            { Arm: RescueArm.Archive, Fault: RescueFault.FarSide } when Missing > 0 && EndsInForkSegment =>
+                "commits in the segment of the fork are missing",
             { Fault: not RescueFault.FarSide } when MissingSeconds > 1 => "more than the last second is missing",
             _ when Lost > 0 && !IsNotified => "the loss was not notified",
             _ => null,
@@ -155,5 +166,6 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
 
     public override string ToString() =>
         $"| {Case} | {Lost} | {Missing} | {MissingSeconds:F1} | {(IsNotified ? "yes" : "no")} | {FailoverSeconds:F1} "
-        + $"| {RejoinSeconds:F1} | {Failure ?? "ok"} |";
+        + $"| {RejoinSeconds:F1} "
+        + $"| {Failure ?? (Case.Arm is RescueArm.Archive && !EndsInForkSegment ? "ok, several segments" : "ok")} |";
 }

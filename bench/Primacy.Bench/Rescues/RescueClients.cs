@@ -44,6 +44,12 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
             ? "-v add=pgbench_accounts.abalance,pgbench_tellers.tbalance,pgbench_branches.bbalance"
             : "";
 
+    /// <summary>The same decisions, as a file for <c>primacy recover</c>.</summary>
+    public string Decisions =>
+        load is RescueLoad.Pgbench
+            ? "add pgbench_accounts.abalance\nadd pgbench_tellers.tbalance\nadd pgbench_branches.bbalance\n"
+            : "";
+
     public async Task PrepareAsync(string primary, int megabytes)
     {
         stack.Hosts.Write(Host, "script", load is RescueLoad.Pgbench ? Transfer : Mark);

@@ -21,12 +21,14 @@ internal sealed partial class RescueRound : IAsyncDisposable
     readonly ManagedStack _stack;
     readonly PrimacyService _service;
     readonly RescueClients _clients;
+    bool _endsInForkSegment;
 
     public RescueRound(RescueCase one, int timeoutSeconds, CancellationToken cancellation)
     {
         var options = new StackOptions(one.Manager)
         {
             Nodes = 2,
+            Archives = one.Arm is RescueArm.Archive,
             Rejoin = RejoinSetup.Missing,
             TimeoutSeconds = timeoutSeconds,
         };
@@ -38,6 +40,8 @@ internal sealed partial class RescueRound : IAsyncDisposable
     }
 
     static string Executable => Path.GetFullPath(CampaignService.Executable);
+
+    bool EndsWithRecover => _case.Arm is RescueArm.Archive or RescueArm.Hook;
 
     /// <summary>The hosts from which the fault separates the primary.</summary>
     string[] CutHosts =>
@@ -83,11 +87,12 @@ internal sealed partial class RescueRound : IAsyncDisposable
         var isHandled = _case.Arm is not RescueArm.Alone && lost is not [];
         var isNotified = isHandled && await _hosts.WithinAsync(_stack.Options.ReactionSeconds, IsNotifiedAsync);
         if (isHandled)
-            await MergeAsync();
+            await (EndsWithRecover ? RecoverAsync() : MergeAsync());
         var missing = await _clients.FindMissingAsync(New);
         return new(_case, lost.Length, missing.Length, missing is [] ? 0 : lost.Max() - missing.Min())
         {
             IsNotified = isNotified,
+            EndsInForkSegment = _endsInForkSegment,
             IsBalanced = await _clients.IsBalancedAsync(New),
             FailoverSeconds = promoted - failed,
             RejoinSeconds = rejoined - returned,
@@ -107,11 +112,18 @@ internal sealed partial class RescueRound : IAsyncDisposable
     {
         if (_case.Arm is RescueArm.StandIn or RescueArm.Both)
             InstallStandIn();
-        _hosts.Variables =
-            $"PRIMACY_URL={_service.Url} PRIMACY_TOKEN_FILE={_hosts.Home(StackHosts.Monitor)}/operator.token";
+        if (!EndsWithRecover)
+            _hosts.Variables =
+                $"PRIMACY_URL={_service.Url} PRIMACY_TOKEN_FILE={_hosts.Home(StackHosts.Monitor)}/operator.token";
         await _hosts.CreateAsync();
+        if (_case.Arm is RescueArm.Hook)
+            await _hosts.LinkProgramsAsync();
         await _stack.StartAsync();
+        foreach (var node in _case.Arm is RescueArm.Hook ? _stack.Nodes : [])
+            await _hosts.RunAsync(node, $"{Executable} hooks install --yes >hooks.log 2>&1");
         await _clients.PrepareAsync(Old, _case.Megabytes);
+        if (_case.Arm is RescueArm.Archive)
+            await _stack.QueryAsync(Old, "SELECT pg_switch_wal()::text");
         await _stack.QueryAsync(Old, "CHECKPOINT");
         await WaitForReplayAsync(New, Old);
         if (_case.Arm is not RescueArm.Alone)
@@ -160,6 +172,7 @@ internal sealed partial class RescueRound : IAsyncDisposable
         _hosts.PowerOn(Old);
         if (_stack is RepmgrStack && _case.Fault is not RescueFault.Crash)
             await _hosts.RunAsync(Old, "sh ctl -m immediate stop");
+        _endsInForkSegment = _case.Arm is RescueArm.Archive && EndsInForkSegment();
         await _hosts.HealAsync(Old, CutHosts);
         if (_stack is RepmgrStack)
             await _hosts.RunAsync(
@@ -172,6 +185,32 @@ internal sealed partial class RescueRound : IAsyncDisposable
         else
             await _hosts.SignalAsync(Old, HostSignal.Continue, "patroni");
         await WaitForReplayAsync(Old, New);
+    }
+
+    /// <summary>Looks for the marks of the clients in the segment after that of the fork.</summary>
+    bool EndsInForkSegment()
+    {
+        var fork = Topology.Lsn.Parse(_hosts.Read(New, "data/pg_wal/00000002.history").Split('\t')[1]);
+        var segment = (fork.Value >> 24) + 1;
+        var next = $"{_hosts.Home(Old)}/data/pg_wal/00000001{segment >> 8:X8}{segment & 0xFF:X8}";
+        return !File.Exists(next) || File.ReadAllBytes(next).AsSpan().IndexOf("db1-0-"u8) < 0;
+    }
+
+    /// <summary>Runs the one command of the alert. The service fetches nothing if it has the whole branch.</summary>
+    async Task RecoverAsync()
+    {
+        await _hosts.WithinAsync(
+            _stack.Options.ReactionSeconds,
+            () => Task.FromResult(_service.HasDecodedFetchedWal())
+        );
+        _hosts.Write(StackHosts.Monitor, "decisions", _clients.Decisions);
+        await _service.RunCommandAsync(
+            "recover",
+            "orders",
+            "--yes",
+            "--decisions",
+            $"{_hosts.Home(StackHosts.Monitor)}/decisions"
+        );
     }
 
     async Task MergeAsync()

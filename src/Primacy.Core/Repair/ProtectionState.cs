@@ -11,6 +11,9 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
     /// <summary>The first gap with its remedy; null if there is none.</summary>
     public string? Advice => Gaps.Count > 0 ? Gaps[0].Detail : null;
 
+    /// <inheritdoc cref="ProtectionFacts.Hooks"/>
+    public EquatableArray<MemberHooks> Hooks { get; init; }
+
     public string Title =>
         Level switch
         {
@@ -26,7 +29,7 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
         if (facts.Context.Mode is RepairMode.Observe)
             return Watched("Primacy alerts, but fences no server. For that, set 'repair: protect'.");
         EquatableArray<ProtectionGap> gaps = [.. new ProtectionGaps(facts).Find()];
-        return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps);
+        return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps) { Hooks = facts.Hooks };
     }
 
     static ProtectionState Watched(string advice) => new(ProtectionLevel.Watched, [new("mode", advice)]);
@@ -71,6 +74,14 @@ internal sealed record ProtectionFacts(
     /// <summary>The reason why the journal, WAL or rows cannot be written; null if none is known.</summary>
     public string? StorageFault { get; init; }
 
+    /// <summary>The hooks of each member at the last check.</summary>
+    public EquatableArray<MemberHooks> Hooks =>
+        [
+            .. (Readiness?.Members ?? []).Select(one =>
+                one.Hooks ?? new(one.Instance, HookState.Unknown, HookState.Unknown)
+            ),
+        ];
+
     /// <summary>Checks that all declared members answer and replicate.</summary>
     public static bool IsWhole(Verdict headline) =>
         headline.Code is VerdictCode.Healthy or VerdictCode.ConfigurationFault;
@@ -98,6 +109,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     /// <summary>Operators pause a manager for maintenance, and may forget to resume it.</summary>
     static readonly TimeSpan PauseDelay = TimeSpan.FromHours(1);
 
+    /// <summary>Operators install a hook on one member after the other.</summary>
+    static readonly TimeSpan HookDelay = TimeSpan.FromMinutes(15);
+
     static readonly TimeSpan CheckAgeMax = TimeSpan.FromMinutes(30);
 
     ClusterView View => facts.View;
@@ -110,6 +124,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfPatroni(),
             .. OfAutomation(),
             .. OfRows(),
+            .. OfHooks(),
             .. OfMissingCheck(),
         ];
 
@@ -197,6 +212,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     IEnumerable<ProtectionGap> OfRows() =>
         facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
+
+    IEnumerable<ProtectionGap> OfHooks() =>
+        MemberHooks.FindGaps(facts.Hooks).Select(gap => new ProtectionGap("hook", gap, HookDelay, facts.Readiness!.At));
 
     IEnumerable<ProtectionGap> OfMissingCheck()
     {

@@ -19,6 +19,9 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     /// <summary>False if the member was in no state to try its requirements.</summary>
     public bool WasChecked { get; init; } = true;
 
+    /// <summary>Its hooks; null if it was not asked for them, or has not answered.</summary>
+    public MemberHooks? Hooks { get; init; }
+
     public bool RejectsLogin => Requirements.Any(one => one is { Name: RepairRequirement.Login, IsMet: false });
 
     /// <summary>Judges the actions as a plan in this mode would select them.</summary>

@@ -75,6 +75,10 @@ internal static class RescueCommand
             }
             var fork = await PrimaryFork.FindAsync(local, primary, call.Cancellation);
             report.Fork = fork?.At;
+            // The wrapper for pg_rewind has put its own copy beside the export.
+            var hasCopy = Directory.Exists($"{Path.GetDirectoryName(path)}/pg_wal");
+            if (report is { Server: not null, Fork: { } at } && !hasCopy)
+                output.Write(await KeptWal.SaveAsync(local, at, call.Cancellation));
             var result = await new RowRescue(local, output.Write, call.Time).RunAsync(
                 primary,
                 fork,

@@ -39,6 +39,7 @@ internal static class StatusCommand
         else
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
         screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
+        screen.Section("Hooks", [.. DescribeHooks(clusters)]);
         foreach (var state in clusters.Select(one => one.State).Where(state => state?.Command is not null))
         {
             screen.Section("Details", state!.Detail is { } detail ? [detail] : []);
@@ -52,6 +53,15 @@ internal static class StatusCommand
         where cluster is { Protection.Level: "partly", Severity: not "critical" }
         group cluster.Cluster by cluster.Protection!.Advice into same
         select $"{string.Join(", ", same)}: {same.Key}";
+
+    static IEnumerable<string> DescribeHooks(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        where cluster.Severity is not "critical"
+        from member in cluster.Protection?.Hooks ?? []
+        from hook in new[] { (Name: "rewind", State: member.Rewind), (Name: "catch-up", State: member.CatchUp) }
+        where hook.State is "installed"
+        group member.Instance by (cluster.Cluster, hook.Name) into same
+        select $"{same.Key.Cluster}: the {same.Key.Name} hook is installed on {string.Join(", ", same)}.";
 
     static string[] Row(ClusterReport cluster) =>
         [

@@ -92,6 +92,27 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
         return new(segments, size);
     }
 
+    /// <summary>Returns the segments of a branch, back to the last checkpoint before its fork.</summary>
+    /// <param name="last">The start of its last record, which may end in the next segment.</param>
+    public IEnumerable<string> ListBranch(Lsn fork, Lsn last)
+    {
+        Lsn? checkpoint = null;
+        var next = new Lsn(SegmentOf(last).Value + control.SegmentBytes);
+        if (File.Exists(PathOf(next)))
+            yield return PathOf(next);
+        for (var at = SegmentOf(last); File.Exists(PathOf(at)); at = new(at.Value - control.SegmentBytes))
+        {
+            yield return PathOf(at);
+            if (at < checkpoint?.SegmentStart(control.SegmentBytes))
+                yield break;
+            if (checkpoint is not null || at >= fork)
+                continue;
+            var scan = new BranchScan(at, fork, control.SegmentBytes);
+            scan.Add(at, File.ReadAllBytes(PathOf(at)));
+            checkpoint = scan.Checkpoint;
+        }
+    }
+
     RecordedWal ListFrom(Lsn start)
     {
         var segments = new Dictionary<Lsn, string>();

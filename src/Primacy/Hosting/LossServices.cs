@@ -5,6 +5,7 @@ using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Recovery;
@@ -37,6 +38,7 @@ internal static class LossServices
         services.AddSingleton(new DecisionStore(state));
         services.AddSingleton(CreateRecorder);
         services.AddSingleton<LossEvidenceReader>();
+        services.AddSingleton<WalFetcher>();
         services.AddSingleton<LossWorker>();
         services.AddLoop<LossWorker>((worker, stop) => worker.RunAsync(stop));
         services.AddSingleton<ArchiveWatch>();

@@ -1,6 +1,7 @@
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 
@@ -15,6 +16,7 @@ internal sealed partial class LossWorker(
     SnapshotFeed feed,
     SplitRecorder recorder,
     EndedRecordings recordings,
+    WalFetcher fetcher,
     DivergenceMonitor divergences,
     CopyCatalog catalog,
     LossEvidenceReader evidence,
@@ -30,6 +32,7 @@ internal sealed partial class LossWorker(
     const int PausesPerAge = 20;
 
     readonly Dictionary<string, Reading> _readings = [];
+    Task _fetching = Task.CompletedTask;
     Task _decoding = Task.CompletedTask;
 
     public async Task RunAsync(CancellationToken stop)
@@ -47,7 +50,7 @@ internal sealed partial class LossWorker(
             await Task.Delay(interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await recorder.StopAllAsync();
-        await Task.WhenAll(_readings.Values.Select(one => one.Run).Append(_decoding));
+        await Task.WhenAll(_readings.Values.Select(one => one.Run).Append(_fetching).Append(_decoding));
     }
 
     void FollowAll(CancellationToken stop)
@@ -60,6 +63,8 @@ internal sealed partial class LossWorker(
                 Follow(snapshot, stop);
         }
         divergences.StartDue();
+        if (_fetching.IsCompleted)
+            _fetching = Task.Run(() => TryAsync(() => fetcher.FetchDueAsync(stop), stop), CancellationToken.None);
         if (_decoding.IsCompleted)
             _decoding = Task.Run(() => TryAsync(() => recordings.ProcessAsync(stop), stop), CancellationToken.None);
     }

@@ -18,15 +18,18 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// The differences from PostgreSQL's defaults: they save memory and waiting, allow pg_rewind, and give
     /// <see cref="Starts"/> its timestamps.
     /// </summary>
-    protected static readonly IReadOnlyDictionary<string, string> Settings = new Dictionary<string, string>
-    {
-        ["shared_buffers"] = "16MB",
-        ["dynamic_shared_memory_type"] = "sysv",
-        ["fsync"] = "off",
-        ["wal_log_hints"] = "on",
-        ["wal_retrieve_retry_interval"] = "500ms",
-        ["log_line_prefix"] = "%n ",
-    };
+    protected IReadOnlyDictionary<string, string> Settings { get; } =
+        new Dictionary<string, string>
+        {
+            ["shared_buffers"] = "16MB",
+            ["dynamic_shared_memory_type"] = "sysv",
+            ["fsync"] = "off",
+            ["wal_log_hints"] = "on",
+            ["wal_retrieve_retry_interval"] = "500ms",
+            ["archive_mode"] = options.Archives ? "on" : "off",
+            ["archive_command"] = "/bin/true",
+            ["log_line_prefix"] = "%n ",
+        };
 
     protected static readonly IReadOnlyList<string> AccessRules =
     [

@@ -131,6 +131,13 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public async Task<string[]> OpenLossesAsync() =>
         [.. Items(await GetJsonAsync("api/v1/losses")).Select(one => $"{one["key"]}")];
 
+    /// <summary>Returns the state of protection, as JSON.</summary>
+    public async Task<string> ProtectionAsync() => (await GetJsonAsync(Cluster))?["protection"]?.ToJsonString() ?? "";
+
+    /// <summary>Checks whether the rows of WAL that was fetched from a member are decoded.</summary>
+    public bool HasDecodedFetchedWal() =>
+        timeline.Events.Any(line => line.Source == LogSource && Decoded().IsMatch(line.Text));
+
     /// <summary>Runs a command on the service's host, without a token, and returns its exit code.</summary>
     public async Task<int> RunCommandAsync(params string[] arguments)
     {
@@ -309,6 +316,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     [GeneratedRegex(@"\brepair\.[a-z]+\b")]
     private static partial Regex Action();
+
+    [GeneratedRegex("the last changes of .*-fetched-")]
+    private static partial Regex Decoded();
 
     /// <summary>Variables that would change the configuration, or send requests elsewhere.</summary>
     [GeneratedRegex("^PG|^PRIMACY_|_proxy$", RegexOptions.IgnoreCase)]

@@ -142,6 +142,19 @@ internal sealed class StackHosts : IAsyncDisposable
         );
     }
 
+    /// <summary>
+    /// Gives the managers a directory of links to PostgreSQL's programs, so that <c>primacy hooks</c> does not change
+    /// those of this machine. Call it before the managers start.
+    /// </summary>
+    public Task LinkProgramsAsync()
+    {
+        ProgramDirectory = Path.Combine(Root, "programs");
+        return RunAsync(
+            "db1",
+            $"mkdir {ProgramDirectory} && ln -s {PeerPrograms.PostgresDirectory}/* {ProgramDirectory}"
+        );
+    }
+
     public void Write(string host, string name, string content) =>
         _account.WriteFile(Path.Combine(Home(host), name), content);
 

@@ -19,6 +19,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True sets <c>wal_keep_size</c>, as the manual advises.</summary>
     public bool KeepsWal { get; init; }
 
+    /// <summary>True sets <c>archive_mode</c>, with a command that stores nothing.</summary>
+    public bool Archives { get; init; }
+
     public int MaxLostTransactions { get; init; } = 100_000;
 
     public RejoinSetup Rejoin { get; init; }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Losses.Fetching;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -50,6 +51,8 @@ internal sealed class SetupScript(SurveyedServer primary)
         if (repmgr is not null)
             foreach (var right in (string[])["USAGE ON SCHEMA repmgr", "SELECT ON repmgr.nodes, repmgr.events"])
                 _statements.Add((repmgr, $"GRANT {right} TO {role};"));
+        foreach (var statement in WalFunctions.Create(role))
+            Add(statement);
         if (cluster.Repair is RepairMode.Observe)
             return;
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;

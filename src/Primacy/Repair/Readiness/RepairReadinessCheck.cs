@@ -26,6 +26,7 @@ internal sealed class RepairReadinessCheck(
         """;
 
     readonly RejoinDryRun _dryRun = new(lookup, time);
+    readonly HookCheck _hooks = new(lookup, timeouts.Observation, time);
 
     /// <summary>The last results of the configured commands.</summary>
     readonly ConcurrentDictionary<(string Cluster, InstanceId), CommandResults> _commands = new();
@@ -54,7 +55,7 @@ internal sealed class RepairReadinessCheck(
     /// <summary>Checks whether the service may export the rows of a cluster.</summary>
     public bool SavesRows(string cluster) => exports?.IsEnabled(cluster) is true;
 
-    /// <summary>Tries only the logins, and returns whether they or the members differ from a complete check.</summary>
+    /// <summary>Returns whether the logins, the hooks or the members differ from a complete check.</summary>
     public async Task<bool> HasChangedAsync(ClusterView view, RepairReadiness last, CancellationToken cancellation)
     {
         foreach (var member in view.Members)
@@ -65,6 +66,9 @@ internal sealed class RepairReadinessCheck(
                 return true;
             var rejectsLogin = (await CheckLoginAsync(target, cancellation)).Length > 0;
             if (rejectsLogin != before.RejectsLogin)
+                return true;
+            var showsHooks = !rejectsLogin && before.Hooks?.Rewind is not HookState.Unknown;
+            if (showsHooks && await _hooks.RunAsync(target, cancellation) is { } hooks && hooks != before.Hooks)
                 return true;
         }
         return false;
@@ -109,6 +113,7 @@ internal sealed class RepairReadinessCheck(
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         var exportsRows = mode is RepairMode.Protect;
+        var hooks = await _hooks.RunAsync(target, cancellation);
         await commands;
         var (dryRun, host) = GetCommandResults(target);
         return new(
@@ -122,13 +127,16 @@ internal sealed class RepairReadinessCheck(
                 .. await routing,
                 .. CheckManager(view, member, mode),
                 .. await settings,
-                .. CheckRescue(view, target, [.. ways, .. await rows, .. await settings]),
+                .. CheckRescue(view, target, hooks, [.. ways, .. await rows, .. await settings]),
                 .. host,
                 .. CheckSpace(),
                 .. CheckMembers(view, mode),
                 .. CheckDeclaration(view, member),
             ]
-        );
+        )
+        {
+            Hooks = hooks,
+        };
 
         async Task RunCommandsAsync()
         {
@@ -144,13 +152,18 @@ internal sealed class RepairReadinessCheck(
         : new([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
 
     /// <summary>Only a running service knows whether it saves rows.</summary>
-    RepairRequirement[] CheckRescue(ClusterView view, RepairTarget member, RepairRequirement[] others)
+    RepairRequirement[] CheckRescue(
+        ClusterView view,
+        RepairTarget member,
+        MemberHooks? hooks,
+        RepairRequirement[] others
+    )
     {
         if (exports is null)
             return [];
         var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
         var isPod = lookup.FindPod(member) is not null;
-        return [new RescueOutlook(SavesRows(view.Cluster), managers, isPod).Judge(others)];
+        return [new RescueOutlook(SavesRows(view.Cluster), managers, isPod, hooks?.Rewind).Judge(others)];
     }
 
     RepairRequirement[] CheckSpace() =>

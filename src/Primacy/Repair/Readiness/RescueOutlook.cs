@@ -1,10 +1,11 @@
+using Primacy.Losses.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;
 
 /// <summary>States whether the commits that a failover loses would be saved before the member is rewound.</summary>
 /// <param name="ExportsRows">Whether the service may save rows of the cluster.</param>
-internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool IsPod)
+internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool IsPod, HookState? Hook)
 {
     const string NotSaved = "The service would not save lost commits before a rewind";
 
@@ -18,13 +19,19 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
                 ? $"{NotSaved}: see '{name}'."
             : null;
         var service = obstacle ?? "The service records commits that no standby receives, while it reaches the server.";
-        var detail = IsPod ? service : $"{service} {DescribeHost(isRewound: !open.Contains("rewind"))}";
-        // Primacy cannot verify the part on the member's host, so that is never reported as met.
-        return new("rescue", obstacle is null && IsPod, detail) { IsOptional = true };
+        var detail = $"{service} {DescribeHost(isRewound: !open.Contains("rewind"))}";
+        return new("rescue", obstacle is null && Hook is HookState.Installed, detail) { IsOptional = true };
     }
 
     string DescribeHost(bool isRewound) =>
-        (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && isRewound
-            ? "To save all of them, the manager has to call the wrapper for pg_rewind; Primacy cannot see if it does."
-            : "To save all of them, run 'primacy rescue' or 'primacy rejoin' before its data is replaced.";
+        Hook switch
+        {
+            HookState.Installed => "The member's hook saves the rest.",
+            HookState.Unknown when !IsPod => MemberFiles.NoAccess,
+            null or HookState.Unknown => "It cannot see whether the member has a hook.",
+            _ when IsPod => "The pod has no hook that saves the rest.",
+            _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && isRewound =>
+                "To save all of them, run on the member: primacy hooks install",
+            _ => "To save all of them, run 'primacy rescue' or 'primacy rejoin' before its data is replaced.",
+        };
 }

@@ -110,7 +110,7 @@ internal sealed record ClusterReport
             ],
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
-            Protection = snapshot.Protection is { } protection ? new(protection.Level.Word, protection.Advice) : null,
+            Protection = snapshot.Protection is { } protection ? ProtectionReport.Of(protection) : null,
         };
     }
 }
@@ -118,7 +118,23 @@ internal sealed record ClusterReport
 /// <summary>The extent to which Primacy would fence a losing primary and save its commits.</summary>
 /// <param name="Level">protected, partly or watched.</param>
 /// <param name="Advice">The one thing to do; null if the cluster is protected.</param>
-internal sealed record ProtectionReport(string Level, string? Advice);
+internal sealed record ProtectionReport(string Level, string? Advice)
+{
+    /// <summary>The hooks of each member; empty if the cluster is only watched.</summary>
+    public IReadOnlyList<HookReport>? Hooks { get; init; }
+
+    public static ProtectionReport Of(Repair.ProtectionState state) =>
+        new(state.Level.Word, state.Advice)
+        {
+            Hooks =
+            [
+                .. state.Hooks.Select(one => new HookReport(one.Instance.Name, one.Rewind.Word, one.CatchUp.Word)),
+            ],
+        };
+}
+
+/// <summary>The hooks of a member. Each is installed, missing, broken or unknown.</summary>
+internal sealed record HookReport(string Instance, string Rewind, string CatchUp);
 
 /// <summary>The state of a cluster and the next action, for people.</summary>
 /// <param name="Headline">"Two primaries. Keep db1."</param>

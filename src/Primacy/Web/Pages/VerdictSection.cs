@@ -50,6 +50,8 @@ internal sealed record VerdictSection(
     /// <summary>The protection; null if it is unknown, and in an emergency, which has a next step of its own.</summary>
     public ProtectionState? Protection => IsStale || Severity is Severity.Critical ? null : State?.Snapshot.Protection;
 
+    public string Hooks => Repair.MemberHooks.Describe(Protection?.Hooks ?? []);
+
     /// <summary>The card is not green beside a loss, whose own card has the colour of its severity.</summary>
     Severity Severity => LossBesideHealth is null ? State?.Verdict.Severity ?? SeverityOfUnknown : Severity.Info;
 

@@ -1,0 +1,96 @@
+using Primacy.Losses;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Ledger;
+
+/// <summary>Decides which abandoned WAL is fetched from a rejoined member, and what it proves.</summary>
+internal static class FetchPolicy
+{
+    /// <summary>A former primary may return long after its loss was merged or dismissed.</summary>
+    public static readonly TimeSpan ClosedAgeMax = TimeSpan.FromDays(7);
+
+    /// <summary>The time from a recovery to the start as a standby that is taken for one rewind.</summary>
+    static readonly TimeSpan RewindTimeMax = TimeSpan.FromMinutes(1);
+
+    /// <summary>Checks whether more WAL could add to the count of a loss, or to its rows.</summary>
+    public static bool IsWanted(Loss loss)
+    {
+        var hasRows =
+            loss.Commits == 0 || (loss.LocalExport is { HasAllRows: true } own && own.Commits >= loss.Commits);
+        return loss is { Fork: not null, Timeline: not null }
+            && loss.Outcome?.Kind is not LossEnding.Restored
+            && !(loss.IsCountedToEnd && (hasRows || loss.Outcome is not null));
+    }
+
+    /// <summary>Checks whether a member works again. A standby that was ahead has a part of the branch.</summary>
+    public static bool MayAsk(Loss loss, Member member) =>
+        member.State is { Upstream.IsStreaming: true } or { Role: ServerRole.Primary }
+        && loss.IsOfSystem(member.State.System)
+        && (member.Id == loss.Instance || (member.Id != loss.Kept && loss.Outcome?.Kind is not LossEnding.NothingLost));
+
+    /// <summary>
+    /// Checks the history that lies beside some segments. Two histories can have one number, and the primary's own WAL
+    /// would double its rows.
+    /// </summary>
+    public static bool IsOfBranch(Lineage found, Loss loss, Lineage primary) =>
+        loss.Lineage is null
+            ? found.FindFork(primary) == loss.Fork
+            : found == loss.Lineage && found.FindFork(primary) <= loss.Fork;
+
+    /// <summary>Checks that the former primary has written nothing after the WAL that was found.</summary>
+    public static bool IsComplete(FoundWal found, Loss loss)
+    {
+        if (found.Member != loss.Instance || found.End < loss.Reached)
+            return false;
+        // A copy from before the rewind has the server's own files. With a later timeline, it is from after it.
+        if (!found.IsLeftover)
+            return found is { Ending: BranchEnding.EndOfWal, HasLaterTimeline: false };
+        // A rewind or a clone may have brought the new primary's file of that name, which ends at the fork.
+        return found.End > loss.Fork
+            && found.Ending switch
+            {
+                BranchEnding.EndOfWal => found.EndsWithShutdown || found.HasPartialTwin,
+                // The recovery before a rewind ends with a switch. The next segment had only its shutdown.
+                BranchEnding.EndOfFile => found.EndsWithShutdown && found.AgeAtStart <= RewindTimeMax,
+                _ => false,
+            };
+    }
+
+    /// <summary>Checks that WAL has something which neither the ledger nor the saved copies have.</summary>
+    public static bool Adds(FoundWal found, Loss loss, IEnumerable<SavedCopy> copies)
+    {
+        var (isComplete, counted) = (IsComplete(found, loss), loss.CountedTo ?? loss.Fork);
+        if (copies.Any(Covers))
+            return false;
+        return loss.Outcome is null
+            ? isComplete || found.LastCommit is not null || found.End > counted
+            : found.LastCommit > counted && !(found.LastCommit <= loss.LastCommit);
+
+        bool Covers(SavedCopy copy) =>
+            copy.Kind is CopyKind.Wal
+            && copy.IsOf(loss)
+            && copy.From <= loss.Fork
+            && copy.To >= found.End
+            && (copy.ReachesEnd || !isComplete);
+    }
+}
+
+/// <summary>The WAL of a branch in one directory of a member, from the fork on.</summary>
+/// <param name="IsLeftover">True in the pg_wal of the running server; false in a copy of the stopped one.</param>
+internal sealed record FoundWal(InstanceId Member, bool IsLeftover, Lsn End, BranchEnding Ending)
+{
+    /// <inheritdoc cref="BranchScan.LastCommit"/>
+    public Lsn? LastCommit { get; init; }
+
+    /// <inheritdoc cref="BranchScan.EndsWithShutdown"/>
+    public bool EndsWithShutdown { get; init; }
+
+    public bool HasLaterTimeline { get; init; }
+
+    /// <summary>True if the new primary's segment of the fork is there under its own name, NAME.partial.</summary>
+    public bool HasPartialTwin { get; init; }
+
+    /// <summary>The time from the last change of the last segment to the start of the running server.</summary>
+    public TimeSpan? AgeAtStart { get; init; }
+}

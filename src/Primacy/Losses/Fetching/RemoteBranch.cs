@@ -1,0 +1,84 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Text;
+using Primacy.Ledger;
+using Primacy.Losses.Copies;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses.Fetching;
+
+/// <summary>The segments of one history in a directory of a member.</summary>
+/// <param name="History">The content of its history file; empty on the first timeline.</param>
+internal sealed record RemoteBranch(
+    MemberFiles Files,
+    string Place,
+    SystemIdentifier System,
+    Lineage Lineage,
+    byte[] History
+)
+{
+    /// <summary>Returns null if the directory has no valid history of the timeline.</summary>
+    public static async Task<RemoteBranch?> OpenAsync(
+        MemberFiles files,
+        string place,
+        SystemIdentifier system,
+        TimelineId timeline
+    )
+    {
+        if (timeline.Value == 1)
+            return new(files, place, system, new(timeline, []), []);
+        var history = await files.ReadAsync($"{place}/{HistoryFile.NameOf(timeline)}", 0);
+        return HistoryFile.Read(Encoding.UTF8.GetString(history)) is { Count: > 0 } switches
+            ? new(files, place, system, Lineage.Of(timeline, switches), history)
+            : null;
+    }
+
+    /// <summary>Returns the name of the segment that contains a position.</summary>
+    public string NameOf(Lsn position)
+    {
+        var (size, start) = (Files.SegmentBytes, position.SegmentStart(Files.SegmentBytes));
+        return WalSegmentWriter.GetFileName(
+            WalRange.First(Lineage.Timeline, Lineage.Switches, size, start, start).Timeline,
+            start,
+            size
+        );
+    }
+
+    /// <summary>Returns some pages; none if their segment is missing, recycled or of another cluster.</summary>
+    public async Task<byte[]> ReadAsync(Lsn position)
+    {
+        var offset = position.Value % Files.SegmentBytes;
+        var pages = await Files.ReadAsync($"{Place}/{NameOf(position)}", offset);
+        return pages.Length >= WalReader.PageBytes && (offset > 0 || IsOwnHeader()) ? pages : [];
+
+        bool IsOwnHeader() =>
+            WalPageHeader.Read(pages).Address == position
+            && new SystemIdentifier(BinaryPrimitives.ReadUInt64LittleEndian(pages.AsSpan(WalPageHeader.ShortBytes)))
+                == System;
+    }
+
+    /// <summary>Reads the branch without storing it. Returns null if the directory does not have its fork.</summary>
+    public async Task<FoundWal?> ScanAsync(InstanceId member, Lsn fork)
+    {
+        var scan = new BranchScan(fork.SegmentStart(Files.SegmentBytes), fork, Files.SegmentBytes);
+        while (scan.Next is { } next && await ReadAsync(next) is [_, ..] pages)
+            scan.Add(next, pages);
+        if (!scan.HasFork)
+            return null;
+        var entries = await Files.ListAsync(Place);
+        return new(member, Place is MemberFiles.OwnWal, scan.End, scan.Ending)
+        {
+            LastCommit = scan.LastCommit,
+            EndsWithShutdown = scan.EndsWithShutdown,
+            HasLaterTimeline = entries.Keys.Any(IsOfLaterTimeline),
+            HasPartialTwin = entries.ContainsKey(NameOf(fork) + WalSegmentWriter.PartialSuffix),
+            AgeAtStart = entries.TryGetValue(NameOf(new(scan.End.Value - 1)), out var age) ? age : null,
+        };
+    }
+
+    bool IsOfLaterTimeline(string name) =>
+        WalSegmentWriter.ParseFileName(name, Files.SegmentBytes) is not null
+        && uint.Parse(name.AsSpan(0, 8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
+            > Lineage.Timeline.Value;
+}

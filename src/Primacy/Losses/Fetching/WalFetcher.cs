@@ -1,0 +1,199 @@
+using Primacy.Files;
+using Primacy.Ledger;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
+using Primacy.Monitoring;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Losses.Fetching;
+
+/// <summary>
+/// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording. Each member is asked
+/// about a loss once after each of its starts.
+/// </summary>
+internal sealed partial class WalFetcher(
+    LossRegistry losses,
+    SnapshotFeed feed,
+    IServerLookup lookup,
+    SplitStore store,
+    CopyCatalog catalog,
+    EndedRecordings recordings,
+    TimeProvider time,
+    ILogger<WalFetcher> logger
+)
+{
+    static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan RetryPauseMax = TimeSpan.FromMinutes(5);
+
+    /// <summary>The end of the last attempt, and the pause until the next one.</summary>
+    readonly Dictionary<Question, (long At, TimeSpan Pause)> _attempts = [];
+
+    /// <summary>Asks one member at a time.</summary>
+    public async Task FetchDueAsync(CancellationToken cancellation)
+    {
+        var requests = losses.Clusters.SelectMany(ListRequests).ToList();
+        foreach (var (question, attempt) in _attempts)
+        {
+            if (time.GetElapsedTime(attempt.At) > FetchPolicy.ClosedAgeMax)
+                _attempts.Remove(question);
+        }
+        foreach (var request in requests)
+        {
+            if (_attempts.TryGetValue(request.Question, out var last) && time.GetElapsedTime(last.At) < last.Pause)
+                continue;
+            var obstacle = await TryFetchAsync(request, cancellation);
+            if (obstacle is not null && last.Pause == default)
+                LogUnread(request.Cluster, request.Member, obstacle);
+            var pause = TimeSpan.FromTicks(Math.Clamp(2 * last.Pause.Ticks, RetryPauseMin.Ticks, RetryPauseMax.Ticks));
+            _attempts[request.Question] = (time.GetTimestamp(), obstacle is null ? TimeSpan.MaxValue : pause);
+        }
+    }
+
+    /// <summary>A cluster in a failover or a split gets no additional load.</summary>
+    IEnumerable<Request> ListRequests(string cluster)
+    {
+        if (
+            store.Options.BytesMax == 0
+            || feed.Newest.GetValueOrDefault(cluster)
+                is not { IsComplete: true, View: { Primaries: [var primary] } view } snapshot
+            || Lineage.Of(view, primary) is not { } lineage
+        )
+            return [];
+        return from entry in losses.LedgerOf(cluster).Entries
+            where FetchPolicy.IsWanted(entry.Loss) && !snapshot.Branches.IsLive(entry.Loss)
+            where !(view.At - entry.Incident.ResolvedAt > FetchPolicy.ClosedAgeMax)
+            from member in view.Members
+            where FetchPolicy.MayAsk(entry.Loss, member)
+            orderby member.Id == entry.Loss.Instance descending
+            select new Request(cluster, entry.Loss, member.Id, member.State!, lineage);
+    }
+
+    /// <summary>Returns why another attempt is needed, as a sentence; null if none is.</summary>
+    async Task<string?> TryFetchAsync(Request request, CancellationToken cancellation)
+    {
+        if (
+            lookup.FindCluster(request.Cluster) is not { } cluster
+            || lookup.FindInstance(request.Cluster, request.Member) is not { } instance
+        )
+            return null;
+        try
+        {
+            await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
+            if (files is null)
+                return request.Loss.Outcome is null ? MemberFiles.NoAccess : null;
+            return await FindLongestAsync(files, request) is var (branch, found) && Adds(request, found)
+                ? await SaveAsync(request, branch, found)
+                : null;
+        }
+        // Whatever has failed, the WAL is still on the member.
+        catch (Exception fault) when (!cancellation.IsCancellationRequested)
+        {
+            return fault.Message;
+        }
+    }
+
+    bool Adds(Request request, FoundWal found) => FetchPolicy.Adds(found, request.Loss, catalog.List(request.Cluster));
+
+    static async Task<(RemoteBranch, FoundWal)?> FindLongestAsync(MemberFiles files, Request request)
+    {
+        var (loss, all) = (request.Loss, new List<(RemoteBranch, FoundWal Wal)>());
+        foreach (var place in (await files.ListKeptAsync()).Append(MemberFiles.OwnWal))
+        {
+            if (
+                await RemoteBranch.OpenAsync(files, place, request.State.System, request.Timeline) is { } branch
+                && FetchPolicy.IsOfBranch(branch.Lineage, loss, request.Primary)
+                && await branch.ScanAsync(request.Member, request.Fork) is { } found
+            )
+                all.Add((branch, found));
+        }
+        return all.Count == 0 ? null : all.MaxBy(one => (one.Wal.End, FetchPolicy.IsComplete(one.Wal, loss)));
+    }
+
+    /// <summary>Returns why not all of the branch is saved; null if it is.</summary>
+    async Task<string?> SaveAsync(Request request, RemoteBranch branch, FoundWal found)
+    {
+        var name = $"{BranchDirectory.Sanitize(request.Loss.Instance.Name)}-{request.Timeline}-fetched";
+        var directory = Path.Combine(
+            store.GetDirectory(request.Cluster),
+            $"{name}-{time.GetUtcNow():yyyyMMdd-HHmmss-fff}"
+        );
+        var partial = directory + WalSegmentWriter.PartialSuffix;
+        PrivateDirectory.Create(partial);
+        try
+        {
+            var download = new BranchDownload(branch, request.Fork, store, partial);
+            await download.CopyBranchAsync(found.End);
+            var obstacle = download.Obstacle;
+            var saved = obstacle is null ? found : found with { End = download.To, Ending = BranchEnding.Damage };
+            if (obstacle is not null && (saved.End <= request.Fork || !Adds(request, saved)))
+                return obstacle;
+            if (found.LastCommit is not null)
+                await download.CopyEarlierAsync();
+            Directory.Move(partial, directory);
+            DurableFile.SyncDirectory(store.GetDirectory(request.Cluster));
+            BranchDirectory.WriteManifest(
+                directory,
+                Describe(request, saved, download.From, branch.Files.SegmentBytes, obstacle)
+            );
+            LogFetched(request.Cluster, request.Member, request.Fork, saved.End, branch.Place, directory);
+            recordings.Add(request.Cluster);
+            return obstacle;
+        }
+        finally
+        {
+            SplitStore.TryDelete(partial);
+        }
+    }
+
+    BranchManifest Describe(Request request, FoundWal saved, Lsn from, ulong segmentBytes, string? obstacle)
+    {
+        var (now, isComplete) = (time.GetUtcNow(), FetchPolicy.IsComplete(saved, request.Loss));
+        var extent = isComplete ? "It has all WAL since the fork." : obstacle ?? "Later WAL may have been lost.";
+        return new()
+        {
+            Cluster = request.Cluster,
+            Instance = request.Loss.Instance.Name,
+            SystemIdentifier = $"{request.State.System}",
+            // Its postmaster is unknown. With this time, it is not taken for a part of any recording.
+            ServerStartedAt = now,
+            Timeline = request.Timeline.Value,
+            Fork = $"{request.Fork}",
+            From = $"{from}",
+            HeldUpTo = $"{saved.End}",
+            SegmentBytes = segmentBytes,
+            BeganAt = now,
+            WrittenAt = now,
+            State = isComplete ? BranchManifest.Complete : "incomplete",
+            Why = $"It was fetched from {request.Member} after its rejoin. {extent}",
+            // Such WAL is deleted once the ledger has its proof.
+            Precaution = saved.LastCommit is null,
+        };
+    }
+
+    [LoggerMessage(
+        Level = LogLevel.Information,
+        Message = "{Cluster}: fetched the WAL of {Member} from {Fork} to {End} out of PGDATA{Place}, into {Directory}"
+    )]
+    partial void LogFetched(string cluster, InstanceId member, Lsn fork, Lsn end, string place, string directory);
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: fetching abandoned WAL from {Member} failed, will retry: {Reason}"
+    )]
+    partial void LogUnread(string cluster, InstanceId member, string reason);
+
+    /// <summary>A loss that a member may have WAL of.</summary>
+    /// <param name="Primary">The history of the current primary.</param>
+    sealed record Request(string Cluster, Loss Loss, InstanceId Member, ServerState State, Lineage Primary)
+    {
+        public Lsn Fork => Loss.Fork.GetValueOrDefault();
+
+        public TimelineId Timeline => Loss.Timeline.GetValueOrDefault();
+
+        public Question Question => new(Cluster, Loss.Branch, Fork, Member, State.StartedAt);
+    }
+
+    /// <summary>The identity of a request.</summary>
+    sealed record Question(string Cluster, string Branch, Lsn Fork, InstanceId Member, DateTimeOffset StartedAt);
+}

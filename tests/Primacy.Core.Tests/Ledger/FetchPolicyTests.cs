@@ -1,0 +1,66 @@
+using Primacy.Losses;
+using Primacy.Topology;
+using Primacy.Wal;
+using Xunit;
+
+namespace Primacy.Ledger;
+
+/// <summary>The rules for WAL that a rejoined member still has.</summary>
+public sealed class FetchPolicyTests
+{
+    readonly Loss _loss = new(new("db1"), new("db2"), new TimelineId(2), new Lsn(0x500));
+    readonly FoundWal _kept = new(new("db1"), IsLeftover: false, new(0x900), BranchEnding.EndOfWal);
+
+    [Fact]
+    public void KeptWal_IsComplete_OnlyFromTheFormerPrimaryBeforeItsRewind()
+    {
+        Assert.True(FetchPolicy.IsComplete(_kept, _loss));
+        Assert.False(FetchPolicy.IsComplete(_kept with { Member = new("db3") }, _loss));
+        Assert.False(FetchPolicy.IsComplete(_kept with { HasLaterTimeline = true }, _loss));
+        Assert.False(FetchPolicy.IsComplete(_kept with { Ending = BranchEnding.EndOfFile }, _loss));
+        Assert.False(FetchPolicy.IsComplete(_kept, _loss with { Reached = new Lsn(0x908) }));
+    }
+
+    [Fact]
+    public void Leftover_IsComplete_OnlyIfItIsTheServersOwnAndItsLast()
+    {
+        var own = _kept with { IsLeftover = true, HasPartialTwin = true, AgeAtStart = TimeSpan.FromSeconds(5) };
+        var recovered = own with { Ending = BranchEnding.EndOfFile, EndsWithShutdown = true };
+
+        Assert.True(FetchPolicy.IsComplete(own, _loss));
+        Assert.True(FetchPolicy.IsComplete(recovered, _loss));
+        Assert.False(FetchPolicy.IsComplete(own with { HasPartialTwin = false }, _loss));
+        Assert.False(FetchPolicy.IsComplete(own with { End = new(0x500) }, _loss));
+        Assert.False(FetchPolicy.IsComplete(recovered with { EndsWithShutdown = false }, _loss));
+        Assert.False(FetchPolicy.IsComplete(recovered with { AgeAtStart = TimeSpan.FromMinutes(2) }, _loss));
+    }
+
+    [Fact]
+    public void Wal_OfThePrimarysTimelineWithTheSameNumber_IsNotOfTheBranch()
+    {
+        var (lost, primary) = (Lineage.Parse("1@0/600 2"), Lineage.Parse("1@0/500 2"));
+
+        foreach (var loss in (Loss[])[_loss, _loss with { Lineage = lost }])
+            Assert.Equal(
+                (true, false),
+                (FetchPolicy.IsOfBranch(lost, loss, primary), FetchPolicy.IsOfBranch(primary, loss, primary))
+            );
+    }
+
+    [Fact]
+    public void Wal_IsSaved_OnlyIfItAddsSomething()
+    {
+        var found = _kept with { LastCommit = new Lsn(0x800) };
+        var recording = new SavedCopy(CopyKind.Wal, new("db1"), "", default)
+        {
+            Timeline = _loss.Timeline,
+            To = found.End,
+        };
+        var merged = _loss with { Outcome = new(LossEnding.Merged, ""), CountedTo = new Lsn(0x700) };
+
+        Assert.True(FetchPolicy.Adds(found, _loss, [recording]));
+        Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true }]));
+        Assert.True(FetchPolicy.Adds(found, merged, []));
+        Assert.False(FetchPolicy.Adds(found, merged with { CountedTo = found.LastCommit }, []));
+    }
+}

@@ -1,0 +1,256 @@
+using Primacy.Lab;
+using Primacy.Ledger;
+using Primacy.Losses.Fetching;
+using Primacy.Tests.DataDirectory;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Repair;
+using Primacy.Tests.Tidy;
+using Primacy.Topology;
+using Primacy.Wal;
+using Xunit;
+
+namespace Primacy.Tests.Failovers;
+
+/// <summary>Abandoned WAL that the service has not seen, and fetches from the rejoined member.</summary>
+[Trait("Category", "Slow")]
+public sealed class FetchedWalTests : IAsyncLifetime
+{
+    const string Losses = "/api/v1/losses";
+    const string Switch = "SELECT pg_switch_wal()";
+    const string Update = "UPDATE orders SET note = 'paid' WHERE id = 1";
+    const string Insert = "INSERT INTO orders VALUES (3, 'lost')";
+
+    LabCluster _lab = null!;
+    RejoinedServer _server = null!;
+    ConfiguredRepairService? _service;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    ConfiguredRepairService Service => _service!;
+
+    string Data => _server.DirectoryOf(1);
+
+    string Primary =>
+        $"host=127.0.0.1 port={_lab.Instances[1].RealPort} user=postgres password={_lab.Password} sslmode=disable";
+
+    public async ValueTask InitializeAsync() => _server = new(_lab = await RejoinedServer.StartLabAsync());
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_service is not null)
+            await _service.DisposeAsync();
+        await _lab.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Leftovers_OfAPlainRewind_NeedNoSetUpWithASuperuser()
+    {
+        await ArchiveAsync();
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Update, Insert);
+
+        await RewindAsync();
+
+        await AssertRecoversAsync();
+    }
+
+    [Fact]
+    public async Task Leftovers_OfAnIdleCrash_ProveThatNothingWasLost()
+    {
+        await ArchiveAsync();
+        await InitAsync();
+        await CrashAsync($"BEGIN; {Insert}; CHECKPOINT; ROLLBACK");
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "node-1");
+
+        await RewindAsync();
+
+        await Eventually.Holds(async () => await Service.GetAsync(Losses) == "[]", "the loss is disproved");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Leftovers_WithoutTheLostCommit_ProveNothing(bool archives)
+    {
+        if (archives)
+            await ArchiveAsync();
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Switch, Insert);
+
+        await RewindAsync();
+
+        var found = await ScanAsync(MemberFiles.OwnWal);
+        Assert.Null(found.LastCommit);
+        Assert.False(FetchPolicy.IsComplete(found, new(found.Member, new("node-2"), new TimelineId(1), ReadFork())));
+    }
+
+    [Fact]
+    public async Task Rescue_BeforeARewind_IsFetchedOnceInitHasRunAgain()
+    {
+        await InitAsync();
+        await _server.SqlAsync(1, "DROP SCHEMA primacy_wal CASCADE");
+        await CrashAsync(Update, Switch, Insert);
+        await _server.PrimacyAsync(0, "rescue", "-D", Data, "--primary", Primary, "--export", "rows");
+        await RewindAsync();
+        await Service.RestartAsync();
+        await Service.PlanShowsAsync("run 'primacy init' again", "--readiness");
+
+        await InitAsync();
+
+        await AssertRecoversAsync();
+    }
+
+    [Theory]
+    [InlineData("--no-copy")]
+    [InlineData("--new-copy")]
+    public async Task Rejoin_KeepsWal_ThatOpensADismissedLossAgain(string option)
+    {
+        await InitAsync();
+        await CrashAsync(Update, Switch, Insert);
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "node-1");
+        Assert.Equal(0, (await Service.CommandAsync("dismiss", "--comment", "it was idle")).Exit);
+
+        await _server.RunAsync(1, 2, 0, option);
+
+        await AssertRecoversAsync();
+    }
+
+    [Fact]
+    public async Task Hook_AfterAnIdleCrash_KeepsTheProofAndDeletesExpiredWal()
+    {
+        await InitAsync();
+        await CrashAsync();
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "node-1");
+        File.Copy($"{Repository.Root}/deploy/rescue/pg_rewind", $"{_lab.Directory}/wrapper");
+        await _server.ShellAsync(
+            $"""
+            mkdir -p {Data}.rescue/hooks/bin && cd {Data}.rescue && touch hooks/rewind
+            ln -s {TestedProgram.Path} hooks/bin/primacy
+            for one in empty rows failed recent; do
+                mkdir -p rescue-$one/pg_wal && touch rescue-$one/log rescue-$one/pg_wal/00000009.history
+            done
+            mkdir rescue-rows/rows
+            touch -d '8 days ago' rescue-empty/exported rescue-rows/exported rescue-failed/log
+            touch -d '6 days ago' rescue-recent/exported
+            """
+        );
+
+        await RewindAsync("sh wrapper");
+
+        Assert.Equal(
+            "rescue-failed/pg_wal/ rescue-recent/pg_wal/ rescue-rows/rows/\n",
+            await _server.ShellAsync($"cd {Data}.rescue && echo rescue-[a-z]*/*/")
+        );
+        await Eventually.Holds(async () => await Service.GetAsync(Losses) == "[]", "the loss is disproved");
+        await Service.PlanShowsAsync("The member's hook saves the rest", "--readiness");
+        await Service.PageShowsAsync("/api/v1/clusters", "The rewind hook is missing on node-2");
+    }
+
+    [Fact]
+    public async Task KeptWal_WithDamageOrAMissingSegment_HasNoEnd()
+    {
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Switch, "INSERT INTO orders SELECT generate_series(3, 999)");
+        var last = Primacy.Losses.Copies.WalSegmentWriter.GetFileName(
+            new(1),
+            new(ReadFork().Value + (1 << 20)),
+            1 << 20
+        );
+        await _server.ShellAsync(
+            $"""
+            mkdir {Data}.rescue && cd {Data}.rescue
+            for one in whole page byte short; do mkdir rescue-$one && cp -r {Data}/pg_wal rescue-$one; done
+            dd if=/dev/zero of=rescue-page/pg_wal/{last} bs=8k seek=2 count=1 conv=notrunc
+            echo damaged-bytes | dd of=rescue-byte/pg_wal/{last} bs=1k seek=20 conv=notrunc
+            rm rescue-short/pg_wal/{last}
+            """
+        );
+        await RewindAsync();
+
+        var endings = new List<BranchEnding>();
+        foreach (var one in (string[])["whole", "page", "byte", "short"])
+            endings.Add((await ScanAsync($".rescue/rescue-{one}/pg_wal")).Ending);
+
+        Assert.Equal(
+            [BranchEnding.EndOfWal, BranchEnding.Damage, BranchEnding.Damage, BranchEnding.EndOfFile],
+            endings
+        );
+    }
+
+    async Task<FoundWal> ScanAsync(string place)
+    {
+        await using var files = await MemberFiles.OpenAsync(WalEvidenceLab.Settings(_lab, 1), Cancellation);
+        var system = await _lab.QueryScalarAsync<long>(
+            2,
+            "SELECT system_identifier FROM pg_control_system()",
+            Cancellation
+        );
+        var branch = await RemoteBranch.OpenAsync(files!, place, new((ulong)system), new(1));
+        return Assert.IsType<FoundWal>(await branch!.ScanAsync(new("node-1"), ReadFork()));
+    }
+
+    Lsn ReadFork() => Lsn.Parse(File.ReadAllText($"{_server.DirectoryOf(2)}/pg_wal/00000002.history").Split('\t')[1]);
+
+    Task InitAsync() => _lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
+
+    async Task ArchiveAsync()
+    {
+        foreach (var number in (int[])[1, 2])
+        {
+            await _server.SqlAsync(
+                number,
+                "ALTER SYSTEM SET archive_mode = on",
+                "ALTER SYSTEM SET archive_command = 'true'"
+            );
+            await _lab.StopAsync(number, Cancellation);
+            await _lab.StartAsync(number, Cancellation);
+        }
+    }
+
+    /// <summary>Runs statements that neither the standby nor the service sees, and then fails over.</summary>
+    async Task CrashAsync(params string[] statements)
+    {
+        await _server.SqlAsync(1, "CREATE TABLE orders (id int PRIMARY KEY, note text)", "CHECKPOINT");
+        // The page of the first order is only in the segment before the fork.
+        await _server.SqlAsync(
+            1,
+            "INSERT INTO orders VALUES (1, 'open')",
+            Switch,
+            "INSERT INTO orders VALUES (2, 'open')"
+        );
+        await _server.WaitForReplayAsync(2, 1);
+        _service = await ConfiguredRepairService.StartAsync(_lab, "mode: protect");
+        await Service.StopAsync();
+        await _lab.DetachAsync(2, Cancellation);
+        await _server.SqlAsync(1, statements);
+        await _lab.KillAsync(1, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+        await _server.SqlAsync(2, "CHECKPOINT");
+    }
+
+    async Task RewindAsync(string? program = null)
+    {
+        await _server.ShellAsync(
+            $"""
+            mkdir settings && cp {Data}/*.conf settings
+            {program ?? $"{_server.Programs}/pg_rewind"} -D {Data} --source-server '{Primary}' -N
+            cp settings/* {Data}
+            """
+        );
+        await _lab.FollowAsync(1, 2, Cancellation);
+        await _lab.StartAsync(1, Cancellation);
+        await _server.AssertFollowsAsync(1, 2);
+    }
+
+    async Task AssertRecoversAsync()
+    {
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "\"2 transactions of node-1 are missing");
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Equal("1|paid\n2|open\n3|lost\n", await _server.ShellAsync(_server.Psql(2, "TABLE orders ORDER BY id")));
+    }
+}

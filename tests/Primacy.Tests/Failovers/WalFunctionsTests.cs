@@ -1,0 +1,49 @@
+using Primacy.Losses.Fetching;
+using Primacy.Repair;
+using Primacy.Tests.DataDirectory;
+using Primacy.Tests.Evidence;
+using Xunit;
+
+namespace Primacy.Tests.Failovers;
+
+/// <summary>The access that <c>primacy init</c> grants to the files of a member.</summary>
+public sealed class WalFunctionsTests
+{
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Functions_ReadWalAndHooks_AndNothingElse(int? major)
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        await using var servers = await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1);
+        var (login, host) = (WalEvidenceLab.Settings(servers.Lab, 1), new RejoinedServer(servers.Lab));
+        Assert.Null(await MemberFiles.OpenAsync(login, cancellation));
+        await servers.RunAsync(1, [.. WalFunctions.Create("primacy")]);
+        await using var files = Assert.IsType<MemberFiles>(await MemberFiles.OpenAsync(login, cancellation));
+        await host.ShellAsync(
+            $"""
+            mkdir -p {host.DirectoryOf(1)}.rescue/hooks && cd {host.DirectoryOf(1)}.rescue
+            mkdir -m 0 rescue-closed && echo 'bin_name: hook' >patroni.yml
+            printf '%s\n' $PWD/patroni.yml bin_name >hooks/rewind
+            printf '%s\n' $PWD/patroni.yml pre_promote >hooks/catch-up
+            """
+        );
+
+        var segment = $"/pg_wal/{(await files.ListAsync("/pg_wal")).Keys.Max()}";
+        Assert.Equal(MemberFiles.PieceBytes, (await files.ReadAsync(segment, 0)).Length);
+        Assert.Equal(new(new("db"), HookState.Installed, HookState.Broken), await files.ReadHooksAsync(new("db")));
+        Assert.Empty(await files.ListAsync(Assert.Single(await files.ListKeptAsync())));
+        foreach (
+            var path in (string[])["/PG_VERSION", "/pg_wal/../PG_VERSION", ".rescue/patroni.yml", $"/base/..{segment}"]
+        )
+            Assert.Empty(await files.ReadAsync(path, 0));
+        await host.ShellAsync($"rmdir {host.DirectoryOf(1)}.rescue/rescue-closed");
+
+        await servers.RunAsync(1, "ALTER ROLE primacy NOREPLICATION");
+        Assert.Empty(await files.ReadAsync(segment, 0));
+        await servers.RunAsync(
+            1,
+            "ALTER ROLE primacy REPLICATION; CREATE ROLE other; ALTER SCHEMA primacy_wal OWNER TO other"
+        );
+        Assert.Null(await MemberFiles.OpenAsync(login, cancellation));
+    }
+}

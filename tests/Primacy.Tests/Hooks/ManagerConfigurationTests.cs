@@ -1,0 +1,85 @@
+using System.Text.Json.Nodes;
+using Primacy.Hooks;
+using Xunit;
+
+namespace Primacy.Tests.Hooks;
+
+/// <summary>The edits of the managers' files, and their reversal.</summary>
+public sealed class ManagerConfigurationTests : IDisposable
+{
+    const string Hostile = "/a b/it's \"x\" \\n #: {ü}";
+
+    readonly TemporaryDirectory _files = new();
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _files.Dispose();
+
+    [Theory]
+    [InlineData("p.yml", "postgresql:\n  other: x\n", null)]
+    [InlineData("p.yml", "postgresql: # c\r\n    key: old # c\r\n\r\n    other: x", "old")]
+    [InlineData(
+        "p.yml",
+        "dcs:\n postgresql:\n  key: no\npostgresql:\n other: x\n key: >-\n  a\n  b\ntags: {}\n",
+        "a b"
+    )]
+    [InlineData("r.conf", "other=x", null)]
+    [InlineData("r.conf", "key = first\n#key='no'\nkey 'it''s' # c\nkey_2=no\nother='x'\n", "it's")]
+    public async Task Setting_SetTwiceAndReset_LeavesTheFileAsItWas(string name, string text, string? former)
+    {
+        var file = Open(name, text);
+
+        await file.Set("key", "first").ApplyAsync(Cancellation);
+        await file.Set("key", Hostile).ApplyAsync(Cancellation);
+
+        Assert.Equal(
+            (Hostile, former, "x"),
+            ($"{file.Get("key")}", file.GetFormer("key")?.ToString(), $"{file.Get("other")}")
+        );
+        Assert.True(file.Set("key", Hostile).IsDone);
+        await file.Reset("key").ApplyAsync(Cancellation);
+        Assert.Equal(text, await File.ReadAllTextAsync(file.Path, Cancellation));
+    }
+
+    [Fact]
+    public async Task Patroni_LocalSetting_OverridesTheDynamicOne()
+    {
+        Open("patroni.dynamic.json", """{"postgresql": {"bin_name": {"initdb": "own"}}}""");
+        var file = Open("p.yml", $"postgresql:\n  data_dir: {_files[""]}\n");
+
+        await file.Set("bin_name", new JsonObject { ["pg_rewind"] = "hook" }).ApplyAsync(Cancellation);
+
+        Assert.Equal(
+            ("hook", "own"),
+            ($"{file.Get("bin_name")!["pg_rewind"]}", $"{file.GetFormer("bin_name")!["initdb"]}")
+        );
+    }
+
+    [Fact]
+    public void Repmgr_IncludedFile_IsRead()
+    {
+        Open("more.conf", "key = included");
+
+        Assert.Equal("included", $"{Open("r.conf", "key = own\ninclude 'more.conf'").Get("key")}");
+    }
+
+    [Theory]
+    [InlineData("p.yml", "postgresql: { data_dir: /x }", "without braces")]
+    [InlineData("p.yml", "scope: x", "no section")]
+    [InlineData("p.yml", "postgresql:\n  a: 1\n  a: 2", "p.yml:3: invalid YAML")]
+    [InlineData("r.conf", "include 'r.conf'", "includes itself")]
+    public void File_ThatCannotBeEdited_IsRefusedWithTheCause(string name, string text, string cause) =>
+        Assert.Contains(
+            cause,
+            Assert.Throws<HookException>(() => Open(name, text).Set("key", "x")).Message,
+            StringComparison.Ordinal
+        );
+
+    ManagerConfiguration Open(string name, string text)
+    {
+        File.WriteAllText(_files[name], text);
+        return PatroniConfiguration.IsYaml(name)
+            ? PatroniConfiguration.Open(_files[name], null)
+            : new RepmgrConfiguration(_files[name]);
+    }
+}
