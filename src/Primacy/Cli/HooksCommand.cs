@@ -129,7 +129,9 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         foreach (var hook in All)
             changes.AddRange(await hook.PlanRemoveAsync(member, call.Cancellation));
         var stays = KeptRescue.List(member).ToLookup(one => !one.HasNoCommits && !call.GetValue(Purge));
-        changes.AddRange(stays[false].Select(one => member.Delete(one.Path)));
+        // With PRIMACY_RESCUE_DIR, the entries are links.
+        var paths = stays[false].SelectMany(one => new[] { RejoinDirectories.ResolveLinks(one.Path), one.Path });
+        changes.AddRange(paths.Distinct().Select(member.Delete));
         changes.Add(member.Delete(member.HookDirectory));
         await ApplyAsync(changes);
         // That fails while the directory has content, which may be a person's.

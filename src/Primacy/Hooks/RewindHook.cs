@@ -9,6 +9,9 @@ namespace Primacy.Hooks;
 /// </summary>
 internal sealed class RewindHook : IHook
 {
+    /// <summary>The end of the wrapper's directory, which needs no escapes in a manager's configuration.</summary>
+    const string BinSuffix = ".rescue/hooks/bin";
+
     /// <summary>The first Patroni with the setting bin_name. None reads bin_dir again without a restart.</summary>
     static readonly Version BinNameSince = new(3, 0, 3);
 
@@ -17,6 +20,7 @@ internal sealed class RewindHook : IHook
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
         RequireRewinds(member);
+        RefuseManualSetting(member);
         List<HookChange> changes =
             Environment.ProcessPath is { } own && Path.GetFileName(own) is "primacy"
                 ? [member.Link($"{BinOf(member)}/primacy", own)]
@@ -36,6 +40,7 @@ internal sealed class RewindHook : IHook
 
     public async Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation)
     {
+        RefuseManualSetting(member);
         if (member.Manager is HaManagers.Repmgr)
             return
             [
@@ -68,10 +73,20 @@ internal sealed class RewindHook : IHook
             : $"{result} The hook is from another version of Primacy; 'primacy hooks install' renews it.";
     }
 
-    static string BinOf(ManagedMember member) => $"{member.HookDirectory}/bin";
+    static string BinOf(ManagedMember member) => member.DataDirectory + BinSuffix;
 
     static string FindProgram(ManagedMember member, JsonNode? binNames) =>
         Path.Combine(member.Programs, (binNames as JsonObject)?["pg_rewind"]?.ToString() ?? "pg_rewind");
+
+    /// <summary>Without its comments, the former value is unknown, and a removal would break the manager.</summary>
+    static void RefuseManualSetting(ManagedMember member)
+    {
+        var name = member.Manager is HaManagers.Repmgr ? "pg_bindir" : "bin_name";
+        if (member.GetFormerSetting(name)?.Contains(BinSuffix, StringComparison.Ordinal) is true)
+            throw new HookException(
+                $"{name} was set to the hook by hand: restore its former value in {member.Configuration.Path} first"
+            );
+    }
 
     static void RequireRewinds(ManagedMember member)
     {
@@ -98,7 +113,7 @@ internal sealed class RewindHook : IHook
         names["pg_rewind"] = wrapper;
         yield return member.Write(wrapper, RewindWrapper.Text, ManagedMember.Executable);
         yield return AfterTest(member, wrapper, member.Set("bin_name", names));
-        yield return member.Mark(Name, ManagerConfiguration.SignatureOf("bin_name"));
+        yield return member.Mark(Name, BinSuffix);
     }
 
     /// <summary>repmgr has one setting for all programs, so it gets a directory with links to the others.</summary>
@@ -121,7 +136,7 @@ internal sealed class RewindHook : IHook
         if (member.GetFormerSetting("repmgr_bindir") is null)
             yield return member.Set("repmgr_bindir", File.Exists($"{programs}/repmgr") ? programs : "/usr/bin");
         yield return AfterTest(member, $"{bin}/pg_rewind", member.Set("pg_bindir", bin));
-        yield return member.Mark(Name, ManagerConfiguration.SignatureOf("pg_bindir"));
+        yield return member.Mark(Name, BinSuffix);
     }
 
     /// <summary>A wrapper that does not run would keep the manager from rewinding.</summary>

@@ -22,7 +22,7 @@ public sealed class WalFunctionsTests
         await host.ShellAsync(
             $"""
             mkdir -p {host.DirectoryOf(1)}.rescue/hooks && cd {host.DirectoryOf(1)}.rescue
-            mkdir -m 0 rescue-closed && echo 'bin_name: hook' >patroni.yml
+            mkdir -m 0 rescue-closed && printf 'bin_name: hook\n # pre_promote: hook\n' >patroni.yml
             printf '%s\n' $PWD/patroni.yml bin_name >hooks/rewind
             printf '%s\n' $PWD/patroni.yml pre_promote >hooks/catch-up
             """

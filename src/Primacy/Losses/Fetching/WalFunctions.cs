@@ -59,8 +59,11 @@ internal static class WalFunctions
             $"""
             SELECT CASE WHEN marker IS NULL THEN 'missing'
                         WHEN marker = '' THEN 'installed'
-                        WHEN position(textsend(split_part(marker, chr(10), 2))
-                                      IN pg_read_binary_file(split_part(marker, chr(10), 1), 0, 1048576, true)) > 0
+                        WHEN EXISTS (
+                            SELECT FROM pg_read_binary_file(split_part(marker, chr(10), 1), 0, 1048576, true) AS file,
+                                        unnest(string_to_array(encode(file, 'escape'), chr(10))) AS line,
+                                        encode(textsend(split_part(marker, chr(10), 2)), 'escape') AS wanted
+                             WHERE line !~ '^[[:space:]]*#' AND strpos(line, wanted) > 0)
                         THEN 'installed' ELSE 'broken' END
               FROM pg_read_file({Only("[.]rescue/hooks/(rewind|catch-up)")}, 0, 8192, true) AS marker
             """
