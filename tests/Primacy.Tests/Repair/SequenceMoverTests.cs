@@ -129,6 +129,14 @@ public sealed class SequenceMoverTests : IAsyncLifetime
             await RunAsync(2, ManualText.Pages["sequences"].Split("```")[1]["sql".Length..], LabCluster.MonitorRole);
         else
         {
+            var superuser = SettingsOf(2) with { User = LabCluster.SuperuserRole };
+            var ofInit = await SequenceGrants.ListAsync(superuser, _cluster, Cancellation);
+            Assert.Equal(
+                ["public.ring", "public.ranged_id_seq", "public.nested_id_seq", "public.either_id_seq", "public.code"],
+                ofInit
+                    .Where(one => one.Sql.Contains("gets no gap", StringComparison.Ordinal))
+                    .Select(one => one.Sql.Split(' ')[3])
+            );
             var result = await Mover.LeaveGapAsync(_keep, () => null, Cancellation);
             Assert.True(result is { IsDone: true });
             Assert.Matches(

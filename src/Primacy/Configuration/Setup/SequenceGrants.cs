@@ -1,5 +1,6 @@
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Repair.Sequences;
 
 namespace Primacy.Configuration.Setup;
 
@@ -53,6 +54,11 @@ internal static class SequenceGrants
                     (database, $"ALTER DEFAULT PRIVILEGES FOR ROLE {owners} GRANT {right} ON SEQUENCES TO {role};")
                 );
             }
+            if (cluster.RepairOptions.SequenceGap > 0)
+            {
+                var skipped = await ListSkippedAsync(superuser with { Database = database }, cancellation);
+                statements.AddRange(skipped.Select(text => (database, SqlText.Comment(text))));
+            }
         }
         return statements;
 
@@ -77,5 +83,15 @@ internal static class SequenceGrants
                 return [];
             }
         }
+    }
+
+    /// <summary>Names the sequences that get no gap, so that their keys can still clash.</summary>
+    static async Task<IEnumerable<string>> ListSkippedAsync(ConnectionSettings login, CancellationToken cancellation)
+    {
+        await using var session = await PostgresConnection.OpenAsync(login, SurveyedServer.Timeout, cancellation);
+        return from sequence in await SequenceCatalog.ReadAsync(session)
+            let reason = SequenceMove.FindReasonAgainstGap(sequence)
+            where reason is not null
+            select $"The sequence {sequence.Name} gets no gap at a promotion: {reason}.";
     }
 }

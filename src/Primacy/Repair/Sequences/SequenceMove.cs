@@ -11,6 +11,7 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
 
     const int NamesMax = 10;
     const string MayLackPartition = "a partition for later numbers may be missing";
+    const string IsNearlyUsedUp = "fewer than 100 numbers are left";
     const string LacksRight = "Primacy's role lacks a right, which 'primacy init' grants";
 
     readonly HashSet<string> _moved = [];
@@ -47,7 +48,7 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
             var increments = Math.Max(1, Math.Abs(gap / sequence.Increment));
             var count = Math.Min(increments, sequence.CountBetween(last, sequence.End) / 100);
             if (count <= 0)
-                _skipped.Add((NameOf(database, sequence), "fewer than 100 numbers are left"));
+                _skipped.Add((NameOf(database, sequence), IsNearlyUsedUp));
             // Clients write already, so every sequence gets a small part of its gap first.
             await DrawAsync(session, database, sequence, count / 100);
             rests.Add((sequence, count - count / 100));
@@ -118,12 +119,13 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
         }
     }
 
-    static string? FindReasonAgainstGap(SequenceState sequence) =>
+    public static string? FindReasonAgainstGap(SequenceState sequence) =>
         sequence switch
         {
             { Cycles: true } => "the numbers cycle",
             { IsPartitionKey: true } => MayLackPartition,
             { HasUnknownRange: true } => "a check or the type of a column may reject later numbers",
+            { Last: { } last } when sequence.CountBetween(last, sequence.End) < 100 => IsNearlyUsedUp,
             _ => null,
         };
 
