@@ -107,13 +107,13 @@ CREATE FUNCTION possible_keys(c merge_columns, condition text, words text) RETUR
              WHERE c.form IN ('text', 'bytes')) AS v (value, filter)
 $$;
 
--- Returns a query of the undecided values of a column that another query has, in the form of merge_mentions.
+-- Returns a query of the undecided values of a column that meet a condition, in the form of merge_mentions.
 CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAGE sql AS $$
     SELECT format($query$
-        WITH k AS MATERIALIZED (SELECT * FROM %6$s AS k WHERE value IN (%7$s))
+        WITH k AS MATERIALIZED (SELECT * FROM %6$s AS k WHERE %7$s)
         SELECT %1$L, %2$L::oid, %3$L, k.*, %4$L, %5$s, p.prefix, slot_of(%2$L, %3$L, %5$s, p.prefix)
           FROM k JOIN %1$I AS b ON b."#row" = k.r AND b."#change" IN ('i', 'u') %8$s
-         WHERE p.prefix <> '' OR NOT (%9$s)
+         WHERE EXISTS (TABLE k) AND (p.prefix <> '' OR NOT (%9$s))
         $query$, (u.c).staged, (u.c).root::oid, (u.c).name, kind_of(u.c), value_of_kind(u.c),
         possible_keys(u.c, u.undecided, u.rest), wanted,
         CASE WHEN (u.c).form IN ('text', 'bytes') THEN format($join$
@@ -148,17 +148,22 @@ CREATE PROCEDURE find_mentions() LANGUAGE plpgsql AS $$
 DECLARE
     key record;
     u merge_undecided;
+    longest int;
 BEGIN
-    FOR key IN SELECT (c).staged, (c).root, (c).name, as_text(c) AS value, sets(c) FROM merge_key_columns
+    FOR key IN SELECT (c).*, as_text(c) AS value, sets(c) FROM merge_key_columns
                 WHERE EXISTS (SELECT FROM merge_undecided) LOOP
         EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, %1$s, ''new'', "#group", "#transaction" '
-                       'FROM %2$I AS b WHERE %3$s AND octet_length(%1$s) BETWEEN 1 AND 1000',
-                       key.value, key.staged, key.sets) USING key.root, key.name;
+                       'FROM %2$I AS b WHERE %3$s AND '
+                       || CASE key.form WHEN 'integer' THEN 'b.%4$I IS NOT NULL'
+                                        ELSE 'octet_length(%1$s) BETWEEN 1 AND 1000' END,
+                       key.value, key.staged, key.sets, key.name) USING key.root, key.name;
     END LOOP;
     ANALYZE merge_new_keys;
-    FOR u IN SELECT * FROM merge_undecided WHERE EXISTS (SELECT FROM merge_new_keys) LOOP
+    longest := max(octet_length(value)) FROM merge_new_keys;
+    FOR u IN SELECT * FROM merge_undecided WHERE longest > 0 LOOP
         EXECUTE 'INSERT INTO merge_mentions ' || mentions_in(u, format(
-            'SELECT value FROM merge_new_keys WHERE (root::oid, col) <> (%L, %L)', (u.c).root::oid, (u.c).name));
+            'octet_length(value) <= %s AND value IN (SELECT value FROM merge_new_keys '
+            'WHERE (root::oid, col) <> (%L, %L))', longest, (u.c).root::oid, (u.c).name));
     END LOOP;
     ANALYZE merge_mentions;
 END $$;
@@ -200,7 +205,7 @@ DECLARE
 BEGIN
     ANALYZE merge_new_compounds;
     FOR query IN
-        SELECT mentions_in(u, wanted) FROM merge_undecided AS u
+        SELECT mentions_in(u, format('value IN (%s)', wanted)) FROM merge_undecided AS u
         UNION ALL
         SELECT format('SELECT %1$L, NULL, NULL, "#row", "#group", "#transaction", %2$s FROM %1$I AS b '
                       'WHERE "#change" IN (''i'', ''u'') AND %2$s IN (%3$s)', staged, as_text(c), wanted)

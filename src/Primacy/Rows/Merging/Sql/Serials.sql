@@ -57,6 +57,12 @@ CREATE FUNCTION sequence_of(k merge_integer_keys) RETURNS regclass LANGUAGE sql 
     ) AS s (precedence, seq) ORDER BY precedence LIMIT 1
 $$;
 
+-- Returns whether the loser has inserted keys, and none below a number.
+CREATE FUNCTION are_all_keys_from(s merge_serials, low numeric) RETURNS bool STRICT LANGUAGE sql AS $$
+    SELECT NOT has_rows(format('%s < %L::numeric', inserted, low)) AND has_rows(inserted || ' IS NOT NULL')
+      FROM format('SELECT FROM %I WHERE "#change" = ''i'' AND %I', s.staged, s.col) AS inserted
+$$;
+
 -- A default can name any sequence, also one that the table's owner may not use.
 CREATE PROCEDURE find_serials() LANGUAGE sql AS $$
     WITH found AS MATERIALIZED (SELECT k.*, sequence_of(k) AS seq FROM merge_integer_keys AS k)
@@ -66,9 +72,7 @@ CREATE PROCEDURE find_serials() LANGUAGE sql AS $$
     UPDATE merge_serials AS s SET is_drawn = false FROM pg_sequence LEFT JOIN merge_sequences AS l ON l.seq = seqrelid
      WHERE seqrelid = s.seq AND coalesce(l.value, pg_sequence_last_value(s.seq)) IS NULL;
     UPDATE merge_serials AS s SET is_drawn = false FROM pg_sequence JOIN merge_sequences AS l ON l.seq = seqrelid
-     WHERE seqrelid = s.seq AND seqincrement > 0 AND has_rows(format(
-               'SELECT FROM %I WHERE "#change" = ''i'' HAVING min(%I) >= %L::numeric',
-               s.staged, s.col, l.value::numeric + seqincrement));
+     WHERE seqrelid = s.seq AND seqincrement > 0 AND are_all_keys_from(s, l.value::numeric + seqincrement);
     INSERT INTO merge_supposed_serials
     SELECT staged, root, col, seq, step, reach FROM merge_integer_keys, merge_free_sequences
      WHERE is_from_client AND (staged, col) NOT IN (SELECT staged, col FROM merge_serials)
