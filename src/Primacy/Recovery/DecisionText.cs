@@ -57,9 +57,8 @@ internal sealed record DecisionText(string Text)
         /// <summary>Compares the word after the verb, which is in quotes if it has spaces.</summary>
         public bool IsAbout(string name)
         {
-            if (
-                IsHeading || Text.Split([' ', '\t'], 2, StringSplitOptions.TrimEntries) is not [[not '#', ..], var rest]
-            )
+            var verbAndRest = Text.Split([' ', '\t'], 2, StringSplitOptions.TrimEntries);
+            if (IsHeading || Text.StartsWith('#') || verbAndRest is not [_, var rest])
                 return false;
             var subject = rest.StartsWith('\'') ? rest.Split('\'')[1] : rest.Split(' ', '\t')[0];
             return subject == name || subject.EndsWith($".{name}", StringComparison.Ordinal);

@@ -11,6 +11,9 @@ internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList
 {
     SavedSide? Summary => ExportSummary.Read(Directory)?.Sides.FirstOrDefault(side => side.Instance == Side);
 
+    /// <summary>The directory of WAL from which this recovery has decoded it; null for a saved export.</summary>
+    public string? Wal { get; init; }
+
     /// <summary>The reason why a download advises against this export; null if it does not.</summary>
     public string? Staleness =>
         ReadLines(Directory, SavedData.StaleFile).FirstOrDefault()
@@ -55,6 +58,21 @@ internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList
 
     public IReadOnlyList<SavedScript> ReadScripts() =>
         [.. Files.Select(file => new SavedScript(file.FullName, MergeStatements.DatabaseOf(file.FullName)))];
+
+    /// <summary>Returns its commits. A script that cannot be read has none; its merge reports the cause.</summary>
+    public HashSet<string> ReadCommits() => [.. Files.SelectMany(ReadCommits)];
+
+    static string[] ReadCommits(FileInfo script)
+    {
+        try
+        {
+            return [.. MergeScriptReader.ReadCommits(script.FullName)];
+        }
+        catch (InvalidDataException)
+        {
+            return [];
+        }
+    }
 
     static string SideOf(FileInfo script) =>
         Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);

@@ -42,33 +42,47 @@ internal sealed class MergeRunner(
     public Task<MergeResult> UndoAsync(string database, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
         RunAsync(database, options, MergeStatements.ForUndo, reader => reader.ReadCountsAsync(), mayCommit);
 
-    /// <summary>Returns the databases whose last merge is of the branch that was merged last.</summary>
+    /// <summary>Returns what each undo would take back in its databases, the last merge first.</summary>
     /// <param name="only">The database to consider; null for all.</param>
-    public async Task<IReadOnlyList<LastMerge>> FindLastMergesAsync(string? only)
+    public async Task<IReadOnlyList<SavedMerge[]>> ListMergesAsync(string? only)
     {
         await using var server = await MergeSession.OpenAsync(primary, time, cancellation);
-        List<LastMerge> merges = [];
+        List<SavedMerge> merges = [];
         foreach (var database in only is null ? await server.ListAsync(DatabasesSql, row => row[0]) : [only])
         {
             try
             {
                 await using var session = await OpenAsync(database);
-                merges.AddRange(await session.ListAsync(MergeStatements.LastMerge, row => ToLastMerge(database, row)));
+                var rows = await session.ListAsync(MergeStatements.ListMerges, row => row);
+                merges.AddRange(rows.Reverse().Select((row, later) => ToMerge(database, row, later)));
             }
             catch (ServerErrorException refusal) when (only is null)
             {
                 warn($"the database {database} was not checked for a merge: {refusal.MessageText}");
             }
         }
-        var newest = merges.MaxBy(merge => merge.At);
-        return merges.FindAll(merge => merge.Branch == newest?.Branch);
+        return [.. GroupByUndo(merges)];
     }
 
-    static LastMerge ToLastMerge(string database, string[] row) =>
+    /// <summary>An undo covers the databases whose last merge is of the branch that was merged last.</summary>
+    static IEnumerable<SavedMerge[]> GroupByUndo(List<SavedMerge> remaining)
+    {
+        while (remaining.Count > 0)
+        {
+            var lastOfEach = remaining.DistinctBy(merge => merge.Database).ToArray();
+            var branch = lastOfEach.MaxBy(merge => merge.At)?.Branch;
+            var together = Array.FindAll(lastOfEach, merge => merge.Branch == branch);
+            remaining = [.. remaining.Except(together)];
+            yield return together;
+        }
+    }
+
+    static SavedMerge ToMerge(string database, string[] row, int later) =>
         new(
             database,
             (row[0], row[1]),
-            DateTimeOffset.UnixEpoch.AddSeconds(double.Parse(row[2], CultureInfo.InvariantCulture))
+            DateTimeOffset.UnixEpoch.AddSeconds(double.Parse(row[2], CultureInfo.InvariantCulture)),
+            later
         );
 
     Task<MergeSession> OpenAsync(string database) =>
@@ -111,5 +125,6 @@ internal sealed class MergeRunner(
     }
 }
 
-/// <summary>The merge that an undo would take back in a database.</summary>
-internal sealed record LastMerge(string Database, (string Fork, string Timeline) Branch, DateTimeOffset At);
+/// <summary>A merge that an undo can take back in a database.</summary>
+/// <param name="Later">The number of later merges in that database.</param>
+internal sealed record SavedMerge(string Database, (string Fork, string Timeline) Branch, DateTimeOffset At, int Later);

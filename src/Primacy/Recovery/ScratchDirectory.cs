@@ -7,14 +7,17 @@ namespace Primacy.Recovery;
 internal sealed class ScratchDirectory(string? volume) : IDisposable
 {
     const string Prefix = "primacy-recover-";
+    const string Rows = "rows";
 
+    readonly string _parent = Directory.Exists(volume) ? volume : Path.GetTempPath();
     readonly List<(string Path, FileStream Lock)> _created = [];
 
     public string Create()
     {
-        var path = Directory.Exists(volume) ? CreateIn(volume) : Directory.CreateTempSubdirectory(Prefix).FullName;
+        var path = Path.Combine(_parent, $"{Prefix}{Guid.NewGuid():N}");
+        PrivateDirectory.Create(path);
         _created.Add((path, OpenLock(path, FileMode.CreateNew)));
-        var rows = Path.Combine(path, "rows");
+        var rows = Path.Combine(path, Rows);
         PrivateDirectory.Create(rows);
         return rows;
     }
@@ -32,15 +35,19 @@ internal sealed class ScratchDirectory(string? volume) : IDisposable
 
     public void Dispose() => Clear();
 
-    static string CreateIn(string parent)
+    /// <summary>Deletes the rows that killed runs of this user have left.</summary>
+    public void DeleteAbandoned()
     {
-        Array.ForEach(Directory.GetDirectories(parent, $"{Prefix}*"), DeleteIfAbandoned);
-        var path = Path.Combine(parent, $"{Prefix}{Guid.NewGuid():N}");
-        PrivateDirectory.Create(path);
-        return path;
+        if (!OperatingSystem.IsLinux() || !Directory.Exists(_parent))
+            return;
+        foreach (var path in Directory.GetDirectories(_parent, $"{Prefix}*", new EnumerationOptions()))
+        {
+            // Another user could plant links. A directory without rows may be about to get its lock.
+            if (FileIdentity.IsOwn(path) && Directory.Exists(Path.Combine(path, Rows)))
+                DeleteIfAbandoned(path);
+        }
     }
 
-    /// <summary>Copies of killed runs must not add up: a pod that outgrows its emptyDir loses all of it.</summary>
     static void DeleteIfAbandoned(string path)
     {
         try

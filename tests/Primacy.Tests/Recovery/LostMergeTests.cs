@@ -1,6 +1,10 @@
+using Primacy.Lab;
+using Primacy.Peers;
+using Primacy.Recovery;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Upgrades;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 
@@ -48,14 +52,92 @@ public sealed class LostMergeTests
         Expect(await RunAsync(2, [.. From(lab, 1), "--definitions-applied"]), exit, "An earlier merge has applied 2");
         await AssertOrdersAsync(2, All);
 
-        Task<CliRun> RunAsync(int on, params string[] options) =>
-            terminal.RecoverAsync([.. options, "--yes", "--primary", $"host=127.0.0.1 port={ports[on - 1]}"]);
+        Task<CliRun> RunAsync(int on, params string[] options) => RecoverAsync(lab, on, options);
 
-        async Task AssertOrdersAsync(int on, string expected) =>
-            Assert.Equal(
-                expected,
-                await lab.ListAsync(on, Database, "SELECT mark FROM orders UNION ALL SELECT n::text FROM stock")
+        async Task AssertOrdersAsync(int on, string expected) => Assert.Equal(expected, await ListOrdersAsync(lab, on));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Recover_LostUndo_IsHeldUntilItIsRepeated(bool isRecorded)
+    {
+        await using var lab = await StartAsync();
+        Expect(await RecoverAsync(lab, 1, From(lab, 3)), 0);
+        await lab.Servers.SplitAsync(2);
+        Expect(await RecoverAsync(lab, 1, "--undo"), 0);
+        await (isRecorded ? lab.ExportRecordingAsync() : (Task)lab.ExportAsync());
+
+        Expect(await RecoverAsync(lab, 2, [.. From(lab, 1), "--definitions-applied"]), 3, "lost undo");
+        Assert.Equal("(39) (first)", await ListOrdersAsync(lab, 2));
+        Expect(await RecoverAsync(lab, 2, "--undo"), 0);
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), isRecorded ? 3 : 0, "An earlier merge has applied 1");
+        Assert.Equal("(40)", await ListOrdersAsync(lab, 2));
+    }
+
+    [Fact]
+    public async Task Recover_SeveralLostMergesAndAnUndo_BringsEachRowOnce()
+    {
+        await using var lab = await StartAsync();
+        await lab.Servers.RunAsync(3, Order("second"));
+        await lab.ExportAsync([3, 1], "second");
+        string[] second = ["--from", lab.FindFile("", "", "second"), .. From(lab, 3)[2..]];
+        await lab.Servers.SplitAsync(2);
+        foreach (var step in new[] { From(lab, 3), ["--undo"], From(lab, 3), second })
+            Expect(await RecoverAsync(lab, 1, step), 0);
+        await lab.ExportAsync();
+
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 0, "4 transactions are back");
+        Expect(await RecoverAsync(lab, 2, second), 0, "An earlier merge has applied 2");
+
+        Assert.Equal("(38) (first) (second)", await ListOrdersAsync(lab, 2));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Recover_LostMergeByAReleasedScript_BringsEachRowOnce(bool isRecorded)
+    {
+        using var state = new TemporaryDirectory();
+        var sample = new ReleaseSample("2860df0/loss");
+        sample.ExtractState(state);
+        var script = ExportedCopy.FindAll(state.Path).Single().Files.Single().FullName;
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        await lab.Servers.Lab.KeepWalAsync();
+        await lab.Servers.RunAsync(1, "CREATE DATABASE shop");
+        await RunScriptAsync(1, sample["new-primary.sql"]);
+        await lab.Servers.RunAsync(1, "CHECKPOINT");
+        await lab.Servers.SplitAsync(2);
+        await RunScriptAsync(1, script);
+        await (isRecorded ? lab.ExportRecordingAsync() : (Task)lab.ExportAsync());
+        string[] lost = [.. From(lab, 1)[..^1], sample["decisions.txt"], "--definitions-applied"];
+        var exit = isRecorded ? 3 : 0;
+
+        Expect(await RecoverAsync(lab, 2, lost), exit, "back on");
+        await RunScriptAsync(2, script);
+        Assert.Equal(await ListNotesAsync(1), await ListNotesAsync(2));
+
+        Expect(await RecoverAsync(lab, 2, "--undo"), 0);
+        await RunScriptAsync(2, script);
+        Expect(await RecoverAsync(lab, 2, lost), exit, "An earlier merge has applied 1");
+        Assert.Equal(await ListNotesAsync(1), await ListNotesAsync(2));
+
+        Task<string> ListNotesAsync(int on) =>
+            lab.ListAsync(on, "shop", "SELECT mark FROM notes JOIN t ON t.id = t_id");
+
+        async Task RunScriptAsync(int on, string path)
+        {
+            string[] options = [$"--set=decisions={sample["decisions.txt"]}"];
+            var result = await LabPsql.RunAsync(
+                lab.Servers.Lab,
+                on,
+                "shop",
+                path,
+                options,
+                TestContext.Current.CancellationToken
             );
+            Assert.True(result.IsSuccess, result.StandardError);
+        }
     }
 
     /// <summary>Returns servers of which node-2 follows node-1, and the export of an order on node-3.</summary>
@@ -85,6 +167,17 @@ public sealed class LostMergeTests
             "--decisions",
             DecisionsOf(lab),
         ];
+
+    static Task<CliRun> RecoverAsync(MergeLab lab, int on, params string[] options) =>
+        new Terminal(new() { ["PGPASSWORD"] = lab.Servers.Lab.Password }).RecoverAsync([
+            .. options,
+            "--yes",
+            "--primary",
+            $"host=127.0.0.1 port={lab.Servers.Lab.Instances[on - 1].RealPort}",
+        ]);
+
+    static Task<string> ListOrdersAsync(MergeLab lab, int on) =>
+        lab.ListAsync(on, Database, "SELECT mark FROM orders UNION ALL SELECT n::text FROM stock");
 
     static string DecisionsOf(MergeLab lab) => lab.FindFile(Database, "decisions.txt", "first");
 

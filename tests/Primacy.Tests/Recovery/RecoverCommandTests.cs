@@ -199,6 +199,54 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         string WalOf(int server) => Path.Combine(servers.Instances[server - 1].DataDirectory, "pg_wal");
     }
 
+    [Fact]
+    public async Task Script_Forged_RunsNoStatementAndWritesNoCatalog()
+    {
+        await _lab.ExportAsync();
+        var script = _lab.FindFile("store", "merge.node-1.sql");
+        var text = await File.ReadAllTextAsync(script, TestContext.Current.CancellationToken);
+        const string Comment = """
+            CALL stage('merge_rows_9', 'pg_description', 0, '{objoid,classoid,objsubid,description}', '{objoid}');
+            COPY merge_rows_9 ("#row", "#group", "#change", objoid, classoid, objsubid, description) FROM STDIN;
+            """;
+
+        Expect(await ForgeAsync("DELETE FROM public.orders;"), 1, "does not load rows: DELETE");
+        Expect(await ForgeAsync($"{Comment}\n9\t0\ti\t1\t1\t0\tforged\n\\."), 3, "pg_description does not exist");
+
+        Assert.Equal(Before, await ReadShopAsync());
+
+        Task<CliRun> ForgeAsync(string sql)
+        {
+            const string Place = "\nCALL check_target();";
+            File.WriteAllText(script, text.Replace(Place, $"{Place}\n{sql}", StringComparison.Ordinal));
+            return RunAsync("--yes", "--side", "node-1", "--trust-functions", "--decisions", Decide("add *.stock"));
+        }
+    }
+
+    [Fact]
+    public async Task WalBesideAnExport_BringsLaterCommits_AndTheirHeldUndoDoesNotBlockAnEarlierOne()
+    {
+        await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer) VALUES ('cy')");
+        await _lab.ExportAsync();
+        string[] merge = ["--yes", "--side", "node-1", "--decisions", Decide("add products.stock")];
+        Expect(await RunAsync(merge), 0, "2 transactions are back");
+        await _lab.RunAsync(Lost, "store", Order("di", 1));
+        await _lab.Servers.Lab.KillAsync(Lost, TestContext.Current.CancellationToken);
+        var wal = Directory.CreateDirectory($"{Export}/wal").FullName;
+        foreach (var file in Directory.GetFiles($"{_lab.Servers.Lab.Instances[Lost - 1].DataDirectory}/pg_wal"))
+            File.Copy(file, Path.Combine(wal, Path.GetFileName(file)));
+
+        Expect(await RunAsync(merge), 3, "1 transaction is back");
+        Assert.Equal("32 ann bob cy di", await ReadShopAsync());
+
+        await _lab.RunAsync(Kept, "store", "INSERT INTO invoices SELECT id FROM orders WHERE customer = 'di'");
+        Expect(await RunAsync("--undo", "--yes"), 3, "--keep-last 1", "No rows were changed");
+        Expect(await RunAsync("--undo", "--yes", "--keep-last", "1"), 3, "a later merge has continued");
+        Assert.Equal("32 ann bob di", await ReadShopAsync());
+        Expect(await RunAsync(merge), 3, "1 transaction is back");
+        Assert.Equal("32 ann bob cy di", await ReadShopAsync());
+    }
+
     static string Order(string customer, int amount) =>
         $"WITH sold AS (UPDATE products SET stock = stock - {amount}) "
         + $"INSERT INTO orders (customer) VALUES ('{customer}')";

@@ -1,5 +1,6 @@
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Cli;
 using Xunit;
 
@@ -41,6 +42,33 @@ public sealed class RecoverInputTests
         Assert.Null(decisions.Remove("t.z"));
     }
 
+    [Theory]
+    [InlineData(true, @"CALL stage('merge_rows_1', E'it''s \\', 0, ARRAY['a', ');']::name[], ARRAY[]::name[]);")]
+    [InlineData(true, "COPY merge_rows_1 (\"a\"\"\n;\", \"b\") FROM STDIN;")]
+    [InlineData(false, "CALL check_target(); SELECT 1;")]
+    [InlineData(false, "CALL hold_troubles();")]
+    [InlineData(false, "CALL stage('merge_rows_1', version());")]
+    [InlineData(false, "CALL stage('merge_keys_old', 't');")]
+    [InlineData(false, @"CALL stage('merge_rows_1', E'\', '); SELECT 1; --');")]
+    [InlineData(false, "INSERT INTO merge_source VALUES ('shop\0options');")]
+    [InlineData(false, "COPY merge_options FROM STDIN;")]
+    [InlineData(false, "COPY merge_held FROM PROGRAM 'true';")]
+    [InlineData(false, "COPY merge_held FROM STDIN WHERE version() > '';")]
+    public void Statement_OfAScript_MayOnlyLoadConstants(bool isValid, string sql) =>
+        Assert.Equal(isValid, LoadingStatement.IsValid(sql));
+
+    [Fact]
+    public async Task Recover_AfterAKilledRun_DeletesItsRows()
+    {
+        var killed = Directory.CreateTempSubdirectory("primacy-recover-").FullName;
+        await File.WriteAllTextAsync($"{killed}/lock", "", TestContext.Current.CancellationToken);
+        Directory.CreateDirectory($"{killed}/rows");
+
+        await CliRun.Of(["recover", "--undo", "--primary", $"host={killed}"]);
+
+        await Eventually.Holds(() => !Directory.Exists(killed), "the rows are deleted");
+    }
+
     [Fact]
     public void Scratch_OnAVolume_RemovesWhatAKilledRunLeft_AndSparesARunningOne()
     {
@@ -51,6 +79,7 @@ public sealed class RecoverInputTests
         Directory.CreateDirectory(volume["primacy-recover-killed/rows"]);
         File.WriteAllText(volume["primacy-recover-killed/lock"], "");
 
+        second.DeleteAbandoned();
         second.Create();
         second.Clear();
 

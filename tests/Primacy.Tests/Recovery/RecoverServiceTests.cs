@@ -47,7 +47,13 @@ public sealed class RecoverServiceTests
         Expect(await terminal.RecoverAsync(Orders("--yes")), 0, "add public.products.stock");
         Assert.Equal("33", await servers.QueryAsync(2, Stock));
 
-        var offline = Orders("--yes", "--primary", $"host=127.0.0.1 port={servers.Lab.Instances[1].Port}");
+        // The service is not notified of this undo.
+        string[] direct = ["--yes", "--primary", $"host=127.0.0.1 port={servers.Lab.Instances[1].Port}"];
+        Expect(await terminal.RecoverAsync([.. direct, "--undo"]), 0);
+        Expect(await terminal.RecoverAsync(Orders("--yes")), 0, "back on node-2");
+        Assert.Equal("33", await servers.QueryAsync(2, Stock));
+
+        var offline = Orders(direct);
         await service.StopAsync();
         Expect(await terminal.RecoverAsync([.. offline, "--undo"]), 0, "continuing without the service");
         Assert.Equal("35", await servers.QueryAsync(2, Stock));

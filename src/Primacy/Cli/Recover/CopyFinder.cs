@@ -3,7 +3,7 @@ using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Finds the scripts of the lost side, and decodes saved WAL if there are none.</summary>
+/// <summary>Finds the fullest copy of the lost side among exports and saved WAL.</summary>
 internal sealed class CopyFinder(
     CommandCall call,
     RecoveryDialog dialog,
@@ -28,19 +28,16 @@ internal sealed class CopyFinder(
 
     async Task<ExportedCopy> SelectAsync(string path, string name)
     {
-        if (ExportedCopy.FindAll(path) is not [_, ..] all)
-            return await DecodeAsync(path, name);
+        var all = await ListCopiesAsync(path, name);
         var side = call.GetValue(RecoverOptions.Side);
-        var copies = all.Where(copy => side is null || copy.Side == side).ToList();
+        var copies = all.Where(one => side is null || one.Member == side).Select(one => one.Copy).ToList();
         if (copies.Exists(copy => copy.Staleness is null))
             copies.RemoveAll(copy => copy.Staleness is not null);
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
             return only;
-        var choices = all.Select(copy =>
-            $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} " + $"--side {ConsoleOutput.ShellQuoted(copy.Side)}"
-        );
+        var choices = all.Select(one => Describe(one.Copy));
         throw new RecoveryException(
             $"choose the member whose transactions {primary.Name} lacks: {string.Join(", or ", choices)}"
         );
@@ -64,29 +61,69 @@ internal sealed class CopyFinder(
         return others;
     }
 
-    async Task<ExportedCopy> DecodeAsync(string path, string name)
+    static string Describe(ExportedCopy copy) =>
+        copy.Wal is { } wal
+            ? $"--from {ConsoleOutput.ShellQuoted(wal)}"
+            : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
+
+    async Task<List<Candidate>> ListCopiesAsync(string path, string name)
     {
-        List<string> reasons = [.. ExportedCopy.ReadGaps(path), .. ExportedCopy.ReadUnapplied(path)];
-        var decoded = scratch.Create();
-        var recordings = WalDirectory.FindAll(path);
-        foreach (var (number, recording) in recordings.Index())
+        var copies = ExportedCopy.FindAll(path).Select(copy => new Candidate(copy, copy.Side)).ToList();
+        var recordings = File.Exists(path) ? [] : WalDirectory.FindAll(path);
+        List<string> unused = [];
+        foreach (var recording in recordings)
         {
-            var target = Path.Combine(decoded, $"{number}");
+            if (await DecodeAsync(recording, unused) is { } decoded)
+                AddIfFuller(copies, new(decoded, decoded.Side));
+        }
+        if (copies is [])
+        {
+            var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
+            string[] reasons = [.. ExportedCopy.ReadGaps(path), .. ExportedCopy.ReadUnapplied(path), .. unused];
+            throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}");
+        }
+        unused.ForEach(dialog.Warn);
+        return copies;
+    }
+
+    /// <summary>With the same commits an export is better, because WAL alone may lack some values.</summary>
+    static void AddIfFuller(List<Candidate> copies, Candidate decoded)
+    {
+        if (copies.Exists(other => decoded.Commits.IsSubsetOf(other.Commits)))
+            return;
+        var shorter = copies.FindAll(other => other.Commits.Count > 0 && other.Commits.IsSubsetOf(decoded.Commits));
+        copies.RemoveAll(shorter.Contains);
+        copies.Add(shorter is [var export, ..] ? new(decoded.Copy, export.Member) : decoded);
+    }
+
+    /// <summary>Returns null, and adds the reason to a list, if the WAL gives no script.</summary>
+    async Task<ExportedCopy?> DecodeAsync(WalDirectory recording, List<string> reasons)
+    {
+        var target = Path.Combine(scratch.Create(), "decoded");
+        try
+        {
             var export = await dialog.WaitAsync(
                 "Decoding the saved WAL",
                 () => recording.ExportAsync(primary.Settings, target, call.Time, call.Cancellation)
             );
-            reasons.AddRange(export.Gaps);
+            if (Directory.Exists(target) && ExportedCopy.FindAll(target) is [var copy])
+                return copy with { Wal = recording.Path };
+            reasons.Add($"No lost rows were found in {recording.Path}. {string.Join(' ', export.Gaps)}");
         }
-        var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
-        return ExportedCopy.FindAll(decoded) switch
+        catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
-            [] => throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}"),
-            [var only] => only,
-            _ => throw new RecoveryException(
-                $"{name} has the WAL of several branches. Name one with --from: "
-                    + string.Join(", ", recordings.Select(one => one.Path))
-            ),
-        };
+            reasons.Add($"The WAL in {recording.Path} cannot be decoded: {fault.Message}");
+        }
+        return null;
+    }
+
+    /// <summary>A copy with the name by which --side selects it. A copy of pg_wal does not name its member.</summary>
+    sealed class Candidate(ExportedCopy copy, string member)
+    {
+        public ExportedCopy Copy => copy;
+
+        public string Member => member;
+
+        public HashSet<string> Commits => field ??= copy.ReadCommits();
     }
 }

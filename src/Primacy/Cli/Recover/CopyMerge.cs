@@ -44,8 +44,7 @@ internal sealed class CopyMerge(
             return report with { Declined = true };
         foreach (var (index, script) in scripts.Index())
         {
-            // A merge without new transactions still records that this copy is covered, which can close the loss.
-            if (results[index] is { Error: null } and ({ Applied: > 0 } or { Held: 0 }))
+            if (IsWorthApplying(results[index]))
             {
                 results[index] = await ApplyAsync(script, results[index]);
                 if (results[index] is { Error: null, Committed: false })
@@ -54,6 +53,9 @@ internal sealed class CopyMerge(
         }
         return report;
     }
+
+    /// <summary>A merge without new transactions records that its copy is covered, which can close the loss.</summary>
+    static bool IsWorthApplying(MergeResult dryRun) => dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0);
 
     SavedScript[] SelectScripts(ExportedCopy copy)
     {
@@ -109,7 +111,8 @@ internal sealed class CopyMerge(
     async Task<bool> ConfirmAsync(List<MergeResult> results)
     {
         var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));
-        return ready == 0
+        var changesNothing = ready == 0 && results.TrueForAll(one => one.Tables is []);
+        return changesNothing
             || await dialog.ConfirmAsync(
                 $"Apply {ready} of {HumanReadable.Count(ready + held, "transaction")} to {primary.Name}?",
                 show: () =>

@@ -4,7 +4,7 @@ using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Takes the last merge back in all of its databases, after a dry run and a confirmation.</summary>
+/// <summary>Takes a merge back in all of its databases, after a dry run and a confirmation.</summary>
 internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, PrimaryLogin primary, MergeRunner runner)
 {
     readonly RecoveryOutput _output = new(call);
@@ -12,27 +12,31 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
     /// <summary>Returns null if there is no merge to undo.</summary>
     public async Task<CopyReport?> RunAsync()
     {
-        var merges = await dialog.WaitAsync(
+        var all = await dialog.WaitAsync(
             "Searching for the last merge",
-            () => runner.FindLastMergesAsync(call.GetValue(RecoverOptions.Database))
+            () => runner.ListMergesAsync(call.GetValue(RecoverOptions.Database))
         );
-        if (merges is [])
+        var kept = RecoverOptions.ReadKeptMerges(call);
+        if (all.ElementAtOrDefault(kept) is not { } merges)
             return null;
-        var options = RecoverOptions.ReadMergeOptions(call);
+        var given = RecoverOptions.ReadMergeOptions(call);
+        var options = merges.ToDictionary(one => one.Database, one => given with { KeptMerges = one.Later });
         List<MergeResult> results = [];
-        foreach (var (database, _, at) in merges)
+        foreach (var (database, _, at, _) in merges)
         {
             _output.WriteSentence($"Database {database}: undoing the merge of {HumanReadable.Utc(at)}.");
             results.Add(
                 await dialog.RunAsync(
                     $"Dry run in {database}",
-                    () => runner.UndoAsync(database, options with { IsDryRun = true }, _ => false)
+                    () => runner.UndoAsync(database, options[database] with { IsDryRun = true }, _ => false)
                 )
             );
             _output.WriteResult(results[^1]);
         }
         var report = new CopyReport { Databases = results };
         var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));
+        if (held > 0 && kept + 1 < all.Count)
+            _output.WriteSentence($"To leave these, and undo the merge before this one, use --keep-last {kept + 1}.");
         if (call.GetValue(RecoverOptions.DryRun) || ready == 0)
             return report;
         if (
@@ -43,7 +47,10 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
             return report with { Declined = true };
         foreach (var (index, shown) in results.Index().Where(one => one.Item.Applied > 0).ToArray())
         {
-            results[index] = await dialog.RunAsync($"Undoing in {shown.Database}", () => UndoAsync(shown, options));
+            results[index] = await dialog.RunAsync(
+                $"Undoing in {shown.Database}",
+                () => UndoAsync(shown, options[shown.Database])
+            );
             if (results[index] is { Committed: true } real && real.Held != shown.Held)
                 _output.WriteChangedResult(real);
         }

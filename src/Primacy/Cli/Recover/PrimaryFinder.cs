@@ -53,6 +53,9 @@ internal sealed class PrimaryFinder(
             )
                 return known;
             servers = [new(member.Name, member.Host, null, member.Port, new("CLUSTER"))];
+            // A server that the user has not named gets no password in clear text.
+            if (layers.Find("require_auth") is null)
+                own = own with { RequireAuth = own.RequireAuth & ~AuthenticationMethods.Password };
         }
         string[] users = layers.Find("user") is null ? [own.User, UsualSuperuser] : [own.User];
         List<PrimaryLogin> found = [];
@@ -92,15 +95,8 @@ internal sealed class PrimaryFinder(
         }
         foreach (var (name, settings) in _others)
         {
-            if (
-                await IsPrimaryAsync(
-                    settings with
-                    {
-                        User = primary.Settings.User,
-                        Password = primary.Settings.Password,
-                    }
-                )
-            )
+            var asSuperuser = settings with { User = primary.Settings.User, Password = primary.Settings.Password };
+            if (await IsPrimaryAsync(asSuperuser))
                 throw Promoted(name);
         }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Primacy.Configuration;
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Recovery;
 using Primacy.Web.Api;
@@ -88,11 +89,15 @@ internal sealed class RecoverCommand(
         }
     }
 
-    static bool IsExpected(Exception fault) =>
-        fault is RecoveryException or InvalidDataException || ReplicationErrors.IsExpected(fault);
+    public static bool IsExpected(Exception fault) =>
+        fault is RecoveryException or InvalidDataException or BranchStorageException
+        || ReplicationErrors.IsExpected(fault);
 
     async Task<int> RunAsync()
     {
+        var isInPod = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
+        using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null);
+        scratch.DeleteAbandoned();
         if (call.GetValue(RecoverOptions.Answers) || call.GetValue(RecoverOptions.Forget) is not null)
         {
             var answers = service is null
@@ -101,14 +106,14 @@ internal sealed class RecoverCommand(
             await answers.EditAsync();
             return ExitCodes.Success;
         }
-        var report = call.GetValue(RecoverOptions.Undo) ? await UndoAsync() : await RecoverAsync();
+        var report = call.GetValue(RecoverOptions.Undo) ? await UndoAsync() : await RecoverAsync(scratch);
         if (call.IsJson)
             call.Output.WriteLine(report.ToJson());
         _output.WriteOutcome(report);
         return report.ExitCode;
     }
 
-    async Task<RecoveryReport> RecoverAsync()
+    async Task<RecoveryReport> RecoverAsync(ScratchDirectory scratch)
     {
         var from = call.GetValue(RecoverOptions.From);
         var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
@@ -121,8 +126,6 @@ internal sealed class RecoverCommand(
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
         await answers.LoadAsync();
         var runner = CreateRunner(primary);
-        var isInPod = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
-        using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null);
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];

@@ -67,6 +67,12 @@ internal static partial class RecoverOptions
         HelpName = "FILE",
     };
 
+    static readonly Option<string?> KeepLast = Text(
+        "--keep-last",
+        "N",
+        "With --undo, take back the merge before the last N."
+    );
+
     static readonly Option<string?> Skip = Text("--skip", "ID,...", "Hold back these transactions of --database.");
 
     static readonly Option<bool> DefinitionsApplied = Flag(
@@ -94,6 +100,7 @@ internal static partial class RecoverOptions
         DryRun,
         Yes,
         Undo,
+        KeepLast,
         Show,
         Primary,
         From,
@@ -127,6 +134,7 @@ internal static partial class RecoverOptions
             );
         foreach (var option in All.Where(one => result.GetResult(one)?.Tokens is [{ Value: "" }]))
             result.AddError($"{option.Name} must not be empty");
+        Require(KeepLast, Undo);
         Require(Side, From);
         Require(Skip, Database);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
@@ -157,6 +165,11 @@ internal static partial class RecoverOptions
             IsOtherCluster = call.GetValue(OtherCluster),
             Skipped = [.. call.GetValue(Skip)?.Split(',').Select(ParseTransaction) ?? []],
         };
+
+    public static int ReadKeptMerges(CommandCall call) =>
+        int.TryParse(call.GetValue(KeepLast) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out var count)
+            ? count
+            : throw new RecoveryException($"--keep-last requires a number of merges, got '{call.GetValue(KeepLast)}'");
 
     /// <summary>Replaces the variables of psql in a message of the shared SQL by the options of this command.</summary>
     public static string Translate(string message) =>

@@ -72,11 +72,22 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
         );
     }
 
-    public Task<IReadOnlyList<LossReport>> ListLossesAsync() =>
-        RequestAsync(
-            ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(cluster)}"),
-            ApiJson.Compact.IReadOnlyListLossReport
-        );
+    /// <summary>Returns the open losses, also those that an undo or a lost merge has just opened again.</summary>
+    public async Task<IReadOnlyList<LossReport>> ListLossesAsync()
+    {
+        try
+        {
+            return await RefreshLossesAsync();
+        }
+        catch (RecoveryException fault)
+        {
+            call.Report(ConsoleOutput.Sanitize($"warning: the list of losses may be outdated: {fault.Message}"));
+            return await RequestAsync(
+                ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(cluster)}"),
+                ApiJson.Compact.IReadOnlyListLossReport
+            );
+        }
+    }
 
     /// <summary>Has the service read the merges on the primary, and returns the losses that are open then.</summary>
     public Task<IReadOnlyList<LossReport>> RefreshLossesAsync() =>

@@ -35,7 +35,7 @@ internal static class UnappliedReader
         var byTransaction = await ReadChangesAsync(side, cancellation);
         var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
         if (changes is [])
-            return ([], new());
+            return ([], new(side));
         var oids = changes.SelectMany(one =>
             (uint[])[one.Parent, one.Schema, one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0]
         );
@@ -48,7 +48,8 @@ internal static class UnappliedReader
                 file.Id.Database == side.Database.Oid && file is { Content: FileContent.Emptied, HasCopiedPages: false }
             select file.Id.Number;
         var catalog = new CatalogChanges(changes, names, [.. emptied]);
-        var merges = await LostMerges.ReadAsync(side, byTransaction, catalog, cancellation);
+        var merges = new LostMerges(side);
+        await merges.ReadAsync(changes, catalog, cancellation);
         var writers = changes
             .Select(change => change.Table.File)
             .Distinct()

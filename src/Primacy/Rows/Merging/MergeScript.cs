@@ -20,6 +20,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>Ends the data of COPY.</summary>
     public const string EndOfData = @"\.";
 
+    /// <summary>Ends a script whose export has failed.</summary>
+    public const string Failure =
+        "DO $$ BEGIN RAISE 'the export of this database failed; see not-covered.txt'; END $$;";
+
     /// <summary>The first words of the scripts of all releases.</summary>
     const string Title = "Carries the transactions of ";
 
@@ -88,9 +92,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
         {
-            var isHistory =
-                merges.Files.Contains(file.Number) && from.Log.Files[file].Transactions.TrueForAll(merges.Contains);
-            if (!isHistory)
+            if (!merges.IsHistory(file))
                 Hold(file, "changed a table that was dropped, truncated or rewritten");
         }
         foreach (var (number, transaction) in from.Log.Transactions.Index())
@@ -121,7 +123,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     )
                 )
         );
-        CopyOriginals(merges);
+        CopyLostMerges(merges);
         CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_branch_end", [Line(from.Wal.Changes.To)]);
@@ -145,7 +147,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     {
         using var file = _file;
         if (_isStarted && !_isFinished)
-            file.WriteLine("DO $$ BEGIN RAISE 'the export of this database failed; see not-covered.txt'; END $$;");
+            file.WriteLine(Failure);
     }
 
     void Start()
@@ -174,19 +176,14 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         WriteLine("CALL check_target();");
     }
 
-    void CopyOriginals(LostMerges merges) =>
-        Copy(
-            "merge_originals",
-            merges.Originals.SelectMany(
-                merge => merge.Value,
-                (merge, original) =>
-                    Line(
-                        from.Log.Transactions[merge.Key].Id,
-                        original.Transaction,
-                        ValuePrinter.PrintTimestamp(original.At)
-                    )
-            )
-        );
+    void CopyLostMerges(LostMerges merges)
+    {
+        Copy("merge_originals", merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
+        Copy("merge_undos", merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
+
+        static IEnumerable<string> List(uint transaction, List<RecordedCommit> commits, params object[] more) =>
+            commits.Select(one => Line([transaction, one.Transaction, ValuePrinter.PrintTimestamp(one.At), .. more]));
+    }
 
     void CopyIncrements(CatalogDatabase database)
     {

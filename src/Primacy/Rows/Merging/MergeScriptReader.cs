@@ -6,6 +6,7 @@ namespace Primacy.Rows.Merging;
 /// <summary>Reads the statements that load the export from a merge script, without the fixed SQL around them.</summary>
 internal static partial class MergeScriptReader
 {
+    const int QuotedLengthMax = 200;
     const string Source = "INSERT INTO merge_source VALUES (";
 
     /// <summary>Release 0.2 called procedures in pg_temp. OldScripts.sql has their replacements.</summary>
@@ -38,6 +39,14 @@ internal static partial class MergeScriptReader
             .Replace(@"\\", @"\", StringComparison.Ordinal);
     }
 
+    /// <summary>Returns the ID and the time of each commit, which are the same in every copy of a branch.</summary>
+    public static IEnumerable<string> ReadCommits(string path) =>
+        from statement in Read(path)
+        let hasCommits = statement.Sql.StartsWith("COPY merge_transactions ", StringComparison.Ordinal)
+        from line in statement.Data ?? []
+        where hasCommits
+        select line.Split('\t') is [_, var id, var committed, ..] ? $"{id} {committed}" : throw Incomplete(path);
+
     static bool IsComment(string line) => line.StartsWith("--", StringComparison.Ordinal);
 
     static string Upgrade(string sql)
@@ -64,12 +73,21 @@ internal static partial class MergeScriptReader
         }
     }
 
-    /// <summary>Adds further lines to a statement while a quoted name or literal is open.</summary>
+    /// <summary>Adds further lines to a statement while a quoted name or literal is open, and checks it.</summary>
     static string Complete(string sql, StreamReader reader, string path)
     {
-        while (!IsComment(sql) && EndsInQuotes(sql))
+        if (IsComment(sql))
+            return sql;
+        if (sql == MergeScript.Failure)
+            throw new InvalidDataException("the export of this database failed; see not-covered.txt");
+        while (EndsInQuotes(sql))
             sql += $"\n{ReadLine(reader, path)}";
-        return sql;
+        return LoadingStatement.IsValid(sql)
+            ? sql
+            : throw new InvalidDataException(
+                $"{path} was changed after its export, or is from a later release. "
+                    + $"This statement does not load rows: {string.Concat(sql.Take(QuotedLengthMax))}"
+            );
     }
 
     static bool EndsInQuotes(string sql)

@@ -11,15 +11,15 @@ namespace Primacy.Rows.Merging;
 /// </summary>
 internal static class MergeStatements
 {
-    /// <summary>Returns fork, timeline and time (in seconds since 1970) of the merge that an undo takes back.</summary>
-    public const string LastMerge = """
+    /// <summary>Returns fork, timeline and time (in seconds since 1970) of each merge, the oldest first.</summary>
+    public const string ListMerges = """
         SELECT field[1], field[2], field[3]
           FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = relnamespace,
                pg_catalog.regexp_match(pg_catalog.obj_description(c.oid, 'pg_class'),
                                        'fork=([^ ]*) timeline=([^ ]*) time=([0-9]+)') AS field
-         WHERE nspname = 'primacy_merge' AND relkind = 'm' AND field IS NOT NULL
+         WHERE nspname = 'primacy_merge' AND relkind = 'm' AND relispopulated AND field IS NOT NULL
            AND pg_catalog.pg_has_role(nspowner, 'USAGE')
-         ORDER BY relname DESC LIMIT 1
+         ORDER BY relname
         """;
 
     /// <summary>Returns the rows of a script of any release, within the SQL of this release.</summary>
@@ -27,7 +27,7 @@ internal static class MergeStatements
     public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
         Begin(options).Concat(MergeScriptReader.Read(scriptPath)).Append(new(MergeSql.Read("Run")));
 
-    /// <summary>Takes back the last merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
+    /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
         Begin(options).Append(new(MergeSql.Read("Undo")));
 
@@ -54,10 +54,11 @@ internal static class MergeStatements
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       skipped, file, decided)
+                                       skipped, file, decided, kept_merges)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
                     {options.IsOtherBranch}, {options.IsOtherCluster}, {SqlText.ArrayOf(skipped, "int8")},
-                    {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))})
+                    {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
+                    {options.KeptMerges})
             """
         );
     }
@@ -85,6 +86,9 @@ internal sealed record MergeOptions
 
     /// <summary>The name of that file in error messages.</summary>
     public string DecisionsName { get; init; } = "decisions";
+
+    /// <summary>The number of the database's last merges that an undo passes over.</summary>
+    public int KeptMerges { get; init; }
 
     /// <summary>The IDs of transactions to hold back.</summary>
     public IReadOnlyList<long> Skipped { get; init; } = [];

@@ -30,7 +30,8 @@ CREATE FUNCTION partition_keys(ancestors regclass[]) RETURNS name[] LANGUAGE sql
 $$;
 
 CREATE TEMP VIEW catalog_tables AS
-SELECT c.oid::regclass AS rel, nspname AS schema, relname AS name, relispartition AS is_partition
+SELECT c.oid::regclass AS rel, nspname AS schema, relname AS name, relispartition AS is_partition,
+       relkind = 'p' AS is_partitioned
   FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
  WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= 16384 AND nspname <> 'primacy_merge';
 

@@ -12,6 +12,8 @@
 --   delete    delete    nothing
 
 CREATE TEMP TABLE merge_continued (g int PRIMARY KEY);
+-- Their transactions that earlier runs have carried.
+CREATE TEMP TABLE merge_bases (id int8, committed timestamptz);
 -- The staged changes of these groups in one table.
 CREATE TEMP TABLE merge_exported (LIKE merge_changes);
 -- Each row of a journal, with the same row of the export if that has it.
@@ -170,9 +172,11 @@ BEGIN
     INSERT INTO merge_held
     SELECT g, CASE WHEN NOT is_complete THEN 'changes a row that an earlier run has carried' END FROM groups
      WHERE is_complete OR NOT has_journals ON CONFLICT (g) DO UPDATE SET reason = excluded.reason;
+    INSERT INTO merge_bases
+    SELECT id, committed FROM merge_carried JOIN merge_transactions USING (id) JOIN merge_continued USING (g);
     FOR earlier IN
         SELECT journal FROM merge_journals WHERE journal IN (
-            SELECT journal FROM merge_carried JOIN merge_transactions USING (id) JOIN merge_continued USING (g))
+            SELECT journal FROM merge_carried JOIN merge_bases USING (id))
          ORDER BY number
     LOOP
         CALL subtract_journal(earlier);

@@ -47,9 +47,9 @@ BEGIN
     SELECT to_regclass(table_name), column_name, old, new
       FROM primacy_merge.keys JOIN merge_transactions AS m USING (id, committed)
      WHERE NOT EXISTS (SELECT FROM merge_carried WHERE id = m.id);
+    CALL read_indirect_runs();
     INSERT INTO merge_carried
     SELECT id FROM primacy_merge.transactions JOIN merge_transactions USING (id, committed) ON CONFLICT DO NOTHING;
-    CALL read_indirect_runs();
     CALL continue_groups();
     SET LOCAL enable_nestloop = on;
 END $$;
@@ -110,7 +110,8 @@ BEGIN
     CALL protect_history();
     PERFORM publish_result(carried + earlier, held, commits, (TABLE merge_branch_end)) FROM merge_summary, merge_branch;
     INSERT INTO primacy_merge.transactions
-    SELECT id, committed FROM merge_transactions AS m WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = m.g);
+    SELECT id, committed FROM (SELECT g, id, committed FROM merge_transactions UNION ALL TABLE merge_inherited) AS m
+     WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = m.g);
     INSERT INTO primacy_merge.keys
     SELECT id, committed, root::text, col, old, new FROM merge_keys AS k
       JOIN (SELECT DISTINCT ON (g) * FROM merge_transactions WHERE g IN (SELECT g FROM merge_keys)

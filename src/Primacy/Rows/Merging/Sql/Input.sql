@@ -11,6 +11,8 @@ CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
 CREATE TEMP TABLE merge_originals (transaction int8, id int8, committed timestamptz);
+-- The transactions that are undos, with those that each has taken back. "run" is the transaction of their merge.
+CREATE TEMP TABLE merge_undos (transaction int8, id int8, committed timestamptz, run int8);
 -- The loser's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- Groups that are not carried. Those that an earlier run has carried have no reason.
@@ -69,11 +71,12 @@ $$;
 --   #place    the position of this server's version
 --   #differs  that version is not the same as the exported one of the fork
 --   #partition  the partition that has received a written row
+-- Only the tables of applications are found. A forged export must not write to catalogs, or to the merge's own tables.
 CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
 DECLARE
     target regclass := coalesce(
-        (SELECT oid FROM pg_class WHERE oid = at_fork AND relkind = 'r' AND is_same_system()),
-        (SELECT oid FROM pg_class WHERE oid = to_regclass(name) AND relkind = 'r'));
+        (SELECT rel FROM catalog_tables WHERE rel = at_fork AND NOT is_partitioned AND is_same_system()),
+        (SELECT rel FROM catalog_tables WHERE rel = to_regclass(stage.name) AND NOT is_partitioned));
     t merge_tables;
 BEGIN
     INSERT INTO merge_tables

@@ -4,11 +4,12 @@
 -- part of a publication FOR ALL TABLES, whose subscribers would stop at a table that they lack.
 
 -- The columns of a journal, and the one that was loaded last. Later releases must read these entries:
---   run          "facts" has the branch, and the oldest transaction that was running on this server
+--   run          the "transaction" of the merge. "facts" has the branch, and the oldest transaction that was running
 --   table        "name" is the staged table, and "facts" has the columns of its rows
 --   decision     "facts" has a reference or a rule
 --   transaction  a carried transaction
 --   original     a transaction that a carried one has merged on the loser (LostMerges.sql)
+--   base         a transaction of an earlier run that this one has continued; "before" is the time of its commit
 --   row          its values at the "fork" and on the "loser", and on this server "before" and "after" the run, each as
 --                the text of a record. "fork" is null if it equals "before", and "loser" if it equals "after".
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
@@ -99,7 +100,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     TRUNCATE merge_journal;
     INSERT INTO merge_journal (entry, name, facts)
     SELECT 'run', NULL, jsonb_build_object('fork', (SELECT fork FROM merge_branch), 'timeline', timeline, 'side', side,
-                                           'oldest', txid_snapshot_xmin(txid_current_snapshot()) & 4294967295)
+                                           'oldest', without_epoch(txid_snapshot_xmin(txid_current_snapshot())))
       FROM merge_source
     UNION ALL
     SELECT 'table', staged, jsonb_build_object(
@@ -113,6 +114,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     UNION ALL
     SELECT 'decision', NULL, jsonb_build_object('verb', rule, 'root', root::oid, 'col', name)
       FROM merge_columns AS c, rule_of(c) AS rule WHERE rule IN ('add', 'greatest');
+    UPDATE merge_journal SET transaction = without_epoch(txid_current()) WHERE entry = 'run';
 $$;
 
 CREATE PROCEDURE save_journal() LANGUAGE plpgsql AS $$
@@ -125,9 +127,8 @@ DECLARE
         'TABLE merge_journal',
         entries('transaction', 'merge_transactions' || carried,
                 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
-        entries('original', '(SELECT g, o.* FROM merge_originals AS o '
-                            'JOIN merge_transactions AS t ON t.id = o.transaction)' || carried,
-                'g', 'g', 'transaction', 'id', 'committed', 'committed'),
+        entries('original', 'merge_inherited' || carried, 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
+        entries('base', 'merge_bases', 'transaction', 'id', 'before', 'committed'),
         entries('sum', 'merge_sums', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',
                 'before', 'old', 'after', 'new'),

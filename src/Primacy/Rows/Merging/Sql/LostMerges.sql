@@ -1,19 +1,39 @@
 -- A failover can lose a merge. Its rows are then in two exports: in that of the "original" transactions, and in that of
 -- the server which ran the merge. Whichever is merged first carries them, and the other one leaves them out.
+--
+-- A failover can also lose an undo. Its rows are not applied, because the journal of its merge has to go with them: it
+-- is held back until the undo was repeated here. If its merge is lost, too, the export has the net result of both.
 
--- The transactions whose rows this server has got by a merge. "is_indirect" means by way of a lost one.
-CREATE TEMP TABLE merge_received (id int8, committed timestamptz, is_indirect bool);
+-- The transactions whose rows this server has got by the merge "run". "is_indirect" means by way of a lost one.
+CREATE TEMP TABLE merge_received (id int8, committed timestamptz, is_indirect bool, run int8);
 
--- The lost merges of which this server has some originals, or all.
+-- The lost undos of merges whose rows this server still has.
+CREATE TEMP VIEW merge_missing_undos AS
+SELECT DISTINCT transaction AS id FROM merge_undos AS u JOIN merge_received AS r USING (id, committed)
+ WHERE r.run = u.run OR is_indirect;
+
+-- The lost merges of which this server has some originals, or all, and the lost undos that it has repeated.
 CREATE TEMP VIEW merge_repeated AS
 SELECT transaction AS id, count(is_indirect) = count(*) AS is_complete
-  FROM merge_originals LEFT JOIN merge_received USING (id, committed) GROUP BY 1 HAVING count(is_indirect) > 0;
+  FROM merge_originals LEFT JOIN merge_received USING (id, committed) GROUP BY 1 HAVING count(is_indirect) > 0
+UNION
+SELECT transaction, true FROM merge_undos
+ WHERE transaction NOT IN (TABLE merge_missing_undos) AND NOT EXISTS (SELECT FROM merge_transactions WHERE id = run);
+
+-- The originals, with the group of their merge.
+CREATE TEMP VIEW merge_inherited AS
+SELECT g, o.id, o.committed FROM merge_originals AS o JOIN merge_transactions AS t ON t.id = o.transaction;
+
+-- All merges and undos that the export names.
+CREATE TEMP VIEW merge_lost_runs AS
+SELECT transaction FROM merge_originals UNION SELECT unnest(ARRAY[transaction, run]) FROM merge_undos;
 
 CREATE FUNCTION read_received(journal regclass) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format($query$
-        INSERT INTO merge_received SELECT transaction, committed, entry = 'original' FROM %s
-         WHERE entry = 'original' OR entry = 'transaction' AND EXISTS (SELECT FROM merge_originals)
+        INSERT INTO merge_received
+        SELECT transaction, committed, entry = 'original', (SELECT transaction FROM %1$s WHERE entry = 'run') FROM %1$s
+         WHERE entry = 'original' OR entry = 'transaction' AND EXISTS (TABLE merge_lost_runs)
         $query$, journal);
 END $$;
 
@@ -23,7 +43,7 @@ BEGIN
     PERFORM read_received(journal) FROM merge_journals WHERE is_readable;
     INSERT INTO merge_received
     SELECT id, committed, false FROM primacy_merge.transactions WHERE EXISTS (SELECT FROM merge_originals);
-    ANALYZE merge_received, merge_originals;
+    ANALYZE merge_received, merge_originals, merge_undos;
     INSERT INTO merge_carried
     SELECT id FROM merge_received JOIN merge_transactions USING (id, committed) WHERE is_indirect
         ON CONFLICT DO NOTHING;
@@ -34,22 +54,27 @@ BEGIN
     END IF;
 END $$;
 
--- The history of a lost merge describes the loser.
+-- The history of a lost merge describes the loser. Exports before 0.4 do not name their merges.
 CREATE PROCEDURE omit_lost_history() LANGUAGE plpgsql AS $$
 DECLARE
     t merge_tables;
 BEGIN
     FOR t IN SELECT * FROM merge_tables WHERE name ~ '^"?primacy_merge"?[.]' LOOP
-        EXECUTE format('DELETE FROM %I WHERE "#transaction" IN (SELECT transaction FROM merge_originals)', t.staged);
+        EXECUTE format('DELETE FROM %I WHERE "#transaction" IN (TABLE merge_lost_runs)', t.staged);
+        PERFORM hold(format('SELECT "#group" FROM %I', t.staged),
+                     'belongs to a lost merge, or changed its rows; merge the copy of the earlier loss again');
     END LOOP;
 END $$;
 
 CREATE FUNCTION repeated_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT 'belongs to a lost merge, or changed its rows, and this server has merged the same copy'
+    SELECT 'belongs to a lost merge or undo, or changed its rows, and this server has repeated that'
 $$;
 
 -- The rows may have other keys here, so those that refer to them must be held back, too.
 CREATE PROCEDURE hold_repeated_merges() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT g, 'belongs to a lost undo, or changed its rows; take that merge back again with --undo, and repeat this'
+      FROM merge_missing_undos JOIN merge_transactions USING (id) ON CONFLICT DO NOTHING;
     INSERT INTO merge_held SELECT g, repeated_reason() FROM merge_repeated JOIN merge_transactions USING (id)
         ON CONFLICT DO NOTHING
 $$;

@@ -29,4 +29,4 @@ SET LOCAL search_path = primacy_merge_run, pg_temp;
 -- One row. "decided" is the text of the file of decisions, and "decisions" has those of other options, by their verb.
 CREATE TEMP TABLE merge_options (
     dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
-    skipped int8[], file text, decided text, decisions jsonb);
+    skipped int8[], file text, decided text, decisions jsonb, kept_merges int);

@@ -4,10 +4,12 @@ CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE sql AS $$
     SELECT system = (pg_control_system()).system_identifier::text FROM merge_source
 $$;
 
+CREATE FUNCTION without_epoch(id int8) RETURNS int8 IMMUTABLE LANGUAGE sql AS $$ SELECT id & 4294967295 $$;
+
 -- Returns this server's state of a transaction ID without an epoch; null if it is too old to be known.
 CREATE FUNCTION status_of(id int8) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN age < 2 ^ 31 AND age > 0 THEN txid_status(txid_current() - age) ELSE 'unused' END
-      FROM (SELECT (txid_current() - id) & 4294967295) AS a (age)
+      FROM (SELECT without_epoch(txid_current() - id)) AS a (age)
 $$;
 
 CREATE PROCEDURE check_target() LANGUAGE plpgsql AS $$

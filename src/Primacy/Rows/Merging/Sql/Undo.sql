@@ -1,9 +1,11 @@
--- Takes the last merge back. The inverse of its journal takes the place of an export, and passes the same checks, with
+-- Takes a merge back. The inverse of its journal takes the place of an export, and passes the same checks, with
 -- the same privileges. Sequences stay where they are: the application may have drawn from them since.
 
-CREATE TEMP TABLE merge_undone AS SELECT * FROM merge_journals WHERE is_readable ORDER BY number DESC LIMIT 1;
+CREATE TEMP TABLE merge_undone AS
+SELECT * FROM merge_journals WHERE is_readable
+ ORDER BY number DESC OFFSET (SELECT kept_merges FROM merge_options) LIMIT 1;
 
-CREATE PROCEDURE load_last_run() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE load_run() LANGUAGE plpgsql AS $$
 DECLARE
     journal regclass := (SELECT u.journal FROM merge_undone AS u);
     run jsonb;
@@ -24,9 +26,26 @@ BEGIN
     INSERT INTO merge_decisions
     SELECT d.* FROM merge_journal, jsonb_populate_record(NULL::merge_decisions, facts) AS d
      WHERE entry = 'decision' AND EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (d.root, d.col));
+    PERFORM respect_later_run(j.journal) FROM merge_journals AS j
+      WHERE is_readable AND number > (SELECT number FROM merge_undone);
     -- A group that stays needs the groups that it refers to.
     INSERT INTO merge_dependents SELECT g, numbers FROM merge_journal WHERE entry = 'link';
     ALTER TABLE merge_dependents ADD PRIMARY KEY (g);
+END $$;
+
+-- A later merge that stays needs the transactions that it has continued, and may have known further references.
+CREATE FUNCTION respect_later_run(journal regclass) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM hold(format($query$
+        SELECT m.g FROM merge_transactions AS m JOIN %s AS j ON (j.transaction, j.before) = (m.id, m.committed::text)
+         WHERE entry = 'base'
+        $query$, journal), 'a later merge has continued its changes');
+    EXECUTE format($query$
+        INSERT INTO merge_decisions
+        SELECT d.* FROM %s, jsonb_populate_record(NULL::merge_decisions, facts) AS d
+         WHERE entry = 'decision' AND verb = 'reference'
+           AND EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (d.root, d.col))
+        $query$, journal);
 END $$;
 
 CREATE OR REPLACE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
@@ -143,8 +162,9 @@ BEGIN
     IF EXISTS (SELECT FROM pg_publication) THEN
         EXECUTE format('ALTER TABLE %s REPLICA IDENTITY FULL', history);
     END IF;
-    EXECUTE format('DELETE FROM %s AS e USING merge_transactions AS m WHERE (e.id, e.committed) = (m.id, m.committed) '
-                   'AND NOT EXISTS (SELECT FROM merge_held WHERE g = m.g)', history);
+    EXECUTE format('DELETE FROM %s AS e USING merge_journal AS j '
+                   'WHERE (e.id, e.committed) = (j.transaction, j.committed) '
+                   'AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)', history);
 END $$;
 
 -- The service reads the last line of the fullest export of a branch, so that is repeated with the new counts.
@@ -158,7 +178,8 @@ CREATE PROCEDURE publish_undo(undone int8) LANGUAGE sql AS $$
     SELECT publish_result(greatest(carried - undone, 0), held + undone, exported, lsn) FROM last
 $$;
 
--- The journal keeps what was held back, for another undo.
+-- The journal keeps what was held back, for another undo. The undo gets a journal of its own, by which an export
+-- recognises it if a failover loses it.
 CREATE PROCEDURE record_undo() LANGUAGE plpgsql AS $$
 DECLARE
     undone merge_undone := (SELECT u FROM merge_undone AS u);
@@ -177,8 +198,12 @@ BEGIN
             SELECT * FROM merge_journal WHERE g IS NULL OR g IN (SELECT g FROM merge_held)
                 OR entry = 'row' AND r IN (SELECT r FROM merge_shares JOIN merge_held USING (g))
             $query$, comment);
-        CALL protect_history();
     END IF;
+    CALL create_journal('undo_' || replace(gen_random_uuid()::text, '-', ''), $query$
+        SELECT * FROM merge_journal AS j
+         WHERE entry IN ('run', 'transaction') AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)
+        $query$, 'The transactions that an undo has taken back.');
+    CALL protect_history();
     CALL publish_undo(summary.carried);
 END $$;
 
@@ -212,7 +237,7 @@ BEGIN
     END IF;
 END $$;
 
-CALL load_last_run();
+CALL load_run();
 CALL stage_inverse();
 CALL invert_rules();
 CALL find_referring_columns();
