@@ -10,7 +10,7 @@ internal static class PartitionWait
 {
     public static bool IsHarmful(RepairCase repairCase, ClusterView view, RepairOptions options) =>
         SendsClientsToFence(view, repairCase.Loser.Instance)
-        || (options.VetoTimeMax is not null && HasStandby(repairCase, view));
+        || (options.HasSplitProbes && HasStandby(repairCase, view));
 
     /// <summary>pgpool leaves a fenced primary only when that server stops.</summary>
     static bool SendsClientsToFence(ClusterView view, InstanceId loser) =>

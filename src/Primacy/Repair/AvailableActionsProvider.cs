@@ -213,4 +213,6 @@ internal sealed record RepairTools(
     public ServerTurns Turns { get; } = new();
 
     public IFence? FindFence(string? name) => Fences.FirstOrDefault(fence => fence.Name == name);
+
+    public IRejoiner RejoinerOf(PlanStep step) => Rejoiners.First(way => way.Name == step.Method);
 }

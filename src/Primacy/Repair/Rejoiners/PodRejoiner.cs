@@ -58,7 +58,7 @@ internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRej
     /// the loser. Its deletion then has a lasting result even in a partition: the next pod does not become ready.
     /// </summary>
     async Task<bool> EndangersKeptPodAsync(RepairTarget loser, CancellationToken cancellation) =>
-        lookup.OptionsOf(loser.Cluster).VetoTimeMax is not null
+        lookup.OptionsOf(loser.Cluster).HasSplitProbes
         && await new KeptPodWait(lookup, time).FindReadyTimeAsync(loser, cancellation) is not null;
 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
