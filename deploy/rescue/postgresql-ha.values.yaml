@@ -1,0 +1,60 @@
+# Values for Bitnami's chart postgresql-ha. Before the image's scripts can replace the data of a former primary, they
+# copy its WAL to data.rescue on the same volume. Primacy reads it there by SQL. See docs/design/kubernetes.md.
+#
+#   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
+postgresql:
+  command:
+    - bash
+    - -c
+    - |
+      kept=$PGDATA.rescue
+      # The first start after this time deletes a copy. Primacy fetches it when the pod has rejoined.
+      kept_days=7
+      # The liveness probe does not wait much longer.
+      seconds_max=20
+
+      number_at() { od -An -j"$2" -N"$3" -tu"$3" "$1" | tr -d ' '; }
+
+      # The header of a recycled segment still has its former position.
+      has_wal() {
+        local size
+        size=$(stat -c %s "$1")
+        [[ $(number_at "$1" 8 8) == $(((0x${1:8:8} << 32) + 0x${1:16} * size)) ]]
+      }
+
+      # Copies a file completely or not at all, unless its copy is current.
+      copy() {
+        [[ $1 -nt $out/$1 ]] || return 0
+        ((room -= $(stat -c %s "$1"), room >= 0 && SECONDS < seconds_max)) &&
+          cp --sparse=always "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" && return
+        rm -f "$out/.copy"
+        echo "primacy: $1 and older WAL are not kept: there is no room or time to copy them to $out" >&2
+        return 1
+      }
+
+      keep_wal() (
+        umask 077
+        shopt -s nullglob
+        mkdir -p "$kept/hooks" && touch "$kept/hooks/rewind" || return
+        find "$kept" -path "$kept/rescue-*" \( -type f -mmin +$((kept_days * 24 * 60)) -o -type d -empty \) -delete
+        [[ -f $PGDATA/global/pg_control && ! -e $PGDATA/standby.signal ]] && cd "$PGDATA/pg_wal" || return
+        # Each history has one directory, so that a restart loop does not fill the volume.
+        history=$({ number_at "$PGDATA/global/pg_control" 0 8; cat /dev/null ./*.history; } | sha256sum)
+        out=$kept/rescue-${history:0:16}/pg_wal
+        mkdir -p "$out" || return
+        # The other half of the free space is left to the server.
+        room=$(($(stat -f -c '%a * %S' "$out") / 2))
+        for file in *.history; do copy "$file" || return; done
+        for file in $(printf '%s\n' * | grep -Ex '[0-9A-F]{24}' | sort -r); do
+          if has_wal "$file"; then copy "$file" || break; fi
+        done
+        sync "$out" "$out/.." "$kept"
+      )
+
+      # No failure keeps the server from starting.
+      keep_wal
+      exec "$@"
+    - keep-wal
+  args:
+    - /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh
+    - /opt/bitnami/scripts/postgresql-repmgr/run.sh

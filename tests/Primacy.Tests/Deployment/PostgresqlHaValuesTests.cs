@@ -1,0 +1,72 @@
+using CliWrap.Buffered;
+using Primacy.Lab.Servers;
+using Primacy.Tests.Evidence;
+using Xunit;
+using YamlDotNet.RepresentationModel;
+
+namespace Primacy.Tests.Deployment;
+
+/// <summary>Runs the command of the values for Bitnami's chart on the data directories of real servers.</summary>
+public sealed class PostgresqlHaValuesTests
+{
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Start_KeepsTheWalOfAFormerPrimary_OnceForEachHistory()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        var data = servers.Lab.Instances[1].DataDirectory;
+        await StartContainerAsync(data);
+        Assert.Equal([$"{data}.rescue/hooks/rewind"], KeptFiles());
+
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        foreach (var order in (string[])["before a restart", "before the clone"])
+        {
+            await servers.RunAsync(2, $"CREATE TABLE \"{order}\" ()");
+            await servers.Lab.KillAsync(2, Cancellation);
+            await StartContainerAsync(data);
+            Assert.Single(KeptFiles(), file => File.ReadAllText(file).Contains(order, StringComparison.Ordinal));
+            await servers.Lab.StartAsync(2, Cancellation);
+        }
+        Assert.Single(KeptFiles(), file => file.EndsWith("/pg_wal/00000002.history", StringComparison.Ordinal));
+
+        await servers.Lab.KillAsync(2, Cancellation);
+        Directory.Delete($"{data}/global", recursive: true);
+        var kept = KeptFiles();
+        await StartContainerAsync(data);
+        Assert.Equal(kept, KeptFiles());
+
+        foreach (var file in kept)
+            File.SetLastWriteTimeUtc(file, File.GetLastWriteTimeUtc(file).AddDays(-8));
+        await StartContainerAsync(data);
+        Assert.Equal([$"{data}.rescue/hooks"], Directory.GetDirectories($"{data}.rescue"));
+
+        string[] KeptFiles() => Directory.GetFiles($"{data}.rescue", "*", SearchOption.AllDirectories);
+    }
+
+    [Fact]
+    public async Task Start_NothingCanBeKept_StillRunsTheEntryPoint()
+    {
+        using var volume = new TemporaryDirectory();
+        await File.WriteAllTextAsync($"{volume.Path}/data.rescue", "", Cancellation);
+
+        await StartContainerAsync($"{volume.Path}/data");
+    }
+
+    static async Task StartContainerAsync(string data)
+    {
+        var values = new YamlStream();
+        using var file = File.OpenText($"{Tidy.Repository.Root}/deploy/rescue/postgresql-ha.values.yaml");
+        values.Load(file);
+        var words = (YamlSequenceNode)values.Documents[0].RootNode["postgresql"]["command"];
+        string[] command = [.. words.Select(word => word.ToString())];
+        // Helm and the kubelet would replace these.
+        Assert.DoesNotMatch(@"\{\{|\$\$|\$\(\w+\)", string.Concat(command));
+
+        var result = await ExternalProgram
+            .Command("env", [$"PGDATA={data}", .. command, "echo", "started"])
+            .ExecuteBufferedAsync(Cancellation);
+
+        Assert.Equal("started\n", result.StandardOutput);
+    }
+}
