@@ -11,6 +11,14 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
     /// </summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
+    /// <summary>The chart's own probes give pgpool this time.</summary>
+    static readonly TimeSpan PodRouterTimeoutMin = TimeSpan.FromSeconds(5);
+
+    static readonly TimeSpan RestMax = TimeSpan.FromSeconds(8);
+
+    /// <summary>The rest after a query, as a multiple of its duration.</summary>
+    const int RestFactor = 20;
+
     readonly CancellationTokenSource _stop = new();
     readonly PolledManager[] _managers = [.. CreateClients(cluster, time).Select(client => new PolledManager(client))];
     readonly Lock _gate = new();
@@ -83,13 +91,15 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
                 manager.Cycle = (cycle, time.GetUtcNow());
             try
             {
-                var client = manager.Client;
+                var (client, started) = (manager.Client, time.GetTimestamp());
                 var query = isUrgent ? client.GetUrgentReportAsync(cycle.Token) : client.GetReportAsync(cycle.Token);
                 manager.Report = await query;
                 if (isUrgent)
                     Interlocked
                         .Exchange(ref _urgentReport, new(TaskCreationOptions.RunContinuationsAsynchronously))
                         .SetResult();
+                if (cluster.Managers.IsDiscovered && manager.Report.IsRouter)
+                    await Task.Delay(RestAfter(time.GetElapsedTime(started)), time, cycle.Token);
                 await timer.WaitForNextTickAsync(cycle.Token);
             }
             // A cancelled query may surface as a connection error.
@@ -102,6 +112,12 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
             isUrgent = cycle.IsCancellationRequested;
         }
     }
+
+    /// <summary>
+    /// A report of a pgpool in a pod costs a login there and two connections to each server. Without a rest, a slow one
+    /// would be kept busy until its probes restart it.
+    /// </summary>
+    static TimeSpan RestAfter(TimeSpan query) => query * RestFactor < RestMax ? query * RestFactor : RestMax;
 
     static IEnumerable<IManagerClient> CreateClients(ClusterOptions cluster, TimeProvider time)
     {
@@ -119,9 +135,10 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
                 );
             }
         }
+        var routerTimeout = managers.IsDiscovered && timeout < PodRouterTimeoutMin ? PodRouterTimeoutMin : timeout;
         foreach (var pgpool in managers.Pgpools)
             yield return new HostAliasResolver(
-                new PgpoolClient(pgpool, timeout, time)
+                new PgpoolClient(pgpool, routerTimeout, time)
                 {
                     CanBeMoved = managers.Pcp is not null,
                     IsInPod = managers.IsDiscovered,

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -5,6 +7,7 @@ using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Monitoring;
 using Primacy.Tests.Postgres;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Monitoring;
@@ -13,6 +16,33 @@ namespace Primacy.Tests.Monitoring;
 public sealed class ManagerPollerTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task PgpoolInAPod_DoesNotAnswer_GetsARestBeforeTheNextLogin()
+    {
+        using var pgpool = new TcpListener(IPAddress.Loopback, 0);
+        pgpool.Start();
+        var settings = ProbeExtensions.Settings(((IPEndPoint)pgpool.LocalEndpoint).Port);
+        var time = new FakeTimeProvider();
+        var started = time.GetUtcNow();
+        await using var poller = new ManagerPoller(
+            Cluster(new() { Pgpools = [settings], ReportFeed = new EmptyFeed() }),
+            time
+        );
+        poller.Start();
+        using var first = await pgpool.AcceptSocketAsync(TestContext.Current.CancellationToken);
+
+        await Eventually.Holds(
+            () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(0.5));
+                return pgpool.Pending();
+            },
+            "the next login"
+        );
+
+        Assert.InRange((time.GetUtcNow() - started).TotalSeconds, 13, double.MaxValue);
+    }
 
     [Fact]
     public async Task Poll_NoManagers_ReturnsNoReports()
@@ -100,5 +130,10 @@ public sealed class ManagerPollerTests
         );
         await server.StartAsync(Cancellation);
         return server;
+    }
+
+    sealed class EmptyFeed : IManagerReportFeed
+    {
+        public EquatableArray<ManagerReport> GetReports(string cluster) => [];
     }
 }
