@@ -90,7 +90,7 @@ internal sealed class AutomationPolicy(
             // Checking the actions is work for the servers, so the brakes of a plan come first.
             .. RepairGate.Check(RepairAction.Stop, RepairAuthority.Automation, context, view),
             evidence.Check(),
-            repairCase.Others.Count + view.PossiblyWritablePrimaries.Count > 0
+            HasFurtherPrimary(repairCase)
                 ? new(ObjectionCodes.MorePrimaries, "There may be more than two primaries.")
                 : null,
             CheckSwitchover(),
@@ -100,10 +100,24 @@ internal sealed class AutomationPolicy(
             return declined;
         if (findActions(repairCase) is not { } actions)
             return Decline([Objection.Waiting(ObjectionCodes.Checking, "The available fences are being checked.")]);
+        var copy = repairCase
+            .Others.Select(other => new LoserEvidence(context, view, split, keep, other.Instance))
+            .Prepend(evidence)
+            .Select(one => one.CheckCopy(repairCase.Fork))
+            .FirstOrDefault(one => one is not null);
         return FencesFirst && repairCase.LoserSide.IsLeaking
             ? DecideStop(repairCase, actions)
-            : DecideRejoin(repairCase, actions, evidence.CheckCopy(repairCase.Fork));
+            : DecideRejoin(repairCase, actions, copy);
     }
+
+    /// <summary>
+    /// A standby of the loser may promote itself while their pods end. Once it is fenced without client work, the plan
+    /// replaces it like a standby.
+    /// </summary>
+    bool HasFurtherPrimary(RepairCase repairCase) =>
+        view.PossiblyWritablePrimaries.Count > 0
+        || repairCase.Remaining.Any()
+        || repairCase.Others.Any(other => view[other.Instance]?.State is not { IsFenced: true });
 
     Objection? CheckSwitchover() =>
         assessment.Of(VerdictCode.SwitchoverInProgress) is Detection.Present

@@ -50,6 +50,8 @@ internal sealed class LoserEvidence(
 
     bool IsFenced => view[loser]?.State is { IsFenced: true };
 
+    bool HasRepairBegun => view.Primaries.Any(one => one.State is { IsFenced: true });
+
     /// <summary>True if no client has committed, and none can, because no pgpool in a pod answers.</summary>
     bool IsStalled =>
         context.Managers.InPods
@@ -89,7 +91,7 @@ internal sealed class LoserEvidence(
                 : AwaitClients(),
             SplitKind.UnusedPrimary when !HasClientWork => AwaitClients(),
             // A pgpool in a pod that has gone to a fenced loser stays there until the repair ends.
-            SplitKind.UnusedPrimary => context.Managers.InPods && IsFenced ? null : AwaitRouter(),
+            SplitKind.UnusedPrimary => context.Managers.InPods && HasRepairBegun ? null : AwaitRouter(),
             _ => Inconclusive(),
         };
     }

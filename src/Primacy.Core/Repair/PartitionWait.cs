@@ -9,8 +9,16 @@ namespace Primacy.Repair;
 internal static class PartitionWait
 {
     public static bool IsHarmful(RepairCase repairCase, ClusterView view, RepairOptions options) =>
-        SendsClientsToFence(view, repairCase.Loser.Instance)
+        repairCase.Others.Append(repairCase.Loser).Any(one => SendsClientsToFence(view, one.Instance))
         || (options.HasSplitProbes && HasStandby(repairCase, view));
+
+    /// <summary>
+    /// Probes that look for a split restart the primary to keep as long as DNS has the loser. Its deletion then has a
+    /// lasting result even in a partition, because the next pod does not become ready. Under a manager with a lock, a
+    /// new pod waits for the primary by itself.
+    /// </summary>
+    public static bool NeedsNetwork(ManagerStatement managers, RepairOptions options, bool isLoserReady) =>
+        managers.InPods && !(options.HasSplitProbes && isLoserReady);
 
     /// <summary>pgpool leaves a fenced primary only when that server stops.</summary>
     static bool SendsClientsToFence(ClusterView view, InstanceId loser) =>

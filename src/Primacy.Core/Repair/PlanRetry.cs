@@ -21,4 +21,29 @@ internal static class PlanRetry
             return null;
         return context.LastRun?.GaveUpAt + (FirstPause * Math.Pow(PauseFactor, attempts - 1));
     }
+
+    /// <summary>
+    /// Checks whether a person's approval also covers a later plan. It does if the loser's pod has only been restarted
+    /// behind its fence, as in a partition: the choice, the steps and the rows at stake are the same.
+    /// </summary>
+    public static bool IsCoveredBy(RepairPlan approved, RepairPlan next)
+    {
+        var (before, now) = (approved.Case, next.Case);
+        var isSameChoice =
+            (now.Incident, now.Keep, now.Fork) == (before.Incident, before.Keep, before.Fork)
+            && (now.Loser.Instance, now.Loser.Timeline) == (before.Loser.Instance, before.Loser.Timeline);
+        var isRestartedBehindFence =
+            now.Loser.StartedAt != before.Loser.StartedAt && now.LoserSide is { IsFenced: true, IsLeaking: false };
+        var hasNewRisk =
+            now.Remaining.Any()
+            || now.Warnings.Except(before.Warnings).Any()
+            || (before.LoserSide.ClientCommits == 0 && now.LoserSide.ClientCommits != 0);
+        return isSameChoice
+            && isRestartedBehindFence
+            && !hasNewRisk
+            && MethodsOf(next).SequenceEqual(MethodsOf(approved));
+    }
+
+    static IEnumerable<(PlanStepKind, string?)> MethodsOf(RepairPlan plan) =>
+        plan.Steps.Select(step => (step.Kind, step.Method));
 }

@@ -74,7 +74,7 @@ internal sealed class RepairCoordinator(
                 $"The plan has changed, its hash is now {hash}: review it and approve it again.",
                 .. _recentPlans.DescribeChanges(approval.Hash, plan.Basis),
             ]);
-        return Start(plan, approval);
+        return Start(plan, approval with { Veto = WatchForVeto(plan.Case) });
     }
 
     /// <summary>Starts a plan that was just created, unless it may not be carried out.</summary>
@@ -95,6 +95,18 @@ internal sealed class RepairCoordinator(
         await _stop.CancelAsync();
         await Task.WhenAll(_running.Values.Select(run => run.Task));
         _stop.Dispose();
+    }
+
+    /// <summary>An approval overrules an earlier veto, but not a later one.</summary>
+    ObjectionCheck WatchForVeto(RepairCase approved)
+    {
+        var earlier = FindVeto();
+        return () => FindVeto() is { } user && user != earlier ? $"{user} vetoed it." : null;
+
+        string? FindVeto() =>
+            log.InstructionsFor(approved.Loser.Cluster) is var known && known.VetoedIncident == approved.Incident
+                ? known.VetoedBy
+                : null;
     }
 
     static OperationResult<RepairRun>.NotFound NotFound(PlanApproval approval) =>
@@ -192,25 +204,29 @@ internal sealed class RepairCoordinator(
             WasFenced = plan.Case.LoserSide.IsFenced,
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
         };
-        log.Write(run, "repair.approve", $"plan {run.Hash}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
+        var repeated = approval.Attempt > 1 ? $" (attempt {approval.Attempt} under the same approval)" : "";
+        log.Write(run, "repair.approve", $"plan {run.Hash}{repeated}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         foreach (var other in _running.Values.Where(other => other.Executor.Run.Cluster == run.Cluster))
             other.Replaced.Cancel();
         var replaced = new CancellationTokenSource();
         var approved = new ApprovedRun(plan, run, approval.Veto, replaced.Token);
         var executor = new PlanExecutor(approved, feed, actions.Tools, policy, log, timeouts, time);
-        _running[run.Id] = new(executor, replaced, RunAsync(executor, started.Task));
+        _running[run.Id] = new(executor, replaced, RunAsync(executor, plan, approval, started.Task));
         started.SetResult();
         return run;
     }
 
-    async Task RunAsync(PlanExecutor executor, Task started)
+    async Task RunAsync(PlanExecutor executor, RepairPlan plan, PlanApproval approval, Task started)
     {
         await started;
         try
         {
             await executor.RunAsync(_stop.Token);
+            if (executor.Run is { IsAutomatic: false, State: RepairRunState.Stopped or RepairRunState.NotVerified })
+                await RepeatAsync(executor.Run, plan, approval);
         }
+        catch (OperationCanceledException) when (_stop.IsCancellationRequested) { }
         // Nothing awaits a run, so an unexpected error would be lost otherwise.
         catch (Exception error)
         {
@@ -222,6 +238,28 @@ internal sealed class RepairCoordinator(
             var last = executor.Run;
             log.Remember(last.State is RepairRunState.Running ? last.AsInterrupted(time.GetUtcNow()) : last);
             _running.TryRemove(last.Id, out _);
+        }
+    }
+
+    /// <summary>After a failed replacement of pods, starts the next plan that its approval covers.</summary>
+    async Task RepeatAsync(RepairRun failed, RepairPlan plan, PlanApproval approval)
+    {
+        if (plan.Case.Pods is null || approval.Attempt >= PlanRetry.AttemptsMax)
+            return;
+        log.Remember(failed);
+        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < timeouts.Restart; )
+        {
+            await Task.Delay(timeouts.Retry, time, _stop.Token);
+            var isOverruled = GetLatestRun(failed.Cluster)?.Id != failed.Id || approval.Veto() is not null;
+            if (isOverruled || feed.Newest.GetValueOrDefault(failed.Cluster) is not { } snapshot)
+                return;
+            if (
+                FindCase(snapshot, approval.Keep) is RepairCaseResult.Open { Case: var current }
+                && actions.GetCached(current) is { } available
+                && Planner.Plan(current, available) is PlanResult.Ready { Plan: var next }
+                && PlanRetry.IsCoveredBy(plan, next)
+            )
+                Start(next, approval with { Hash = RepairStatus.HashOf(next), Attempt = approval.Attempt + 1 });
         }
     }
 
@@ -246,6 +284,9 @@ internal sealed class RepairCoordinator(
 internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, string Reason, Actor Actor)
 {
     public const int ReasonMax = 1000;
+
+    /// <summary>The number of the run under this approval: see <see cref="PlanRetry.IsCoveredBy"/>.</summary>
+    public int Attempt { get; init; } = 1;
 
     /// <inheritdoc cref="ApprovedRun.Veto"/>
     public ObjectionCheck Veto { get; init; } = () => null;

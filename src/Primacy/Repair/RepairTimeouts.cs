@@ -38,6 +38,9 @@ internal sealed record RepairTimeouts
     /// <summary>Between two attempts of a step that waits for the end of a partition.</summary>
     public TimeSpan Retry { get; init; } = TimeSpan.FromSeconds(2);
 
+    /// <summary>For a loser to return after an approved plan has failed. A kubelet waits up to 5 minutes.</summary>
+    public TimeSpan Restart { get; init; } = TimeSpan.FromMinutes(6);
+
     /// <summary>Checks whether a view is too old to act on, or from before a change of the clock.</summary>
     public bool IsOutdated(ClusterView view, TimeProvider time) =>
         (time.GetUtcNow() - view.At).Duration() > Observation;

@@ -81,7 +81,8 @@ internal sealed class StepActions(
         return await progress.Recording.CatchUpAsync(stop) is { } reason
             ? StepResult.Failed($"The recording has stopped: {reason}")
             : StepResult.Done(
-                $"Recorded up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; " + "recording continues."
+                $"Recorded up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; "
+                    + "recording continues."
             );
     }
 
@@ -129,8 +130,12 @@ internal sealed class StepActions(
     async Task<StepResult> CountRowsAsync(CancellationToken stop)
     {
         var divergences = tools.Divergences;
-        var sequences = await MoveSequencesAsync(stop);
-        var saved = await ExportRowsAsync(stop);
+        var lost = progress.StoppedAt is { } end
+            ? await progress.CountLossAsync(end, timeouts.Observation, stop)
+            : null;
+        // Without rows to merge, no key can clash, and probes leave no time for a precaution.
+        var sequences = lost == 0 && Options.HasSplitProbes ? null : await MoveSequencesAsync(stop);
+        var saved = await ExportRowsAsync(lost, stop);
         if (saved is not null && progress.Newest is { } snapshot)
             log.Write(snapshot, Plan.Case.Loser.Instance, saved);
         // This count only informs, so it is not awaited while probes are about to restart the primary to keep.
@@ -170,17 +175,12 @@ internal sealed class StepActions(
     }
 
     /// <summary>Returns null if clients can still write, or have written nothing.</summary>
-    async Task<SavedRows?> ExportRowsAsync(CancellationToken stop)
-    {
-        if (tools.Rows is null || progress.StoppedAt is not { } position)
-            return null;
-        var lost = await progress.CountLossAsync(position, timeouts.Observation, stop);
-        return lost == 0
+    async Task<SavedRows?> ExportRowsAsync(long? lost, CancellationToken stop) =>
+        tools.Rows is null || progress.StoppedAt is null || lost == 0
             ? null
             : await tools
                 .Rows.SaveAsync(Plan.Case.Loser, Plan.Case.Keep, lost ?? long.MaxValue, isRepeated: true)
                 .WaitAsync(stop);
-    }
 
     async Task<StepResult> CompleteAsync(CancellationToken stop)
     {
@@ -214,13 +214,13 @@ internal sealed class StepActions(
     }
 
     /// <summary>
-    /// Repeats the rejoin of <c>protect</c> while it cannot reach the primary. The loser is already stopped, so no
-    /// later plan could do that.
+    /// Repeats the rejoin of <c>protect</c> or of a person while it cannot reach the primary. The loser is already
+    /// stopped, so no later plan could do that.
     /// </summary>
     async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)
     {
         var result = await tools.RejoinerOf(step).RejoinAsync(request, stop);
-        if (!result.IsPassing || !Plan.NeedsRows)
+        if (!result.IsPassing || (Run.IsAutomatic && !Plan.NeedsRows))
             return result;
         var entry = new RepairLogEntry(
             "repair.step",
@@ -229,7 +229,7 @@ internal sealed class StepActions(
         );
         log.Write(progress.Feed.Newest[Run.Cluster], entry, actor: Run.Actor);
         var started = time.GetTimestamp();
-        var limit = tools.Lookup?.OptionsOf(Run.Cluster).RejoinTimeout;
+        var limit = Options.RejoinTimeout;
         while (result.IsPassing && time.GetElapsedTime(started) < limit)
         {
             await Task.Delay(timeouts.Retry + (time.GetElapsedTime(started) / 10), time, stop);

@@ -139,6 +139,55 @@ public sealed class LosingPodsTests
         Assert.Contains("It has returned. Do it by hand.", plan.RemainingWork);
     }
 
+    [Theory]
+    [InlineData("nothing", true)]
+    [InlineData("not restarted", false)]
+    [InlineData("fence", false)]
+    [InlineData("keep", false)]
+    [InlineData("timeline", false)]
+    [InlineData("incident", false)]
+    [InlineData("warning", false)]
+    public void Approval_LoserReturnsBehindItsFence_CoversTheNextPlanUnlessMoreHasChanged(string change, bool isCovered)
+    {
+        var approved = Plan(Sided, Actions(Yes));
+        var before = approved.Case;
+        var returned = before with
+        {
+            Loser = before.Loser with { StartedAt = Noon.AddMinutes(1) },
+            LoserSide = before.LoserSide with { IsFenced = true },
+        };
+
+        var next = change switch
+        {
+            "not restarted" => returned with { Loser = before.Loser },
+            "fence" => returned with { LoserSide = before.LoserSide },
+            "keep" => returned with { Keep = before.Keep with { StartedAt = Noon.AddMinutes(1) } },
+            "timeline" => returned with { Loser = returned.Loser with { Timeline = new(9) } },
+            "incident" => returned with { Incident = "another" },
+            "warning" => returned with { Warnings = ["d follows a."] },
+            _ => returned,
+        };
+
+        Assert.Equal(isCovered, PlanRetry.IsCoveredBy(approved, approved with { Case = next }));
+    }
+
+    [Theory]
+    [InlineData(true, false, true, true)]
+    [InlineData(true, true, false, true)]
+    [InlineData(true, true, true, false)]
+    [InlineData(false, false, false, false)]
+    public void Deletion_NeedsTheNetwork_UnlessAReadyLoserEndangersTheKeptPod(
+        bool inPods,
+        bool hasProbes,
+        bool isReady,
+        bool needs
+    )
+    {
+        var options = hasProbes ? RepairOptions.Default.WithSplitTolerance(TimeSpan.FromSeconds(50)) : new();
+
+        Assert.Equal(needs, PartitionWait.NeedsNetwork(new() { InPods = inPods }, options, isReady));
+    }
+
     /// <summary>The actions in pods, with the availability of their deletion.</summary>
     internal static AvailableActions Actions(ActionAvailability deletion) =>
         new(Yes, [new("sql", FenceEffect.BlocksWrites, Yes), new("pod", FenceEffect.RestartsServer, deletion)])

@@ -86,6 +86,33 @@ public sealed class ProtectModeTests
     }
 
     [Theory]
+    [InlineData(false, "Fence c")]
+    [InlineData(true, "Rejoin b c")]
+    public void StandbyOfAFencedPod_HasPromotedItself_IsFencedAndReplacedWithIt(bool isFenced, string expected)
+    {
+        var (third, idle, history) = (Promoted(Primary("c", 5, 0x5100)), Unused.Comparisons[0], HistoryOfB(""));
+        var cluster = Unused with
+        {
+            Members = [Unused.Members[0], Fenced(Unused.Members[1]), isFenced ? Fenced(third) : third],
+            Comparisons = [idle, idle with { Other = third.Id }],
+            Histories = [history, history with { Instance = third.Id, Timeline = new(5) }],
+        };
+        var context = Protect with { Managers = Protect.Managers with { InPods = true } };
+
+        var decision = new AutomationPolicy(
+            context,
+            cluster.View,
+            cluster.Assessment,
+            cluster.Incidents,
+            _ => LosingPodsTests.Actions(Yes)
+        ).Decide();
+
+        Assert.Empty(decision.Objections);
+        var servers = (decision.Plan?.Case.Pods?.Members ?? []).Prepend(decision.Effect!.Server);
+        Assert.Equal(expected, $"{decision.Effect.Action} {string.Join(' ', servers.Select(one => one.Instance))}");
+    }
+
+    [Theory]
     [InlineData("a", false, false, true)]
     [InlineData("b", true, false, true)]
     [InlineData("a", true, false, false)]

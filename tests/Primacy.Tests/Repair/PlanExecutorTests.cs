@@ -240,6 +240,16 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         Assert.EndsWith($"kubectl delete pod {run.Loser}", refusal.Remedy, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Rejoin_ApprovedByAPerson_IsRepeatedWhileItsFailureIsPassing()
+    {
+        _rejoiners.Add(new FailingRejoiner(passingFailures: 2));
+
+        var run = await WaitForEndAsync(await ApproveAsync());
+
+        Assert.Contains("It was called.", run.Outcome, StringComparison.Ordinal);
+    }
+
     RepairCoordinator RepairsWith(TimeSpan look)
     {
         var times = new RepairTimeouts
@@ -247,6 +257,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             Observation = look,
             Verify = TimeSpan.FromSeconds(1),
             BreachCheck = TimeSpan.Zero,
+            Retry = TimeSpan.FromMilliseconds(10),
         };
         ClusterOptions cluster = new()
         {
@@ -300,8 +311,8 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     }
 }
 
-/// <summary>Ends the run as soon as it is called.</summary>
-sealed class FailingRejoiner : IRejoiner
+/// <summary>Ends the run when it is called after its passing failures.</summary>
+sealed class FailingRejoiner(int passingFailures = 0) : IRejoiner
 {
     public string Name => "scripted";
 
@@ -312,7 +323,14 @@ sealed class FailingRejoiner : IRejoiner
     ) => new(new ActionAvailability.Possible("Rejoins.", ""));
 
     public Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
-        Task.FromResult(StepResult.Failed("It was called."));
+        Task.FromResult(
+            passingFailures-- > 0
+                ? StepResult.Failed("It is cut off.") with
+                {
+                    IsPassing = true,
+                }
+                : StepResult.Failed("It was called.")
+        );
 }
 
 /// <summary>A scripted fence and recorder, for moments that real servers cannot reproduce.</summary>

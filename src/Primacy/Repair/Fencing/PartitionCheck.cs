@@ -12,7 +12,7 @@ internal static class PartitionCheck
 {
     const string ProgramFailed = "38000";
 
-    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(8);
 
     /// <summary>
     /// Returns why the loser must not be restarted yet, as a sentence; null if it reaches the primary. Also returns
@@ -37,31 +37,35 @@ internal static class PartitionCheck
             await session.QueryAsync($"COPY (SELECT 1 WHERE false) TO PROGRAM {SqlLiteral.Of(CommandFor(keep))}");
             return null;
         }
-        catch (ServerErrorException denied) when (denied.SqlState is SqlStates.InsufficientPrivilege)
-        {
-            return null;
-        }
         catch (ServerErrorException failed) when (failed.SqlState is ProgramFailed)
         {
             return $"{loser.Instance} cannot reach {keep.Instance}, and would start as a primary again. "
                 + "It is rejoined when the network between them works.";
         }
-        catch (Exception fault) when (IsRejectedLogin(fault))
-        {
-            return null;
-        }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
-            return $"It is not known yet whether {loser.Instance} can reach {keep.Instance}.";
+            var (failure, cause) = ProbeFailureClassifier.Classify(
+                fault,
+                $"no answer within {Timeout.TotalSeconds:0} s"
+            );
+            return IsPassing(failure)
+                ? $"{loser.Instance} could not be asked whether it reaches {keep.Instance}: {cause.TrimEnd('.')}. "
+                    + "Primacy keeps asking. If this lasts, check the network between them. "
+                    + $"When it works and the rows are saved, run: kubectl delete pod {loser.Instance}"
+                : null;
         }
     }
 
-    /// <summary>No wait cures this, and without the login the restart is the only fence.</summary>
-    static bool IsRejectedLogin(Exception fault) =>
-        ConnectionErrors.IsExpected(fault)
-        && ProbeFailureClassifier.Classify(fault, "")
-            is (ProbeFailure.Authentication or ProbeFailure.Tls or ProbeFailure.Configuration, _);
+    /// <summary>No wait cures a rejected login, a denied statement or a server that is full of idle sessions.</summary>
+    static bool IsPassing(ProbeFailure failure) =>
+        failure
+            is ProbeFailure.TimedOut
+                or ProbeFailure.Refused
+                or ProbeFailure.Disconnected
+                or ProbeFailure.Unreachable
+                or ProbeFailure.StartingUp
+                or ProbeFailure.ShuttingDown;
 
     /// <summary>
     /// Returns a command that runs the pg_isready beside the server's own program, which sends no password. It fails

@@ -43,23 +43,17 @@ internal sealed class PodRejoiner(ServerLookup lookup, TimeProvider time) : IRej
             );
     }
 
-    /// <summary>Under a manager with a lock, a new pod waits for the primary by itself.</summary>
     public async Task<string?> FindWaitReasonAsync(
         RepairTarget loser,
         RepairTarget keep,
         CancellationToken cancellation
-    ) =>
-        lookup.ManagersOf(loser.Cluster).InPods && !await EndangersKeptPodAsync(loser, cancellation)
+    )
+    {
+        var isReady = await new KeptPodWait(lookup, time).FindReadyTimeAsync(loser, cancellation) is not null;
+        return PartitionWait.NeedsNetwork(lookup.ManagersOf(loser.Cluster), lookup.OptionsOf(loser.Cluster), isReady)
             ? await PartitionCheck.FindAsync(lookup.FindConnectionForChanges(loser), loser, keep, time, cancellation)
             : null;
-
-    /// <summary>
-    /// Checks for a ready loser under probes that look for a split. They restart the primary to keep as long as DNS has
-    /// the loser. Its deletion then has a lasting result even in a partition: the next pod does not become ready.
-    /// </summary>
-    async Task<bool> EndangersKeptPodAsync(RepairTarget loser, CancellationToken cancellation) =>
-        lookup.OptionsOf(loser.Cluster).HasSplitProbes
-        && await new KeptPodWait(lookup, time).FindReadyTimeAsync(loser, cancellation) is not null;
+    }
 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
         lookup.FindPod(request.Loser) is { } pod && lookup.Kubernetes is { } connection

@@ -29,6 +29,12 @@ public sealed class PartitionCheckTests
         login = login with { User = "unknown_role" };
         Assert.Null(await FindAsync());
 
+        login = WalEvidenceLab.Settings(servers.Lab, 1) with { Database = "missing" };
+        Assert.Null(await FindAsync());
+
+        await servers.Lab.StopAsync(1, Cancellation);
+        Assert.Matches(@"could not be asked whether it reaches \S+: \w.*kubectl delete pod", await FindAsync());
+
         Task<string?> FindAsync() =>
             PartitionCheck.FindAsync(login, TargetOf(1), TargetOf(2), TimeProvider.System, Cancellation);
 
