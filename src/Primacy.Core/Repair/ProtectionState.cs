@@ -27,7 +27,10 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
         if (facts.Context.IsDisabled)
             return Watched("Repairs are disabled. Remove 'repair: off' from the top of the configuration.");
         if (facts.Context.Mode is RepairMode.Observe)
-            return Watched("Primacy alerts, but fences no server. For that, set 'repair: protect'.");
+            return Watched(
+                $"Primacy alerts, but fences no server{(facts.SavesRows ? "" : " and saves no lost rows")}. "
+                    + "For that, set 'repair: protect'."
+            );
         EquatableArray<ProtectionGap> gaps = [.. new ProtectionGaps(facts).Find()];
         return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps) { Hooks = facts.Hooks };
     }
@@ -125,6 +128,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfAutomation(),
             .. OfRows(),
             .. OfHooks(),
+            .. OfSenders(),
             .. OfMissingCheck(),
         ];
 
@@ -190,7 +194,15 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     IEnumerable<ProtectionGap> OfAutomation()
     {
         if (!facts.Context.Rules.IsAutomatic)
-            return [new("mode", "A fence waits for an approval. To fence at once, set 'repair: protect'.")];
+            return
+            [
+                new(
+                    "mode",
+                    facts.SavesRows
+                        ? "A fence waits for an approval. To fence at once, set 'repair: protect'."
+                        : "A fence waits for an approval, and lost rows are not saved. For both, set 'repair: protect'."
+                ),
+            ];
         var fence = facts.Context.Rules.FenceFor(SplitKind.PassedOver) ?? RepairAction.Fence;
         return RepairGate.Check(fence, RepairAuthority.Automation, facts.Context, View).Select(ToGap);
     }
@@ -215,6 +227,16 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     IEnumerable<ProtectionGap> OfHooks() =>
         MemberHooks.FindGaps(facts.Hooks).Select(gap => new ProtectionGap("hook", gap, HookDelay, facts.Readiness!.At));
+
+    IEnumerable<ProtectionGap> OfSenders() =>
+        from primary in View.Primaries
+        let needed = primary.State?.Standbys.Count + RecordingNeed.SpareSenders + 1
+        where facts.SavesRows && View.Members.Count > 1 && primary.State?.Setup?.WalSendersMax < needed
+        select new ProtectionGap(
+            "senders",
+            $"Lost rows are not saved, because {primary.Id} has no WAL sender to spare. "
+                + $"Set max_wal_senders to at least {needed} on all members."
+        );
 
     IEnumerable<ProtectionGap> OfMissingCheck()
     {

@@ -8,10 +8,13 @@ namespace Primacy.Repair;
 /// <param name="From">The start of the WAL that may be lost.</param>
 internal sealed record RecordingNeed(Lsn From)
 {
+    /// <summary>The WAL senders that stay free for a backup, which takes two, and for a repair.</summary>
+    public const int SpareSenders = 3;
+
     /// <summary>How long to wait for the exact fork, before an estimate is used.</summary>
     static readonly TimeSpan ForkTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>True in a split; false if no standby receives the WAL.</summary>
+    /// <summary>True in a split; false if a member only lacks WAL.</summary>
     public bool IsSplit { get; init; }
 
     /// <summary>True if <see cref="From"/> is a fork that the analysis has found.</summary>
@@ -19,6 +22,12 @@ internal sealed record RecordingNeed(Lsn From)
 
     /// <summary>True while a standby seems to have caught up, so that earlier WAL is not worth fetching.</summary>
     public bool IsEnding { get; init; }
+
+    /// <summary>The bytes after <see cref="From"/> that some members have, while others lack them.</summary>
+    public ulong SharedBytes { get; init; }
+
+    /// <summary>The start of the WAL that no other member has, which comes first when time or space is short.</summary>
+    public Lsn UrgentFrom => new(From.Value + SharedBytes);
 
     /// <summary>Decides about a primary that answers; null if it is not to be recorded.</summary>
     /// <param name="current">The need of its recording; null if it has none.</param>
@@ -50,6 +59,13 @@ internal sealed record RecordingNeed(Lsn From)
     public static bool IsGone(ClusterView view, InstanceId primary, DateTimeOffset startedAt) =>
         view[primary]?.State is { } state ? state.StartedAt != startedAt : view.Primaries.Count > 0;
 
+    /// <summary>Returns the WAL senders to leave free, including one for each member that may connect again.</summary>
+    public static int CountSpareSenders(ClusterView view) =>
+        SpareSenders
+        + view.Members.Except(view.Primaries).Count(one => one.State is not { Upstream.IsStreaming: true });
+
     static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal) =>
-        wal is { IsEndangered: true } ? new(wal.From) { IsEnding = !wal.IsLate } : null;
+        wal is { IsEndangered: true }
+            ? new(wal.From) { IsEnding = !wal.IsLate, SharedBytes = wal.SharedTo?.BytesSince(wal.From) ?? 0 }
+            : null;
 }

@@ -13,6 +13,9 @@ internal sealed record ServerSetup
     /// <summary>The values of <see cref="LimitNames"/>.</summary>
     public EquatableArray<int> Limits { get; init; }
 
+    /// <summary>The value of max_wal_senders; null if unknown.</summary>
+    public int? WalSendersMax => Limits is [_, _, var senders, ..] ? senders : null;
+
     /// <summary>True with full_page_writes and either checksums or wal_log_hints, which pg_rewind requires.</summary>
     public bool IsRewindable { get; init; }
 

@@ -101,6 +101,14 @@ internal sealed class WalReader
         _filled += bytes;
     }
 
+    /// <summary>Drops the supplied data and any error, and continues at the start of a page.</summary>
+    public void SkipTo(Lsn page)
+    {
+        _multiPageRecord.Close();
+        (_windowLsn, _filled, _offset, _recordStart, _skipped) = (page, 0, 0, 0, 0);
+        (_isFirst, _previous, Error, Format) = (true, null, null, null);
+    }
+
     public WalReadResult Read()
     {
         var page = PeekRestOfPage();

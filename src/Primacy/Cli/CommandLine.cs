@@ -44,7 +44,7 @@ internal static class CommandLine
         ("to monitor", ["watch", "check", "top", "incidents", "divergence"]),
         ("on a database host", ["hooks", "rescue", "rejoin", "guard"]),
         ("to mute alerts", ["ack", "dismiss", "silence", "maintenance"]),
-        ("for other tasks", ["lab", "mcp", "completion", "version"]),
+        ("for other tasks", ["prune", "lab", "mcp", "completion", "version"]),
     ];
 
     public static RootCommand Create(CliServices services)
@@ -66,6 +66,7 @@ internal static class CommandLine
             GuardCommand.Create(services),
             AckCommand.Create(services),
             DismissCommand.Create(services),
+            PruneCommand.Create(services),
             SilenceCommand.Create(services),
             MaintenanceCommand.Create(services),
             NotifyCommand.Create(services),

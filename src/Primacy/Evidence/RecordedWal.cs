@@ -14,9 +14,52 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
 
     (string Path, SegmentFile File)? _last;
 
+    /// <summary>The parts that readers skip, in their order.</summary>
+    public IReadOnlyList<WalHole> Holes { get; init; } = [];
+
+    /// <summary>Reads all records. Before a known end, an error is damage, and reading continues behind it.</summary>
+    public WalSurvey Survey(Lsn start, Lsn end, CancellationToken cancellation)
+    {
+        const ulong Page = WalReader.PageBytes;
+        var (survey, reader) = (new WalSurvey(start), new WalReader(start));
+        while (reader.Position < end)
+        {
+            if (TryRead(survey.Tail is null ? end : Lsn.Min(end, new(reader.Position.Value + Page))))
+                continue;
+            var next = new Lsn(survey.Tail?.To.Value + Page ?? (survey.End.Value + Page - 1) / Page * Page);
+            if (!segments.ContainsKey(next.SegmentStart(segmentBytes)))
+                next = segments.Keys.Where(one => one > next).DefaultIfEmpty(end).Min();
+            survey.Skip(reader.Position, next);
+            reader.SkipTo(next);
+        }
+        // The last record may end with zeros, and a later recording may continue this one.
+        while (survey.Tail is null && TryRead(new(ulong.MaxValue))) { }
+        return survey;
+
+        bool TryRead(Lsn limit)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            if (!TryReadInto(reader, limit))
+                return false;
+            while (reader.Read() is WalReadResult.Record)
+                survey.Add(reader.Current);
+            return reader.Error is null;
+        }
+    }
+
     /// <summary>Supplies the next data to a reader, up to an end position; false if it is not recorded.</summary>
     public bool TryReadInto(WalReader reader, Lsn end)
     {
+        if (Holes.FirstOrDefault(one => reader.Position < one.To) is { } hole)
+        {
+            if (reader.Position >= hole.From)
+            {
+                reader.SkipTo(hole.To);
+                return true;
+            }
+            end = Lsn.Min(end, hole.From);
+        }
+        reader.SegmentBytes = (uint)segmentBytes;
         var offset = reader.Position.Value % segmentBytes;
         var start = new Lsn(reader.Position.Value - offset);
         if (!segments.TryGetValue(start, out var path))

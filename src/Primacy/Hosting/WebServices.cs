@@ -89,6 +89,7 @@ internal static class WebServices
         services.AddSingleton<PostmortemRoutes>();
         services.AddSingleton<AcknowledgementRoutes>();
         services.AddSingleton<LossRoutes>();
+        services.AddSingleton<PruneRoutes>();
         services.AddSingleton<DecisionRoutes>();
         services.AddSingleton<RescueRoutes>();
         services.AddSingleton<CatchUpRoutes>();

@@ -52,7 +52,7 @@ internal sealed class DivergenceBuilder(
     }
 
     public static DivergedSide Describe(BranchReader side) =>
-        new(side.Instance, side.Changes.Fork, side.Changes.To, side.Changes.Commits);
+        new(side.Instance, side.Changes.Fork, side.CoveredTo, side.Changes.Commits);
 
     /// <summary>Returns the databases that both sides have.</summary>
     async Task<List<(uint Oid, string Name)>> FindDatabasesAsync(CancellationToken cancellation)

@@ -8,7 +8,7 @@ namespace Primacy.Wal;
 /// <summary>The decision to record a primary, with five checks a second.</summary>
 public sealed class UnreplicatedWalTests
 {
-    PollingSequence _cluster = new("a,b,c");
+    PollingSequence _cluster = new("a,b");
     DateTimeOffset _now = DateTimeOffset.UnixEpoch;
     UnreplicatedWal? _wal;
 
@@ -16,8 +16,33 @@ public sealed class UnreplicatedWalTests
     public void Decide_OneStandbyIsOneCheckBehind_RecordsNothing()
     {
         for (var at = 1001; at < 1050; at++)
-            Assert.Null(Check(at, Standby(at - 1), "c refused"));
+            Assert.Null(Check(at, Standby(at - 1)));
         Assert.True(_wal?.IsReplicated);
+    }
+
+    [Theory]
+    [InlineData("c refused")]
+    [InlineData("c standby tl=3 lsn=0/1000 of=a")]
+    public void Decide_OneOfTwoStandbysLacksWal_RecordsFromItsPosition(string other)
+    {
+        _cluster = new("a,b,c");
+        Check(1000, Standby(1000), "c standby tl=3 lsn=0/1000 of=a");
+        Assert.Null(Check(1001, Standby(1001), other));
+        Assert.Null(Check(1002, Standby(1002), other));
+        Assert.Equal(new(new(0x1000)) { SharedBytes = 3 }, Check(1003, Standby(1003), other));
+    }
+
+    [Theory]
+    [InlineData(8, 0, 1)]
+    [InlineData(1, 9, 6)]
+    [InlineData(1, 3, 2)]
+    [InlineData(1, 0, null)]
+    public void FullShare_GivesUpOnlyWalThatAnotherMemberHas(uint from, uint shared, int? expected)
+    {
+        var window = new RecordingWindow(new(new(from)) { SharedBytes = shared }, segmentBytes: 1, bytesMax: 10);
+        StoredSegment[] segments = [.. Enumerable.Range(1, 10).Select(at => new StoredSegment(new((ulong)at), 1))];
+
+        Assert.Equal(expected, (int?)window.FindDispensable(segments)?.Value);
     }
 
     [Fact]
@@ -49,7 +74,7 @@ public sealed class UnreplicatedWalTests
     [Theory]
     [InlineData("b refused")]
     [InlineData("b standby tl=3 lsn=0/1000 of=a")]
-    [InlineData("b standby tl=4 lsn=0/9000 of=c")]
+    [InlineData("b standby tl=4 lsn=0/9000 of=a")]
     [InlineData("b primary tl=4 lsn=0/9000")]
     public void Decide_NoStandbyReceives_RecordsFromWhatOneHas(string other)
     {

@@ -235,7 +235,7 @@ sealed class CatchUpAttempt(CatchUpLab lab, CatchUpFault fault, Random random, u
     async Task BreakRecordingAsync()
     {
         await Eventually.Holds(
-            () => Find().All(file => Path.GetExtension(file) is ".zst" or ""),
+            () => Find().All(file => Path.GetExtension(file) is ".zst"),
             "the segment is compressed"
         );
         Assert.NotEmpty(Find());

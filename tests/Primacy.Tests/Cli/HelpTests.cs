@@ -31,6 +31,7 @@ public sealed class HelpTests
     [InlineData("ack")]
     [InlineData("recover")]
     [InlineData("dismiss")]
+    [InlineData("prune")]
     [InlineData("silence")]
     [InlineData("silence add")]
     [InlineData("silence list")]

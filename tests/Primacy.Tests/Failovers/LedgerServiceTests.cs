@@ -113,16 +113,9 @@ public sealed class LedgerServiceTests
         await service.StopAsync();
         var directory = Path.GetDirectoryName(segment)!;
         var manifest = Assert.IsType<BranchManifest>(BranchDirectory.ReadManifest(directory));
-        BranchDirectory.WriteManifest(
-            directory,
-            manifest with
-            {
-                HeldUpTo = manifest.From,
-                State = BranchManifest.Recording,
-            }
-        );
+        BranchDirectory.WriteManifest(directory, manifest with { State = BranchManifest.Recording });
         using (var file = File.OpenHandle(segment, FileMode.Open, FileAccess.Write))
-            await RandomAccess.WriteAsync(file, new byte[32], 0, Cancellation);
+            await RandomAccess.WriteAsync(file, new byte[RandomAccess.GetLength(file)], 0, Cancellation);
         var surveyed = new RecordingDecoder(directory).Survey(Cancellation);
         Assert.Equal(surveyed.HeldUpTo, surveyed.LastCommit);
 
@@ -201,6 +194,6 @@ public sealed class LedgerServiceTests
         var segment = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
         await Eventually.Holds(() => service.HasRecorded(segment), "the WAL is recorded");
         await servers.Lab.KillAsync(1, Cancellation);
-        return Directory.GetFiles(StateOf(service), segment, SearchOption.AllDirectories)[0];
+        return Directory.GetFiles(StateOf(service), $"{segment}.zst", SearchOption.AllDirectories)[0];
     }
 }

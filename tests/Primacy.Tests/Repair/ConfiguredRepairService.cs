@@ -229,7 +229,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         Directory.Exists(_directory["state/splits"])
         && Directory.GetFiles(
             _directory["state/splits"],
-            segment,
+            segment.All(char.IsAsciiHexDigit) ? $"{segment}.zst" : segment,
             new EnumerationOptions { RecurseSubdirectories = true }
         )
             is not [];

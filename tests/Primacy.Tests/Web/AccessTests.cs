@@ -104,6 +104,7 @@ public sealed class AccessTests
     [InlineData("/api/v1/maintenance")]
     [InlineData("/api/v1/silences")]
     [InlineData("/api/v1/dismissals")]
+    [InlineData("/api/v1/prune")]
     public async Task Action_TokenForReports_Returns403(string path)
     {
         await using var server = await WebServer.Start();

@@ -176,7 +176,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         );
         var segment = await _servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
         await Eventually.Holds(
-            () => Directory.GetFiles(_files["state"], segment, SearchOption.AllDirectories) is not [],
+            () => Directory.GetFiles(_files["state"], $"{segment}.zst", SearchOption.AllDirectories) is not [],
             "the WAL is recorded"
         );
         await _servers.Lab.KillAsync(1, Cancellation);

@@ -15,6 +15,7 @@ namespace Primacy.Losses.Copies;
 /// </summary>
 internal static class BranchDirectory
 {
+    const string ManifestCopy = "manifest.copy.json";
     const int NameLengthMax = 100;
     const int RecordingsMax = 100;
 
@@ -43,18 +44,25 @@ internal static class BranchDirectory
         );
     }
 
-    public static void WriteManifest(string directory, BranchManifest manifest) =>
-        DurableFile.Write(
-            Path.Combine(directory, BranchManifest.FileName),
-            JsonSerializer.SerializeToUtf8Bytes(manifest, Json.BranchManifest)
-        );
+    /// <summary>Writes the manifest twice, so that damage to this small file does not cost all WAL.</summary>
+    public static void WriteManifest(string directory, BranchManifest manifest)
+    {
+        var content = JsonSerializer.SerializeToUtf8Bytes(manifest, Json.BranchManifest);
+        DurableFile.Write(Path.Combine(directory, ManifestCopy), content);
+        DurableFile.Write(Path.Combine(directory, BranchManifest.FileName), content);
+    }
 
-    /// <summary>Returns the manifest in a directory; null if it is missing or broken.</summary>
-    public static BranchManifest? ReadManifest(string directory)
+    /// <summary>Returns the manifest in a directory; null if it is missing, or broken together with its copy.</summary>
+    public static BranchManifest? ReadManifest(string directory) =>
+        Path.Combine(directory, BranchManifest.FileName) is var path && File.Exists(path)
+            ? ReadFile(path) ?? ReadFile(Path.Combine(directory, ManifestCopy))
+            : null;
+
+    static BranchManifest? ReadFile(string path)
     {
         try
         {
-            var content = File.ReadAllBytes(Path.Combine(directory, BranchManifest.FileName));
+            var content = File.ReadAllBytes(path);
             var manifest = JsonSerializer.Deserialize(content, Json.BranchManifest);
             return manifest?.IsValid() is true ? manifest : null;
         }
@@ -187,7 +195,7 @@ internal sealed record BranchManifest
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool ForkUnknown { get; init; }
 
-    /// <summary>True if it was recorded without a split, because no standby received it.</summary>
+    /// <summary>True if it was recorded without a split, because a member lacked it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Precaution { get; init; }
 

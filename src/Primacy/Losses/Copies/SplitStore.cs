@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.IO.Enumeration;
+using System.Text;
 using Primacy.Evidence;
+using Primacy.Files;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Copies;
@@ -28,6 +30,20 @@ internal enum SpacePriority
     Split,
 }
 
+/// <summary>The reasons to keep or delete a recording or an export.</summary>
+internal enum EntryState
+{
+    InUse,
+    OpenLoss,
+
+    /// <summary>It may have rows that are nowhere else.</summary>
+    Unmerged,
+
+    /// <summary>Its WAL is not the only copy. The rows that were decoded from it may be.</summary>
+    Spare,
+    Merged,
+}
+
 /// <summary>
 /// The saved WAL and rows of all clusters, within one budget. What a repair keeps counts towards it, but is never
 /// refused. What may be the only copy of rows is deleted last.
@@ -40,11 +56,17 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>The subdirectory of a recording that gets its rows.</summary>
     public const string DecodedRows = "rows";
 
+    /// <summary>The disk space that recordings leave for their scripts in any case.</summary>
+    const long DecodingBytesMin = 32 << 20;
+
     /// <summary>The directories for the exports of repairs, their branches, and everything else.</summary>
     static readonly string[] Kinds = ["rows", "branches", "splits"];
 
     readonly Lock _gate = new();
     readonly DateTimeOffset _openedAt = time.GetUtcNow();
+
+    /// <summary>The entries of earlier releases, which are outside of the budget; null until they are found.</summary>
+    string[]? _inherited;
 
     public string Root { get; } = Path.Combine(Path.GetFullPath(stateDirectory), "splits");
 
@@ -58,6 +80,13 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>The recordings and exports of all clusters, without those of repairs.</summary>
     public IEnumerable<string> Entries => ListEntries(Root);
+
+    /// <summary>The recordings and exports of all clusters, including those of repairs.</summary>
+    public IEnumerable<string> AllEntries => Roots.SelectMany(ListEntries);
+
+    string InheritedFile => Path.Combine(Root, ".inherited");
+
+    IEnumerable<string> CountedEntries => AllEntries.Except(_inherited ?? []);
 
     IEnumerable<string> Roots => Kinds.Select(kind => Path.Combine(Path.GetFullPath(stateDirectory), kind));
 
@@ -139,6 +168,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     {
         lock (_gate)
         {
+            SaveInherited();
             while (BranchStorageException.Wrap(Root, () => FindShortage(bytes, priority)) is { } shortage)
             {
                 if (!BranchStorageException.Wrap(Root, () => TryDeleteOldest(priority)))
@@ -152,7 +182,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     {
         try
         {
-            return (ulong)new DriveInfo(stateDirectory).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes
+            return MeasureFree(stateDirectory) == 0
                 ? $"The disk of {stateDirectory} is too full to save lost rows. Free space there, or enlarge it."
                 : null;
         }
@@ -162,12 +192,59 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
+    /// <summary>Checks whether a file fits without any deletion.</summary>
+    public bool HasSpace(long bytes, SpacePriority priority) =>
+        BranchStorageException.Wrap(Root, () => FindShortage(bytes, priority)) is null;
+
+    /// <summary>
+    /// Returns the space for the scripts of a recording. They leave half of the budget to further recordings, but get
+    /// a quarter of it even if it is used up.
+    /// </summary>
+    public long FindRoomToDecode()
+    {
+        var ofBudget = Math.Max(options.BytesMax / 2 - MeasureCounted(), options.BytesMax / 4);
+        return Math.Min(Math.Max(ofBudget, DecodingBytesMin), MeasureFree(stateDirectory));
+    }
+
+    /// <summary>Returns the bytes of a disk that exports may fill. The rest is for the journal and for WAL.</summary>
+    public static long MeasureFree(string directory) =>
+        Math.Max(0, new DriveInfo(directory).AvailableFreeSpace - 2 * (long)WalSegmentWriter.ReserveBytes);
+
+    /// <summary>Finds the entries of earlier releases: all that exist before this one has saved anything.</summary>
+    public void FindInherited() =>
+        _inherited = File.Exists(InheritedFile)
+            ? [.. AllEntries.IntersectBy(File.ReadAllLines(InheritedFile), NameOf)]
+            : [.. AllEntries];
+
+    /// <summary>Returns the path of an entry within the state directory.</summary>
+    public string NameOf(string entry) => Path.GetRelativePath(stateDirectory, entry);
+
+    /// <summary>Deletes as much of an entry as its state allows, and returns that state and the freed bytes.</summary>
+    /// <param name="isForced">True to delete also what may be the only copy, unless its loss is open.</param>
+    public (EntryState State, long Bytes) Prune(string entry, bool isForced, bool isDryRun)
+    {
+        lock (_gate)
+        {
+            var state = StateOf(entry);
+            var isWhole = state is EntryState.Merged || (isForced && state is EntryState.Spare or EntryState.Unmerged);
+            if (!isWhole && state is not EntryState.Spare)
+                return (state, 0);
+            var bytes = Measure(entry) - (isWhole ? 0 : List(entry).Sum(Measure));
+            if (isDryRun)
+                return (state, bytes);
+            if (isWhole)
+                Directory.Delete(entry, recursive: true);
+            else
+                DeleteWal(entry);
+            return (state, bytes);
+        }
+    }
+
     public long MeasureAll() => Roots.Sum(Measure);
 
     /// <summary>Returns the number of bytes that a new recording could not take over.</summary>
     public long MeasureProtected() =>
-        Roots
-            .SelectMany(ListEntries)
+        CountedEntries
             .Where(entry => !IsMerged(entry))
             .Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
@@ -237,8 +314,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>Deletes the exports and downloads that an earlier process has not finished.</summary>
     public void DeleteUnfinished()
     {
-        var exports = Roots
-            .SelectMany(ListEntries)
+        var exports = AllEntries
             .SelectMany(entry => new[] { entry, Path.Combine(entry, DecodedRows + WalSegmentWriter.PartialSuffix) })
             .Where(path => Path.GetExtension(path) == WalSegmentWriter.PartialSuffix && Directory.Exists(path));
         foreach (var path in exports.Concat(List(Root).Where(one => Path.GetFileName(one) is ['.', ..])))
@@ -249,7 +325,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     static IEnumerable<string> ListEntries(string root) =>
         List(root).Where(cluster => Path.GetFileName(cluster) is not ['.', ..]).SelectMany(List);
 
-    static long Measure(string directory) =>
+    public static long Measure(string directory) =>
         Directory.Exists(directory)
             ? new FileSystemEnumerable<long>(
                 directory,
@@ -257,6 +333,36 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
                 new EnumerationOptions { RecurseSubdirectories = true }
             ).Sum()
             : 0;
+
+    long MeasureCounted() => MeasureAll() - (_inherited ?? []).Sum(Measure);
+
+    void SaveInherited()
+    {
+        if (_inherited is null || File.Exists(InheritedFile))
+            return;
+        try
+        {
+            PrivateDirectory.Create(Root);
+            DurableFile.Write(InheritedFile, Encoding.UTF8.GetBytes(string.Join('\n', _inherited.Select(NameOf))));
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // The caller's own file fails in the same way.
+        }
+    }
+
+    EntryState StateOf(string entry)
+    {
+        var isExporting = List(entry)
+            .Append(entry)
+            .Any(one => Path.GetExtension(one) == WalSegmentWriter.PartialSuffix);
+        if (isExporting || BranchDirectory.ReadManifest(entry) is { State: BranchManifest.Recording })
+            return EntryState.InUse;
+        return CopyPolicy.IsNeeded(CopyCatalog.ReadEntry(entry), FindLosses()) ? EntryState.OpenLoss
+            : IsMerged(entry) ? EntryState.Merged
+            : IsSpare(entry) ? EntryState.Spare
+            : EntryState.Unmerged;
+    }
 
     static bool IsSpare(string entry) => BranchDirectory.ReadManifest(entry) is { Spare: true };
 
@@ -286,22 +392,22 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         time.GetUtcNow() - TimeOf(entry) > Retention
         && !CopyPolicy.IsNeeded(CopyCatalog.ReadEntry(entry), FindLosses());
 
-    /// <summary>As much as is used has to stay free, so that a repair can still keep its branch.</summary>
+    /// <summary>As much as is used has to stay free, for decoding and for the branch of a repair.</summary>
     string? FindShortage(long bytes, SpacePriority priority)
     {
-        var (used, free) = (Measure(Root) + bytes, new DriveInfo(stateDirectory).AvailableFreeSpace - bytes);
+        var (used, free) = (MeasureCounted() + bytes, MeasureFree(stateDirectory) - bytes);
         var reserved = priority is SpacePriority.Precaution ? options.BytesMax / 4 : 0;
-        if (MeasureAll() + bytes > options.BytesMax - reserved)
+        if (used > options.BytesMax - reserved)
             return $"Saved data in {Path.GetDirectoryName(Root)} is limited to {options.BytesMax >> 20} MiB. "
-                + "Delete what is no longer needed there, or raise 'maxMiB' of 'splits'.";
-        return free < used + (long)WalSegmentWriter.ReserveBytes
+                + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
+        return free < Math.Max(used, DecodingBytesMin)
             ? $"The rest of the disk of {Root} is reserved for the journal and for repairs."
             : null;
     }
 
     bool TryDeleteOldest(SpacePriority priority)
     {
-        var entries = Roots.SelectMany(ListEntries).OrderBy(TimeOf).ToList();
+        var entries = AllEntries.OrderBy(TimeOf).ToList();
         if (
             entries.Find(one => IsSpare(one) && !CopyPolicy.IsOnlyCopy(CopyCatalog.ReadEntry(one), FindLosses())) is
             { } spare
@@ -315,7 +421,10 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             Directory.Delete(merged, recursive: true);
             return true;
         }
-        if (priority is not SpacePriority.Split || Entries.Where(IsExpired).MinBy(TimeOf) is not { } old)
+        if (
+            priority is not SpacePriority.Split
+            || Entries.Intersect(CountedEntries).Where(IsExpired).MinBy(TimeOf) is not { } old
+        )
             return false;
         Directory.Delete(old, recursive: true);
         Displaced.Enqueue(old);

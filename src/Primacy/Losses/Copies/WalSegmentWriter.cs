@@ -27,6 +27,9 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
     /// <summary>The position up to which WAL is durable.</summary>
     public Lsn FlushedLsn { get; private set; } = start;
 
+    /// <summary>Gets the path of each file that is durable and no longer written.</summary>
+    public Action<string>? Closed { get; init; }
+
     public static string GetFileName(TimelineId timeline, Lsn position, ulong segmentBytes)
     {
         var number = position.Value / segmentBytes;
@@ -73,6 +76,17 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
         FlushedLsn = _written;
     }
 
+    /// <summary>Ends writing. The last segment stays partial.</summary>
+    public void Close()
+    {
+        if (_open is null)
+            return;
+        Sync();
+        _open.Dispose();
+        _open = null;
+        Closed?.Invoke(_name + PartialSuffix);
+    }
+
     public void Dispose() => _open?.Dispose();
 
     /// <summary>
@@ -100,5 +114,6 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
         _open = null;
         File.Move(_name + PartialSuffix, _name);
         DurableFile.SyncDirectory(directory);
+        Closed?.Invoke(_name);
     }
 }

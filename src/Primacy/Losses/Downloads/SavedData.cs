@@ -43,14 +43,13 @@ internal sealed class SavedData(
             var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
             if (limit > 0 && taken > limit - taken)
                 return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
-                    + "Fetch them with 'primacy divergence CLUSTER --export DIR' and delete them there, "
-                    + "or raise 'maxMiB' of 'splits'.";
+                    + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
             var used = store.MeasureAll();
             var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
             return used <= free
                 ? null
-                : $"Saved rows and WAL take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. Fetch them "
-                    + "with 'primacy divergence CLUSTER --export DIR' and delete them there, or enlarge the volume.";
+                : $"Saved rows and WAL take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. "
+                    + "Run 'primacy prune', or enlarge the volume.";
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {

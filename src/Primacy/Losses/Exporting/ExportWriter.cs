@@ -22,9 +22,12 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
     /// <summary>A sentence about a source that ends before its branch does; null if it does not.</summary>
     public string? CutOff { get; init; }
 
+    /// <summary>The size to which a decoder limits the export, by leaving out the largest transactions.</summary>
+    public long SpaceBytes { get; init; } = long.MaxValue;
+
     /// <summary>Leaves the rest of the disk to the journal and to WAL, but ignores the budget.</summary>
     public static ExportWriter OutsideBudget(string path, string stateDirectory, TimeProvider time) =>
-        new(path, () => EnsureReserve(stateDirectory), time);
+        new(path, () => EnsureReserve(stateDirectory), time) { SpaceBytes = SplitStore.MeasureFree(stateDirectory) };
 
     /// <summary>Makes the scripts print why they may lack later commits.</summary>
     public static void AddWarning(ExportDirectory directory, string reason, string end)
@@ -103,7 +106,7 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
 
     static void EnsureReserve(string stateDirectory)
     {
-        if ((ulong)new DriveInfo(stateDirectory).AvailableFreeSpace < 2 * WalSegmentWriter.ReserveBytes)
+        if (SplitStore.MeasureFree(stateDirectory) == 0)
             throw new BranchStorageException(
                 $"The rest of the disk of {stateDirectory} is reserved for the journal and for WAL."
             );

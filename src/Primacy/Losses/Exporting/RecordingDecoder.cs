@@ -36,11 +36,7 @@ internal sealed class RecordingDecoder
         };
         var beside = SplitStore.List(Path.GetDirectoryName(_directory) ?? _directory);
         Segments = SplitStore.FindSegments(beside, new(_manifest.Instance), _server, withPartial: true);
-        _start = Lsn.Parse(_manifest.From);
-        while (
-            Segments.TryGetValue(new(_start.Value - _server.SegmentBytes), out var file) && !SegmentFile.IsPartial(file)
-        )
-            _start = new(_start.Value - _server.SegmentBytes);
+        _start = Segments.Keys.Append(Lsn.Parse(_manifest.From)).Min();
     }
 
     /// <summary>The files by the position of their start.</summary>
@@ -68,33 +64,13 @@ internal sealed class RecordingDecoder
     /// </summary>
     public BranchManifest Survey(CancellationToken cancellation)
     {
-        var (wal, reader) = (new RecordedWal(Segments, _server.SegmentBytes), new WalReader(_start));
-        var end = _server.FlushedLsn;
-        var lastCommit = _start;
-        ReadTo(end);
-        var isIntact = reader.Error is null && reader.Position >= _server.FlushedLsn;
-        // The last record may end with zeros, and a later recording may continue this one.
-        ReadTo(new(ulong.MaxValue));
-        return _manifest with { HeldUpTo = end.ToString(), LastCommit = (isIntact ? lastCommit : end).ToString() };
-
-        void ReadTo(Lsn limit)
+        var survey = ReadAll(cancellation);
+        var end = Lsn.Max(survey.End, _server.FlushedLsn);
+        return _manifest with
         {
-            while (reader.Error is null && wal.TryReadInto(reader, limit))
-            {
-                cancellation.ThrowIfCancellationRequested();
-                while (reader.Read() is WalReadResult.Record)
-                {
-                    var record = reader.Current;
-                    end = Lsn.Max(end, record.End);
-                    if (
-                        record.ResourceManager is ResourceManager.Transaction
-                        && TransactionEnd.TryRead(record, out var found)
-                        && found.IsCommit
-                    )
-                        lastCommit = record.End;
-                }
-            }
-        }
+            HeldUpTo = $"{end}",
+            LastCommit = $"{(survey.Tail is null ? survey.LastCommit : end)}",
+        };
     }
 
     /// <summary>Writes the export. Its gaps include the end of a recording that was cut off.</summary>
@@ -112,12 +88,17 @@ internal sealed class RecordingDecoder
             ?? throw new IOException(
                 $"{Path.Combine(_directory, HistoryFile.NameOf(timeline))} is missing or damaged."
             );
+        // Reading starts behind the holes before the fork. The primary has that WAL, too.
+        var common = fork ?? Lsn.Parse(_manifest.DecodedFor ?? _manifest.Fork);
+        var holes = ReadAll(cancellation).Holes;
+        var start = holes.FindLast(hole => hole.To <= common)?.To ?? _start;
+        holes.RemoveAll(hole => hole.To <= start);
         var recorded = new RecordedServer(
             instance,
             _server,
             lineage.Switches,
-            new(Segments, _server.SegmentBytes),
-            _start
+            new(Segments, _server.SegmentBytes) { Holes = holes },
+            start
         );
         var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), writer.Time)
         {
@@ -136,9 +117,16 @@ internal sealed class RecordingDecoder
             var decoded = await Task.Run(() => branch.ExportAsync(primary, files, stop), stop);
             if (cutOff is not null)
                 ExportWriter.AddWarning(files, "is from a recording that was cut off", $"{_server.FlushedLsn}");
-            return decoded with { At = _manifest.WrittenAt };
+            return decoded with { At = _manifest.WrittenAt, Gaps = [.. holes.Select(Describe), .. decoded.Gaps] };
         }
     }
+
+    static string Describe(WalHole hole) =>
+        $"The WAL between {hole.From} and {hole.To} is damaged or was not recorded."
+        + (hole.IsIdle ? "" : " Later rows may depend on it, so they are only in the .jsonl files, not in the script.");
+
+    WalSurvey ReadAll(CancellationToken cancellation) =>
+        new RecordedWal(Segments, _server.SegmentBytes).Survey(_start, _server.FlushedLsn, cancellation);
 
     /// <summary>Returns the position after the last byte of its own files that is not zero.</summary>
     Lsn FindWrittenEnd()

@@ -1,4 +1,6 @@
+using System.IO.Enumeration;
 using System.Text;
+using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Losses.Copies;
 using Primacy.Repair;
@@ -10,10 +12,11 @@ namespace Primacy.Losses.Recording;
 /// <summary>Writes the files of a recorded branch: WAL segments, the history file and the manifest.</summary>
 internal sealed class BranchArchive : IDisposable
 {
-    readonly WalSegmentWriter _files;
     readonly TimeProvider _time;
     readonly Lock _gate = new();
     BranchManifest _manifest;
+    WalSegmentWriter _files;
+    Task _compression = Task.CompletedTask;
     bool _hasEnded;
 
     /// <param name="root">The directory in which that of the branch is created.</param>
@@ -22,7 +25,6 @@ internal sealed class BranchArchive : IDisposable
     {
         var loser = source.Target;
         Directory = BranchStorageException.Wrap(root, () => BranchDirectory.Create(root, loser, fork));
-        _files = new WalSegmentWriter(Directory, source.Server.SegmentBytes, from);
         _time = time;
         _manifest = new BranchManifest
         {
@@ -40,6 +42,7 @@ internal sealed class BranchArchive : IDisposable
             State = BranchManifest.Recording,
             Why = BranchManifest.RecordingReason,
         };
+        _files = CreateWriter(from);
         var historyFile = Path.Combine(Directory, HistoryFile.NameOf(loser.Timeline));
         if (source.History is { } history)
             Run(() => DurableFile.Write(historyFile, Encoding.UTF8.GetBytes(history)));
@@ -74,20 +77,40 @@ internal sealed class BranchArchive : IDisposable
         }
     }
 
-    /// <summary>Deletes a segment if it is here, and returns the size that it had.</summary>
-    public long DeleteSegment(TimelineId timeline, Lsn start)
+    /// <summary>Returns a writer whose finished segments are compressed.</summary>
+    public WalSegmentWriter CreateWriter(Lsn start) =>
+        new(Directory, _manifest.SegmentBytes, start) { Closed = CompressLater };
+
+    /// <summary>Continues with a later segment.</summary>
+    public void SkipTo(Lsn start)
     {
-        var path = Path.Combine(Directory, WalSegmentWriter.GetFileName(timeline, start, _manifest.SegmentBytes));
-        if (Array.Find([path, path + WalSegmentWriter.PartialSuffix], File.Exists) is not { } file)
-            return 0;
-        Run(() => File.Delete(file));
-        return (long)_manifest.SegmentBytes;
+        Run(_files.Close);
+        _files = CreateWriter(start);
+    }
+
+    public void WaitForCompression() => _compression.Wait();
+
+    /// <summary>Returns the segments, oldest first.</summary>
+    public List<StoredSegment> ListSegments() =>
+        [
+            .. from file in ListFiles()
+            where file.Start is not null
+            orderby file.Start
+            select new StoredSegment(file.Start.GetValueOrDefault(), file.Bytes),
+        ];
+
+    /// <summary>Deletes a segment if it is here.</summary>
+    public void DeleteSegment(Lsn start)
+    {
+        foreach (var file in ListFiles().Where(one => one.Start == start))
+            Run(() => File.Delete(file.Path));
     }
 
     /// <summary>Writes the final state to the manifest.</summary>
     public void End(string state, string why)
     {
-        Sync();
+        Run(_files.Close);
+        WaitForCompression();
         lock (_gate)
         {
             SetState(state, why, FlushedLsn);
@@ -120,7 +143,47 @@ internal sealed class BranchArchive : IDisposable
         Run(() => System.IO.Directory.Delete(Directory, recursive: true));
     }
 
-    public void Dispose() => _files.Dispose();
+    public void Dispose()
+    {
+        _files.Dispose();
+        WaitForCompression();
+    }
+
+    /// <summary>Compresses one file at a time, beside the stream.</summary>
+    void CompressLater(string path)
+    {
+        lock (_gate)
+            _compression = _compression.ContinueWith(
+                _ => Compress(path),
+                CancellationToken.None,
+                TaskContinuationOptions.LongRunning,
+                TaskScheduler.Default
+            );
+    }
+
+    void Compress(string path)
+    {
+        try
+        {
+            // After a kill, only the manifest shows that a last segment is missing or damaged.
+            lock (_gate)
+                BranchDirectory.WriteManifest(Directory, _manifest = _manifest with { HeldUpTo = $"{FlushedLsn}" });
+            SegmentFile.Compress(path);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // The plain file is as good, and the next segment reports a full disk.
+        }
+    }
+
+    List<(string Path, Lsn? Start, long Bytes)> ListFiles() =>
+        BranchStorageException.Wrap(
+            Directory,
+            () => new FileSystemEnumerable<(string, Lsn?, long)>(Directory, DescribeFile).ToList()
+        );
+
+    (string, Lsn?, long) DescribeFile(ref FileSystemEntry file) =>
+        (file.ToFullPath(), WalSegmentWriter.FindStart(file.ToFullPath(), _manifest.SegmentBytes), file.Length);
 
     void Run(Action act) =>
         BranchStorageException.Wrap(

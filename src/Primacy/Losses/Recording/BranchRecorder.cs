@@ -96,7 +96,7 @@ internal sealed class BranchRecorder(
             using var deadline = new CancellationTokenSource(BranchSource.Timeout, time);
             await using var timedOut = deadline.Token.Register(stop.Cancel);
             await using var cancelled = cancellation.Register(stop.Cancel);
-            recording = await StartRecordingAsync(new BranchSource(loser, settings, stop.Token), fork, stop);
+            recording = await StartRecordingAsync(loser, settings, fork, stop);
             await recording.Started;
             return new RecordingStart.Started(recording);
         }
@@ -127,21 +127,21 @@ internal sealed class BranchRecorder(
             await stream.ReportWrittenAsync(range.From);
     }
 
-    async Task<BranchRecording> StartRecordingAsync(BranchSource source, Lsn fork, CancellationTokenSource stop)
+    async Task<BranchRecording> StartRecordingAsync(
+        RepairTarget loser,
+        ConnectionSettings settings,
+        Lsn fork,
+        CancellationTokenSource stop
+    )
     {
-        var connection = await source.OpenAsync();
-        try
+        var source = new BranchSource(loser, settings, stop.Token);
+        await using (await source.OpenAsync())
         {
             if (FindDiskShortage(source, fork) is { } shortage)
                 throw new BranchStorageException(shortage);
-            var archive = new BranchArchive(root, source, fork, source.GetSegmentStart(fork), time);
-            return new BranchRecording(source, archive, connection, stop);
         }
-        catch
-        {
-            await connection.DisposeAsync();
-            throw;
-        }
+        var wal = new WalRecording(loser, new(fork) { IsSplit = true, IsFork = true }, root, time);
+        return new BranchRecording(wal, settings, source.Server.FlushedLsn, stop);
     }
 
     /// <summary>Returns why the disk is too small for the branch and the journal; null if it is large enough.</summary>

@@ -1,12 +1,11 @@
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Losses.Recording;
 
 /// <summary>
-/// Records one branch in the background until the server ends its stream, recording fails, or it is disposed of.
+/// Runs the recording of a repair, whose steps wait until WAL is durable. Any interruption ends it.
 /// </summary>
 internal sealed class BranchRecording : IBranchRecording
 {
@@ -14,8 +13,7 @@ internal sealed class BranchRecording : IBranchRecording
 
     const string StoppedEarly = "Recording was stopped before the server ended its stream.";
 
-    readonly BranchSource _source;
-    readonly BranchArchive _archive;
+    readonly WalRecording _wal;
     readonly CancellationTokenSource _cancellation;
     readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     readonly Task<RecordingResult> _run;
@@ -26,20 +24,20 @@ internal sealed class BranchRecording : IBranchRecording
     Exception? _failure;
     Lsn? _blockedAt;
 
+    /// <param name="initialLsn">The end of the server's WAL at this moment.</param>
     public BranchRecording(
-        BranchSource source,
-        BranchArchive archive,
-        PostgresConnection connection,
+        WalRecording wal,
+        ConnectionSettings settings,
+        Lsn initialLsn,
         CancellationTokenSource cancellation
     )
     {
-        (_source, _archive, _cancellation) = (source, archive, cancellation);
-        _flushedLsn = archive.FlushedLsn.Value;
-        _initialLsn = source.Server.FlushedLsn;
-        _run = Task.Run(() => RunAsync(connection));
+        (_wal, _initialLsn, _cancellation) = (wal, initialLsn, cancellation);
+        wal.Flush = Sync;
+        _run = Task.Run(() => RunAsync(settings));
     }
 
-    public string Directory => _archive.Directory;
+    public string Directory => _wal.Directory ?? throw new InvalidOperationException("Recording has not started.");
 
     public Lsn FlushedLsn => new(Volatile.Read(ref _flushedLsn));
 
@@ -51,8 +49,8 @@ internal sealed class BranchRecording : IBranchRecording
     public async Task<string?> CatchUpAsync(CancellationToken cancellation)
     {
         if (!await WaitUntilDurableAsync(_initialLsn, cancellation))
-            return Fault ?? $"{_source.Target.Instance} stopped before all WAL that it had written was recorded.";
-        _archive.SetState(BranchManifest.Recording, BranchManifest.RecordingReason, FlushedLsn);
+            return Fault ?? $"{_wal.Target.Instance} stopped before all WAL that it had written was recorded.";
+        _wal.Archive?.SetState(BranchManifest.Recording, BranchManifest.RecordingReason, FlushedLsn);
         return null;
     }
 
@@ -61,7 +59,7 @@ internal sealed class BranchRecording : IBranchRecording
         if (stoppedAt is not { } position || !await WaitUntilDurableAsync(position, cancellation))
             return await _run.WaitAsync(cancellation);
         _blockedAt = position;
-        _archive.SetState(Blocked, DescribeBlocked(position), FlushedLsn);
+        _wal.Archive?.SetState(Blocked, DescribeBlocked(position), FlushedLsn);
         return new RecordingResult(FlushedLsn, null);
     }
 
@@ -94,7 +92,7 @@ internal sealed class BranchRecording : IBranchRecording
         await DisposeAsync();
         try
         {
-            _archive.Delete();
+            _wal.Archive?.Delete();
         }
         catch (BranchStorageException)
         {
@@ -102,12 +100,14 @@ internal sealed class BranchRecording : IBranchRecording
         }
     }
 
-    async Task<RecordingResult> RunAsync(PostgresConnection connection)
+    async Task<RecordingResult> RunAsync(ConnectionSettings settings)
     {
         RecordingResult result;
         try
         {
-            result = await RecordAsync(connection);
+            await _wal.RecordAsync(settings, _cancellation.Token);
+            Sync();
+            result = new RecordingResult(FlushedLsn, null);
         }
         // Expected or not: a repair that is about to fence the server has to learn that recording has failed.
         catch (Exception fault)
@@ -123,65 +123,12 @@ internal sealed class BranchRecording : IBranchRecording
         return result;
     }
 
-    async Task<RecordingResult> RecordAsync(PostgresConnection connection)
-    {
-        var at = _archive.FlushedLsn;
-        while (true)
-        {
-            await using var closed = connection;
-            var range = _source.GetRange(at);
-            if (await RecordAsync(new WalStream(connection), range) is { } result)
-                return result;
-            at = range.To;
-            connection = await _source.OpenAsync();
-        }
-    }
-
-    /// <summary>Records one range of WAL; null when it is complete and another range follows.</summary>
-    async Task<RecordingResult?> RecordAsync(WalStream stream, WalRange range)
-    {
-        await stream.StartAsync(range);
-        if (range.From >= _source.Server.FlushedLsn)
-            _started.TrySetResult();
-        while (true)
-        {
-            var next = stream.ReadNextAsync();
-            if (!next.IsCompleted)
-                Sync();
-            switch (await next)
-            {
-                case WalStreamMessage.Data when Record(stream, range):
-                    Sync();
-                    return null;
-                case WalStreamMessage.ReplyRequest:
-                    Sync();
-                    await stream.ReportWrittenAsync(FlushedLsn);
-                    break;
-                case WalStreamMessage.Shutdown:
-                    Sync();
-                    return new RecordingResult(FlushedLsn, null);
-                case WalStreamMessage.TimelineEnd:
-                    Sync();
-                    return new(FlushedLsn, $"{_source.Target.Instance} has left timeline {range.Timeline}.");
-            }
-        }
-    }
-
-    /// <summary>Appends the received data; true when the range is complete.</summary>
-    bool Record(WalStream stream, WalRange range)
-    {
-        var left = range.To.BytesSince(stream.Position);
-        var data = (ulong)stream.Data.Length < left ? stream.Data : stream.Data[..(int)left];
-        _archive.Append(range.Timeline, stream.Position, data);
-        return (ulong)data.Length == left;
-    }
-
     void Sync()
     {
-        _archive.Sync();
-        if (_archive.FlushedLsn == FlushedLsn)
+        _wal.Archive?.Sync();
+        if (_wal.Archive?.FlushedLsn is not { } flushed || flushed == FlushedLsn)
             return;
-        Volatile.Write(ref _flushedLsn, _archive.FlushedLsn.Value);
+        Volatile.Write(ref _flushedLsn, flushed.Value);
         _started.TrySetResult();
         Interlocked
             .Exchange(ref _progress, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
@@ -193,11 +140,11 @@ internal sealed class BranchRecording : IBranchRecording
         try
         {
             if (result.Fault is not { } reason)
-                _archive.End(BranchManifest.Complete, BranchManifest.CompleteReason);
+                _wal.End(BranchManifest.Complete, BranchManifest.CompleteReason);
             else if (_blockedAt is { } position)
-                _archive.End(Blocked, DescribeBlocked(position));
+                _wal.End(Blocked, DescribeBlocked(position));
             else
-                _archive.End("incomplete", reason);
+                _wal.End("incomplete", reason);
             return result;
         }
         catch (Exception fault)
@@ -207,7 +154,7 @@ internal sealed class BranchRecording : IBranchRecording
         }
         finally
         {
-            _archive.Dispose();
+            _wal.Dispose();
         }
     }
 
@@ -218,5 +165,5 @@ internal sealed class BranchRecording : IBranchRecording
         _cancellation.IsCancellationRequested ? StoppedEarly
         : fault is BranchStorageException ? fault.Message
         : !ReplicationErrors.IsExpected(fault) ? $"Recording failed because of an internal error: {fault.Message}"
-        : $"{_source.Target.Instance} ended its stream without shutting down: {ConnectionErrors.Describe(fault)}.";
+        : $"{_wal.Target.Instance} ended its stream without shutting down: {ConnectionErrors.Describe(fault)}.";
 }

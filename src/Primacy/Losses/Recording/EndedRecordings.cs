@@ -112,7 +112,7 @@ internal sealed partial class EndedRecordings(
     )
     {
         if (manifest.FindPrimary(snapshot.View) is { } own)
-            return manifest.Spare || TryRelease(path, manifest, snapshot, own);
+            return manifest is { Spare: true, Precaution: false } || TryRelease(path, manifest, snapshot, own);
         switch (Decide(path, manifest, snapshot))
         {
             case RecordingStep.Survey when !List(snapshot).Exists(one => Continues(one.Manifest)):
@@ -182,7 +182,12 @@ internal sealed partial class EndedRecordings(
         else if (unreplicated.Find(manifest.Cluster, own) is { IsReplicated: true })
             store.Delete(path);
         else
+        {
+            // While one member stays down, WAL that the others have must not keep newer WAL from being recorded.
+            if (!manifest.Spare && unreplicated.Find(manifest.Cluster, own)?.SharedTo >= Lsn.Parse(manifest.HeldUpTo))
+                BranchDirectory.WriteManifest(path, manifest with { Spare = true });
             return false;
+        }
         return true;
     }
 
@@ -205,7 +210,10 @@ internal sealed partial class EndedRecordings(
         BranchDirectory.WriteManifest(path, manifest with { Spare = false });
         SplitStore.TryDelete(target);
         catalog.Synchronize(snapshot.Cluster);
-        var writer = new ExportWriter(target, () => store.EnsureSpace(0), time);
+        var writer = ExportWriter.OutsideBudget(target, store.Root, time) with
+        {
+            SpaceBytes = store.FindRoomToDecode(),
+        };
         var ofEntry = entries.LastOrDefault(one => one.Outcome is null && wal.IsOf(one))?.Fork;
         await new RecordingDecoder(path).ExportAsync((primary.Id, settings), ofEntry, writer, cancellation);
         BranchDirectory.WriteManifest(path, manifest with { Spare = false, DecodedFor = fork?.ToString() });

@@ -8,7 +8,7 @@ namespace Primacy.Losses.Recording;
 
 /// <summary>Runs a recording in the background, and connects again as long as its server may return.</summary>
 internal sealed partial class RecordingRun(
-    SplitRecording recording,
+    WalRecording recording,
     SnapshotFeed feed,
     IServerLookup lookup,
     TimeProvider time,
@@ -17,26 +17,25 @@ internal sealed partial class RecordingRun(
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     static readonly TimeSpan RetryIntervalMax = TimeSpan.FromSeconds(10);
+    static readonly TimeSpan RestartDelay = TimeSpan.FromMinutes(1);
 
     readonly RepairTarget _target = recording.Target;
     readonly CancellationTokenSource _stop = new();
     Task _run = Task.CompletedTask;
+    long? _failedAt;
 
-    public SplitRecording Recording => recording;
+    public WalRecording Recording => recording;
 
     public bool HasEnded => _run.IsCompleted;
 
     /// <summary>Why WAL is not recorded although the server answers; null if it is.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>The key of the incident whose receivers know of the failure.</summary>
-    public string? NotifiedIncident { get; set; }
+    /// <summary>True some time after an error has ended it, such as one of the disk.</summary>
+    public bool IsDueAgain => _failedAt is { } at && time.GetElapsedTime(at) > RestartDelay;
 
     /// <summary>True if it has ended because its server had vanished. One that returns gets a new recording.</summary>
     public bool IsServerGone { get; private set; }
-
-    /// <summary>True if the server has removed the next WAL, so that only a new recording can go on.</summary>
-    public bool IsOvertaken { get; private set; }
 
     ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
 
@@ -69,7 +68,7 @@ internal sealed partial class RecordingRun(
         catch (Exception fault)
         {
             Failure = why = fault.Message;
-            IsOvertaken = recording.Directory is not null && ReplicationErrors.IsWalRemoved(fault);
+            _failedAt = time.GetTimestamp();
             LogEnded(_target.Cluster, _target.Instance, why);
         }
         timer.Dispose();
@@ -92,7 +91,7 @@ internal sealed partial class RecordingRun(
     async Task<bool> RecordWithRetriesAsync(CancellationToken stop)
     {
         var (failedAt, pause) = (time.GetTimestamp(), TimeSpan.Zero);
-        for (; ; await Task.Delay(PollInterval, time, stop))
+        for (string? logged = null; ; await Task.Delay(PollInterval, time, stop))
         {
             if (View is not { } view || RecordingNeed.IsGone(view, _target.Instance, _target.StartedAt))
                 return false;
@@ -108,8 +107,9 @@ internal sealed partial class RecordingRun(
             catch (Exception fault) when (IsTransient(fault))
             {
                 stop.ThrowIfCancellationRequested();
-                if (pause == TimeSpan.Zero)
+                if (fault.Message != logged)
                     LogInterrupted(_target.Cluster, _target.Instance, ConnectionErrors.Describe(fault));
+                logged = fault.Message;
                 pause = time.GetElapsedTime(startedAt) > 2 * BranchSource.Timeout ? PollInterval : Lengthen(pause);
                 if (fault is BranchStorageException || (pause == RetryIntervalMax && recording.Directory is { }))
                     Failure = fault.Message;
@@ -144,9 +144,7 @@ internal sealed partial class RecordingRun(
         TimeSpan.FromTicks(Math.Clamp(pause.Ticks, PollInterval.Ticks, RetryIntervalMax.Ticks / 2) * 2);
 
     bool IsTransient(Exception fault) =>
-        fault is BranchStorageException
-            ? recording.AwaitedBytes > 0
-            : ConnectionErrors.IsExpected(fault) && !ReplicationErrors.IsWalRemoved(fault);
+        fault is BranchStorageException ? recording.AwaitedBytes > 0 : ConnectionErrors.IsExpected(fault);
 
     /// <summary>A server that does not answer its probe gets no further connection.</summary>
     ConnectionSettings? FindConnection() =>

@@ -9,7 +9,7 @@ using Primacy.Topology;
 namespace Primacy.Losses.Recording;
 
 /// <summary>
-/// Records the WAL of every primary of a split, and of a primary whose WAL reaches no standby. Servers remove their WAL
+/// Records the WAL of every primary of a split, and of a primary whose WAL a member lacks. Servers remove their WAL
 /// within minutes, and an HA manager may rewind one before an operator has seen the alert.
 /// </summary>
 internal sealed partial class SplitRecorder(
@@ -34,6 +34,9 @@ internal sealed partial class SplitRecorder(
     /// <summary>Recordings that have ended stay here as long as their need, so that none is started twice.</summary>
     readonly Dictionary<RepairTarget, RecordingRun> _recordings = [];
 
+    /// <summary>The incidents whose receivers know that a server is not recorded.</summary>
+    readonly HashSet<(string Incident, InstanceId Server)> _notified = [];
+
     /// <summary>The split that was recorded last, and has taken the space of older data.</summary>
     Incident? _latest;
 
@@ -50,6 +53,7 @@ internal sealed partial class SplitRecorder(
         {
             CleanUp(() => BranchDirectory.CloseInterrupted(store.Root, time.GetUtcNow()));
             CleanUp(store.DeleteUnfinished);
+            CleanUp(store.FindInherited);
             CleanUp(ended.AddStored);
             _expiredAt = time.GetTimestamp();
         }
@@ -108,10 +112,14 @@ internal sealed partial class SplitRecorder(
     void Start(RepairTarget target, RecordingNeed need, int primaries, bool exportsRows)
     {
         var share = store.Options.BytesMax / (primaries + (exportsRows ? 1 : 0));
-        var recording = new SplitRecording(target, need, share, store, time)
+        var recording = new WalRecording(target, need, store.Root, time)
         {
             IsDecoded = exportsRows,
-            IsShuttingDown = () => FindView(target)?[target.Instance] is { IsShuttingDown: true },
+            Share = new(store, share),
+            Limits = new(
+                () => FindView(target)?[target.Instance] is { IsShuttingDown: true },
+                () => FindView(target) is { } view ? RecordingNeed.CountSpareSenders(view) : RecordingNeed.SpareSenders
+            ),
         };
         if (need.IsSplit)
             LogStarted(target.Cluster, target.Instance, store.Root);
@@ -128,7 +136,7 @@ internal sealed partial class SplitRecorder(
         || FindView(target)?[target.Instance] is not { } member
         || (
             _recordings[target] is { HasEnded: true } run
-            && (run.IsServerGone || run.IsOvertaken || member.KnownStart != target.StartedAt)
+            && (run.IsServerGone || run.IsDueAgain || member.KnownStart != target.StartedAt)
         );
 
     async Task StopAsync(RepairTarget target)
@@ -141,10 +149,11 @@ internal sealed partial class SplitRecorder(
     void ReportFailure(RecordingRun run, ClusterSnapshot snapshot)
     {
         var incident = snapshot.FindSplit() ?? snapshot.Incidents.FirstOrDefault(IsAboutReplication);
-        if (run.Failure is not { } why || incident is null || run.NotifiedIncident == incident.Key)
+        if (run.Failure is not { } why || incident is null)
             return;
-        run.NotifiedIncident = incident.Key;
         var instance = run.Recording.Target.Instance;
+        if (!_notified.Add((incident.Key, instance)))
+            return;
         Notify(incident, $"The WAL of {instance} is not recorded, so a rewind would lose its rows: {why}");
 
         static bool IsAboutReplication(Incident one) =>
@@ -189,7 +198,7 @@ internal sealed partial class SplitRecorder(
 
     [LoggerMessage(
         Level = LogLevel.Information,
-        Message = "{Cluster}: no standby has the WAL of {Instance} after {Position}, recording it in {Directory}"
+        Message = "{Cluster}: a member lacks the WAL of {Instance} after {Position}, recording it in {Directory}"
     )]
     partial void LogUnreplicated(string cluster, InstanceId instance, Lsn position, string directory);
 

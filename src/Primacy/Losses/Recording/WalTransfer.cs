@@ -6,14 +6,11 @@ using Primacy.Wal;
 
 namespace Primacy.Losses.Recording;
 
-/// <summary>One stream of WAL from a primary, which delays its shutdown by at most two seconds.</summary>
-/// <param name="isShuttingDown">Checks whether the server has ended the session of its probe for a shutdown.</param>
-internal sealed class WalTransfer(Func<bool> isShuttingDown, TimeProvider time, CancellationToken cancellation)
+/// <summary>One stream of WAL from a primary.</summary>
+/// <param name="limits">Null for a repair, whose fence depends on all WAL, however long that takes.</param>
+internal sealed class WalTransfer(TransferLimits? limits, TimeProvider time, CancellationToken cancellation)
     : IAsyncDisposable
 {
-    /// <summary>WAL senders that are left to standbys and repairs.</summary>
-    const int SpareSenders = 3;
-
     /// <summary>A server that shuts down waits for a receiver that is cut off or frozen until this timeout.</summary>
     const string PrepareSql = """
         SELECT (current_setting('max_wal_senders')::int - (SELECT count(*) FROM pg_stat_replication))::text,
@@ -26,6 +23,9 @@ internal sealed class WalTransfer(Func<bool> isShuttingDown, TimeProvider time, 
     /// <summary>The server answers every report.</summary>
     static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(5);
 
+    /// <summary>A repair does not connect again, and its steps have deadlines of their own.</summary>
+    static readonly TimeSpan RepairSilenceMax = TimeSpan.FromHours(1);
+
     /// <summary>How long a server that shuts down may have to wait for a transfer that is behind.</summary>
     static readonly TimeSpan BacklogMax = TimeSpan.FromSeconds(1.5);
 
@@ -34,16 +34,22 @@ internal sealed class WalTransfer(Func<bool> isShuttingDown, TimeProvider time, 
     Task _reportIsDue = Task.CompletedTask;
     long? _delayingSince;
 
+    /// <summary>Is called when no WAL is waiting, and before WAL is reported as written.</summary>
+    public Action? Flush { get; init; }
+
     PostgresConnection Connection => _connection ?? throw new InvalidOperationException("The transfer is not open.");
 
     public async Task<BranchSource> OpenAsync(RepairTarget target, ConnectionSettings settings)
     {
         var source = new BranchSource(target, settings, _stall.Token);
         _connection = await source.OpenAsync();
+        if (limits is null)
+            return source;
+        var wanted = limits.CountSpareSenders();
         var row = await _connection.QueryRowAsync(PrepareSql);
-        return int.TryParse(row[0], CultureInfo.InvariantCulture, out var spare) && spare >= SpareSenders
+        return int.TryParse(row[0], CultureInfo.InvariantCulture, out var spare) && spare >= wanted
             ? source
-            : throw new IOException($"fewer than {SpareSenders} of its max_wal_senders would be left");
+            : throw new IOException($"fewer than {wanted} of its max_wal_senders would be left");
     }
 
     /// <summary>Returns where the last checkpoint began; null if the role may not see that.</summary>
@@ -96,13 +102,18 @@ internal sealed class WalTransfer(Func<bool> isShuttingDown, TimeProvider time, 
     }
 
     /// <summary>Reading reports a broken connection, after the WAL that has already arrived.</summary>
-    static async Task ReportAsync(WalStream stream, Lsn written, bool requestsReply) =>
+    async Task ReportAsync(WalStream stream, Lsn written, bool requestsReply)
+    {
+        Flush?.Invoke();
         await stream.ReportWrittenAsync(written, requestsReply).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     async Task<WalStreamMessage> ReadAsync(WalStream stream, Lsn written)
     {
-        _stall.Restart(SilenceMax);
+        _stall.Restart(limits is null ? RepairSilenceMax : SilenceMax);
         var next = stream.ReadNextAsync();
+        if (!next.IsCompleted)
+            Flush?.Invoke();
         while (await Task.WhenAny(_reportIsDue, next) != next)
         {
             await ReportAsync(stream, written, requestsReply: true);
@@ -113,8 +124,12 @@ internal sealed class WalTransfer(Func<bool> isShuttingDown, TimeProvider time, 
 
     void LimitBacklog(bool isBehind)
     {
-        _delayingSince = isBehind && isShuttingDown() ? _delayingSince ?? time.GetTimestamp() : null;
+        _delayingSince = isBehind && limits?.IsShuttingDown() is true ? _delayingSince ?? time.GetTimestamp() : null;
         if (_delayingSince is { } since && time.GetElapsedTime(since) > BacklogMax)
             throw new IOException("the rest of its WAL would have delayed its shutdown");
     }
 }
+
+/// <summary>Keeps a transfer from taking a needed WAL sender, and from delaying a shutdown by more than 2 s.</summary>
+/// <param name="IsShuttingDown">Checks whether the server has ended the session of its probe for a shutdown.</param>
+internal sealed record TransferLimits(Func<bool> IsShuttingDown, Func<int> CountSpareSenders);

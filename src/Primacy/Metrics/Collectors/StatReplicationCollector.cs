@@ -1,14 +1,15 @@
+using Primacy.Postgres;
 using static Primacy.Metrics.Collectors.ViewMetric;
 
 namespace Primacy.Metrics.Collectors;
 
-/// <summary>Connected standbys and other WAL receivers.</summary>
+/// <summary>Connected standbys and other WAL receivers, without Primacy's own.</summary>
 internal sealed class StatReplicationCollector()
     : ViewCollector(
         "stat_replication",
-        """
+        $"""
         (SELECT *, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END AS written
-           FROM pg_catalog.pg_stat_replication) AS r
+           FROM pg_catalog.pg_stat_replication WHERE application_name <> '{SessionParameters.WalReaderName}') AS r
         """,
         [new("application_name"), new("client_addr"), new("slot_name", "pid"), new("state")],
         Gauge("pg_current_wal_lsn_bytes", "Current WAL position of the server in bytes.", "(written - '0/0')::float8"),

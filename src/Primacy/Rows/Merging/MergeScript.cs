@@ -126,7 +126,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CopyLostMerges(merges);
         CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
-        Copy("merge_branch_end", [Line(from.Wal.Changes.To)]);
+        Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
         Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
         Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));

@@ -38,6 +38,9 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
 
     public BranchChanges Changes { get; private set; } = null!;
 
+    /// <summary>The position up to which all WAL was read. A merge leaves the loss open for the rest.</summary>
+    public Lsn CoveredTo => Recorded?.Wal.Holes is [var first, ..] ? Lsn.Min(first.From, Changes.To) : Changes.To;
+
     /// <summary>True if every change since the fork is known.</summary>
     public bool IsComplete => !FindGaps().Any();
 
@@ -205,6 +208,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         cancellation.ThrowIfCancellationRequested();
         return Recorded is { Info.FlushedLsn: var end }
             && reader.Position < end
+            && Recorded.Wal.Holes.All(hole => hole.IsIdle || reader.Position < hole.From)
             && Recorded.Wal.TryReadInto(reader, end);
     }
 

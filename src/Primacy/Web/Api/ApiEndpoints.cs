@@ -10,6 +10,7 @@ internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
         .. ClusterRoutes.All,
         .. FailoverRoutes.All,
         .. LossRoutes.All,
+        .. PruneRoutes.All,
         .. DecisionRoutes.All,
         .. RescueRoutes.All,
         .. CatchUpRoutes.All,

@@ -20,6 +20,8 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(IReadOnlyList<LossReport>))]
 [JsonSerializable(typeof(DecisionText))]
 [JsonSerializable(typeof(DismissalBody))]
+[JsonSerializable(typeof(PruneBody))]
+[JsonSerializable(typeof(PruneReport))]
 [JsonSerializable(typeof(RescueRequest))]
 [JsonSerializable(typeof(CatchUpRequest))]
 [JsonSerializable(typeof(CatchUpOffer))]

@@ -42,15 +42,15 @@ public sealed class BranchRecorderFailureTests
         child.Kill();
         await child.WaitForExitAsync(Cancellation);
 
-        var whole = Directory.GetFiles(directory!, "0000*0?").Order().ToArray();
+        var whole = Directory
+            .GetFiles(directory!, "0000*")
+            .Where(file => Path.GetExtension(file) is "" or ".zst")
+            .ToArray();
         Assert.NotEmpty(whole);
         foreach (var file in whole)
         {
-            var theirs = Path.Combine(fixture.Loser.DataDirectory, "pg_wal", Path.GetFileName(file));
-            Assert.Equal(
-                await File.ReadAllBytesAsync(theirs, Cancellation),
-                await File.ReadAllBytesAsync(file, Cancellation)
-            );
+            var theirs = Path.Combine(fixture.Loser.DataDirectory, "pg_wal", Path.GetFileName(file)[..24]);
+            Assert.Equal(await File.ReadAllBytesAsync(theirs, Cancellation), SegmentFileTests.Read(file));
         }
         var partial = Assert.Single(Directory.GetFiles(directory!, "*.partial"));
         Assert.Equal(SegmentBytes, new FileInfo(partial).Length);
@@ -66,7 +66,7 @@ public sealed class BranchRecorderFailureTests
         using var child = await StartAsync(fixture, await fixture.PositionAsync(), "/mnt", "112m");
         var directory = await child.StandardOutput.ReadLineAsync(Cancellation);
         await SkipIfMountForbiddenAsync(child, directory);
-        await fixture.WriteAsync(1_500_000);
+        await SplitRecorderTests.WriteNoiseAsync(fixture.Servers, 1, mebibytes: 96);
 
         var output = await child.StandardOutput.ReadToEndAsync(Cancellation);
 

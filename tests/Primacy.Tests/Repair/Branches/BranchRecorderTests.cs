@@ -220,7 +220,7 @@ public sealed class BranchRecorderTests
             start.Reason
         );
         Assert.Equal(start.Reason, availability.Reason);
-        Assert.Empty(Directory.GetDirectories(Path.Combine(fixture.Root, "orders")));
+        Assert.False(Directory.Exists(fixture.Root));
     }
 
     [Fact]
@@ -344,9 +344,9 @@ internal sealed class BranchRecorderLab : IAsyncDisposable
         Assert.NotEmpty(files);
         foreach (var file in files)
         {
-            var name = Path.GetFileNameWithoutExtension(file);
-            var isOpen = file.EndsWith(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
-            var ours = await File.ReadAllBytesAsync(file, Cancellation);
+            var name = Path.GetFileName(file)[..24];
+            var isOpen = file.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
+            var ours = SegmentFileTests.Read(file);
             var theirs = await File.ReadAllBytesAsync(Path.Combine(Loser.DataDirectory, "pg_wal", name), Cancellation);
             var length = isOpen ? (int)(upTo.Value % SegmentBytes) : (int)SegmentBytes;
             Assert.Equal((int)SegmentBytes, ours.Length);

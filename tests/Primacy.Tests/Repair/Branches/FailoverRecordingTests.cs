@@ -140,15 +140,9 @@ public sealed class FailoverRecordingTests : IDisposable
             new(1),
             info.StartedAt
         );
-        using var recording = new SplitRecording(
-            target,
-            new(info.FlushedLsn),
-            8 << 20,
-            new(_files.Path, new(), time),
-            time
-        )
+        using var recording = new WalRecording(target, new(info.FlushedLsn), _files["splits"], time)
         {
-            IsShuttingDown = () => false,
+            Share = new(new(_files.Path, new(), time), 8 << 20),
         };
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var run = Task.CompletedTask;
@@ -169,7 +163,7 @@ public sealed class FailoverRecordingTests : IDisposable
         bool IsRecorded(string segment)
         {
             run = run.IsCompleted ? recording.RecordAsync(settings, stop.Token) : run;
-            return File.Exists($"{recording.Directory}/{segment}");
+            return File.Exists($"{recording.Directory}/{segment}.zst");
         }
     }
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using CliWrap;
 using CliWrap.Buffered;
 using Npgsql;
+using Primacy.Evidence;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Losses.Copies;
@@ -54,8 +55,10 @@ internal sealed class RestoredCopy : IAsyncDisposable
         _account.CreateDirectory(_branch);
         foreach (var file in Directory.GetFiles(kept, "0000*"))
         {
-            var name = Path.GetFileName(file).Replace(WalSegmentWriter.PartialSuffix, "", StringComparison.Ordinal);
-            File.Copy(file, Path.Combine(_branch, name));
+            var name = SegmentFile
+                .PlainName(file)
+                .Replace(WalSegmentWriter.PartialSuffix, "", StringComparison.Ordinal);
+            await File.WriteAllBytesAsync(Path.Combine(_branch, name), SegmentFileTests.Read(file), Cancellation);
             _account.TakeOwnership(Path.Combine(_branch, name));
         }
         _account.WriteFile(
@@ -126,10 +129,12 @@ internal static class WalDump
     public static async Task<IReadOnlyList<string>> ReadAsync(string directory)
     {
         using var readable = new TemporaryDirectory();
-        foreach (var file in Directory.GetFiles(directory, "0000*"))
+        foreach (var file in Directory.GetFiles(directory, "0000*").Where(one => Path.GetExtension(one) != ".new"))
         {
-            var name = Path.GetFileName(file).Replace(WalSegmentWriter.PartialSuffix, "", StringComparison.Ordinal);
-            File.Copy(file, readable[name]);
+            var name = SegmentFile
+                .PlainName(file)
+                .Replace(WalSegmentWriter.PartialSuffix, "", StringComparison.Ordinal);
+            await File.WriteAllBytesAsync(readable[name], SegmentFileTests.Read(file), Cancellation);
         }
         var segments = Directory.GetFiles(readable.Path).Order().ToArray();
         var result = await new Command(Program)

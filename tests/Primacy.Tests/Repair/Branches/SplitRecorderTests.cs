@@ -103,17 +103,21 @@ public sealed class SplitRecorderTests : IDisposable
     public async Task Split_OneSideExceedsItsShare_OtherSideIsStillRecorded()
     {
         await using var servers = await SplitAsync();
-        await using var service = await WatchAsync(servers, new SplitOptions { BytesMax = 12 << 20 });
+        using var log = new LogLines();
+        await using var service = await WatchAsync(servers, _state.Path, new() { BytesMax = 12 << 20 }, log: log);
+        await WaitUntilRecordedAsync(1, await WriteSegmentsAsync(servers, 1, 13));
 
-        await WriteSegmentsAsync(servers, 1, 13);
+        await WriteNoiseAsync(servers, 1, mebibytes: 13);
 
-        await WaitForStateAsync(1, "incomplete");
-        Assert.Contains(
-            "6 MiB, is used up",
-            BranchDirectory.ReadManifest(Find("node-1-*")!)!.Why,
-            StringComparison.Ordinal
+        await Eventually.Holds(
+            () => log.All.Any(line => line.Contains("6 MiB, is used up", StringComparison.Ordinal)),
+            "the share is full"
         );
-        Assert.Equal(6, Directory.GetFiles(Find("node-1-*")!, "0*").Length);
+        Assert.InRange(
+            Directory.GetFiles(Find("node-1-*")!, "0*").Sum(file => new FileInfo(file).Length),
+            4 << 20,
+            6 << 20
+        );
         await WaitUntilRecordedAsync(2, await WriteSegmentsAsync(servers, 2, 1));
     }
 
@@ -269,11 +273,24 @@ public sealed class SplitRecorderTests : IDisposable
         return name;
     }
 
+    /// <summary>Writes WAL that does not compress, because it repeats only beyond the size of a frame.</summary>
+    internal static Task WriteNoiseAsync(WalEvidenceLab servers, int side, int mebibytes) =>
+        servers.RunAsync(
+            side,
+            $"""
+            SELECT count(pg_logical_emit_message(true, 'noise', noise))
+              FROM (SELECT string_agg(sha256(int4send(n)), '') AS noise FROM generate_series(1, 2048) AS n) AS one,
+                   generate_series(1, {16 * mebibytes})
+            """
+        );
+
     string? Find(string pattern) =>
-        Directory.Exists(Cluster) ? Directory.GetDirectories(Cluster, pattern).SingleOrDefault() : null;
+        Directory.Exists(Cluster)
+            ? Directory.GetDirectories(Cluster, pattern).MinBy(one => BranchDirectory.ReadManifest(one)?.BeganAt)
+            : null;
 
     Task WaitUntilRecordedAsync(int side, string segment) =>
-        WaitAsync(side, directory => File.Exists(Path.Combine(directory, segment)));
+        WaitAsync(side, directory => File.Exists(Path.Combine(directory, $"{segment}.zst")));
 
     Task WaitForStateAsync(int side, string state) =>
         WaitAsync(side, directory => BranchDirectory.ReadManifest(directory)?.State == state);

@@ -164,6 +164,41 @@ public sealed class SplitStoreTests : IDisposable
         Assert.Equal(isKept, Directory.Exists(branch));
     }
 
+    [Fact]
+    public void DataOfAnEarlierRelease_IsOutsideOfTheBudget_AlsoAfterARestart()
+    {
+        var old = Record("old", isSpare: false);
+        _store.FindInherited();
+        _store.EnsureSpace(9_000);
+        Record("new", isSpare: false);
+
+        var restarted = new SplitStore(_state.Path, _store.Options, _time);
+        restarted.FindInherited();
+
+        restarted.EnsureSpace(5_000);
+        Assert.Throws<BranchStorageException>(() => restarted.EnsureSpace(9_000));
+        Assert.True(Directory.Exists(old));
+    }
+
+    [Theory]
+    [InlineData(false, true, "open spare unmerged")]
+    [InlineData(false, false, "open unmerged")]
+    [InlineData(true, false, "open")]
+    public void Prune_DeletesUnmergedDataOnlyByForce_AndNeverThatOfAnOpenLoss(bool isForced, bool isDry, string left)
+    {
+        string[] entries =
+        [
+            Record("open", isSpare: true),
+            Record("spare", isSpare: true),
+            Record("unmerged", isSpare: false),
+        ];
+        _losses.Add(new(new("open"), new("db2"), new(1), new(0)) { Reached = new(1) });
+
+        Array.ForEach(entries, entry => _store.Prune(entry, isForced, isDry));
+
+        Assert.Equal(left, string.Join(' ', entries.Where(Directory.Exists).Select(Path.GetFileName)));
+    }
+
     string Record(string instance, bool isSpare)
     {
         var directory = Directory.CreateDirectory(Path.Combine(_store.GetDirectory("orders"), instance)).FullName;

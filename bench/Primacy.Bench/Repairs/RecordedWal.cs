@@ -1,6 +1,7 @@
 using System.Text;
+using Primacy.Evidence;
 
-namespace Primacy.Peers;
+namespace Primacy.Bench.Repairs;
 
 /// <summary>Searches the WAL that Primacy has recorded.</summary>
 internal static class RecordedWal
@@ -15,8 +16,8 @@ internal static class RecordedWal
         using var content = new MemoryStream();
         var segments = Directory
             .GetFiles(directory, "0*", SearchOption.AllDirectories)
-            .Where(path => Path.GetExtension(path) != ".history");
-        foreach (var segment in segments.Order(StringComparer.Ordinal).Select(File.ReadAllBytes))
+            .Where(path => Path.GetExtension(path) is not (".history" or ".new"));
+        foreach (var segment in segments.Order(StringComparer.Ordinal).Select(Read))
         {
             // A page header may interrupt a mark. Unused pages start with zeros.
             for (var page = 0; page < segment.Length && segment[page + 1] != 0; page += PageBytes)
@@ -25,5 +26,13 @@ internal static class RecordedWal
                 );
         }
         return marks.Count(mark => content.GetBuffer().AsSpan().IndexOf(Encoding.ASCII.GetBytes(mark)) < 0);
+    }
+
+    static byte[] Read(string path)
+    {
+        using var file = SegmentFile.Open(path);
+        var content = new byte[file.Length];
+        file.ReadExactly(content);
+        return content;
     }
 }

@@ -1,0 +1,284 @@
+using Primacy.Losses.Copies;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Recording;
+
+/// <summary>
+/// Copies the WAL of one primary: first what may be lost, and on request, backwards, the earlier WAL for decoding.
+/// </summary>
+/// <param name="root">The directory in which that of the recording is created.</param>
+internal sealed class WalRecording(RepairTarget target, RecordingNeed need, string root, TimeProvider time)
+    : IDisposable
+{
+    /// <summary>Guards the list of segments, which both streams change.</summary>
+    readonly Lock _gate = new();
+
+    /// <summary>The server as it was when the first WAL arrived, and the files.</summary>
+    Started? _started;
+    Lsn _position;
+    Lsn _first;
+    Lsn? _checkpoint;
+
+    public RepairTarget Target => target;
+
+    /// <summary>The newest decision about this server.</summary>
+    public RecordingNeed Need { get; set; } = need;
+
+    /// <summary>Its space. With a share it takes what it can get; without one, all WAL of its need or none.</summary>
+    public RecordingShare? Share { get; init; }
+
+    /// <inheritdoc cref="TransferLimits"/>
+    public TransferLimits? Limits { get; init; }
+
+    /// <inheritdoc cref="WalTransfer.Flush"/>
+    public Action? Flush { get; set; }
+
+    /// <summary>True if its rows may be exported, which needs the page images since the last checkpoint.</summary>
+    public bool IsDecoded { get; init; }
+
+    /// <summary>The files; null while nothing is recorded.</summary>
+    public BranchArchive? Archive => _started?.Archive;
+
+    public string? Directory => Archive?.Directory;
+
+    /// <summary>The size of a file for which there was no space; 0 if there is none.</summary>
+    public long AwaitedBytes { get; private set; }
+
+    /// <summary>
+    /// Records until the server has shut down. After an error, another call continues the recording. WAL that the
+    /// server has removed meanwhile leaves a hole.
+    /// </summary>
+    /// <exception cref="BranchStorageException">There is no space for more.</exception>
+    public async Task RecordAsync(ConnectionSettings settings, CancellationToken cancellation)
+    {
+        if (AwaitedBytes > 0)
+            Allocate(AwaitedBytes, () => { });
+        var (from, skipped) = (_started is null ? (Lsn?)null : _position, 0UL);
+        while (true)
+        {
+            await using var transfer = new WalTransfer(Limits, time, cancellation) { Flush = Flush };
+            var source = await transfer.OpenAsync(target, settings);
+            var checkpoint = await transfer.ReadCheckpointAsync();
+            _checkpoint ??= checkpoint;
+            var range = source.GetRange(Skip(from ?? FindStart(source), skipped, checkpoint, source));
+            // No WAL would arrive to create the files, for which a repair waits.
+            if (Share is null && range.From >= source.Server.FlushedLsn)
+                Begin(source, range.From);
+            try
+            {
+                if (await transfer.CopyAsync(range, (at, data) => Append(source, range.Timeline, at, data)))
+                    return;
+                (from, skipped) = (range.To, 0);
+            }
+            // A server reports removed WAL only when it is requested.
+            catch (Exception fault) when (Share is not null && ReplicationErrors.IsWalRemoved(fault))
+            {
+                if (range.From == from && skipped > 0 && _position <= from)
+                    throw;
+                (from, skipped) = _position > range.From ? (_position, 1) : (range.From, 2 * skipped + 1);
+            }
+        }
+    }
+
+    /// <summary>Adds the segment before the first, beside <see cref="RecordAsync"/>; false if none is due.</summary>
+    /// <exception cref="BranchStorageException">There is no space for it.</exception>
+    public async Task<bool> TryRecordEarlierAsync(ConnectionSettings settings, CancellationToken cancellation)
+    {
+        if (_started is not var (source, archive) || _position < source.Server.FlushedLsn || Need.IsEnding)
+            return false;
+        var end = _first;
+        if (Share is not { } share || end <= FindEarliestNeeded(source, share))
+            return false;
+        var start = new Lsn(end.Value - source.Server.SegmentBytes);
+        if (!share.Store.FindLasting(target.Instance, source.Server).Contains(start))
+            await CopySegmentAsync(settings, archive, share, start, cancellation);
+        lock (_gate)
+        {
+            _first = start;
+            UpdateManifest();
+        }
+        return true;
+    }
+
+    /// <summary>Writes the start and the fork to the manifest if they have changed.</summary>
+    public void UpdateManifest()
+    {
+        lock (_gate)
+            Archive?.Describe(_first, Need);
+    }
+
+    /// <summary>Writes the final state to the manifest, if anything was recorded.</summary>
+    public void End(string state, string why)
+    {
+        UpdateManifest();
+        Archive?.End(state, why);
+    }
+
+    public void Dispose() => Archive?.Dispose();
+
+    /// <summary>Skips removed segments, but not that of the last checkpoint, which a server always keeps.</summary>
+    static Lsn Skip(Lsn from, ulong segments, Lsn? checkpoint, BranchSource source)
+    {
+        var kept = source.GetSegmentStart(checkpoint ?? source.Server.FlushedLsn);
+        var next = new Lsn(source.GetSegmentStart(from).Value + segments * source.Server.SegmentBytes);
+        return Lsn.Max(from, Lsn.Min(next, kept));
+    }
+
+    Lsn FindStart(BranchSource source)
+    {
+        if (Share is null)
+            return source.GetSegmentStart(Need.From);
+        var first = source.GetSegmentStart(
+            Lsn.Min(Share.GetWindow(Need, source.Server.SegmentBytes).Start, source.Server.FlushedLsn)
+        );
+        // After a restart of Primacy, or in a second split.
+        var recorded = Share.Store.FindLasting(target.Instance, source.Server);
+        while (recorded.Contains(first))
+            first = new Lsn(first.Value + source.Server.SegmentBytes);
+        return first;
+    }
+
+    /// <summary>The first change of a page after a checkpoint has its image. A promotion starts a checkpoint.</summary>
+    Lsn FindEarliestNeeded(BranchSource source, RecordingShare share)
+    {
+        var images = Lsn.Max(_checkpoint is { } at && at <= Need.From ? at : default, source.TimelineStart);
+        return share.GetWindow(Need, source.Server.SegmentBytes).FindEarliestNeeded(IsDecoded ? images : Need.From);
+    }
+
+    async Task CopySegmentAsync(
+        ConnectionSettings settings,
+        BranchArchive archive,
+        RecordingShare share,
+        Lsn start,
+        CancellationToken cancellation
+    )
+    {
+        await using var transfer = new WalTransfer(Limits, time, cancellation);
+        var source = await transfer.OpenAsync(target, settings);
+        var segment = source.Server.SegmentBytes;
+        var range = source.GetRange(start) with { To = new Lsn(start.Value + segment) };
+        using var file = archive.CreateWriter(start);
+        try
+        {
+            await transfer.CopyAsync(range, Write);
+        }
+        catch
+        {
+            archive.DeleteSegment(start);
+            throw;
+        }
+
+        void Write(Lsn at, ReadOnlyMemory<byte> data)
+        {
+            if (at == start)
+                share.Allocate(
+                    archive,
+                    (long)segment,
+                    SpacePriority.Precaution,
+                    () => file.Append(range.Timeline, at, data.Span)
+                );
+            else
+                file.Append(range.Timeline, at, data.Span);
+        }
+    }
+
+    void Append(BranchSource source, TimelineId timeline, Lsn at, ReadOnlyMemory<byte> data)
+    {
+        var segment = source.Server.SegmentBytes;
+        while (!data.IsEmpty)
+        {
+            var offset = at.Value % segment;
+            var part = data[..(int)Math.Min((ulong)data.Length, segment - offset)];
+            if (offset == 0)
+                Allocate((long)segment, () => Begin(source, at).Append(timeline, at, part));
+            else
+                Archive?.Append(timeline, at, part);
+            _position = at = new Lsn(at.Value + (ulong)part.Length);
+            data = data[part.Length..];
+        }
+    }
+
+    /// <summary>Prepares the files for the segment at a position.</summary>
+    BranchArchive Begin(BranchSource source, Lsn at)
+    {
+        AwaitedBytes = 0;
+        if (_started is null)
+            (_started, _first) = (new(source, new BranchArchive(root, source, Need.From, at, time)), at);
+        else if (at != _position)
+            _started.Archive.SkipTo(at);
+        _position = at;
+        UpdateManifest();
+        return _started.Archive;
+    }
+
+    /// <summary>Creates the next segment. It takes the place of WAL that other members have, if necessary.</summary>
+    void Allocate(long bytes, Action create)
+    {
+        if (Share is null)
+        {
+            create();
+            return;
+        }
+        lock (_gate)
+        {
+            var window = Share.GetWindow(Need, (ulong)bytes);
+            foreach (var segment in Archive?.ListSegments() ?? [])
+            {
+                if (segment.Start < window.EarliestKept)
+                    Delete(segment.Start);
+            }
+            for (AwaitedBytes = bytes; ; )
+            {
+                try
+                {
+                    Share.Allocate(
+                        Archive,
+                        bytes,
+                        Need.IsSplit ? SpacePriority.Split : SpacePriority.Precaution,
+                        create
+                    );
+                    return;
+                }
+                catch (BranchStorageException) when (AwaitedBytes > 0)
+                {
+                    if (window.FindDispensable(Archive?.ListSegments() ?? []) is not { } start)
+                        throw;
+                    Delete(start);
+                }
+            }
+        }
+    }
+
+    void Delete(Lsn start)
+    {
+        if (_started is not var (source, archive))
+            return;
+        if (start == _first)
+            _first = new Lsn(start.Value + source.Server.SegmentBytes);
+        UpdateManifest();
+        archive.DeleteSegment(start);
+    }
+
+    sealed record Started(BranchSource Source, BranchArchive Archive);
+}
+
+/// <summary>The part of the store that the recording of one server may fill.</summary>
+internal sealed record RecordingShare(SplitStore Store, long BytesMax)
+{
+    public RecordingWindow GetWindow(RecordingNeed need, ulong segmentBytes) => new(need, segmentBytes, BytesMax);
+
+    /// <summary>Creates a file if there is space for it, at the latest when the others are compressed.</summary>
+    /// <exception cref="BranchStorageException">There is none.</exception>
+    public void Allocate(BranchArchive? archive, long bytes, SpacePriority priority, Action create)
+    {
+        if (IsUsedUp() || !Store.HasSpace(bytes, priority))
+            archive?.WaitForCompression();
+        if (IsUsedUp())
+            throw new BranchStorageException($"Its share of 'maxMiB' of 'splits', {BytesMax >> 20} MiB, is used up.");
+        Store.Allocate(bytes, priority, create);
+
+        bool IsUsedUp() => (archive?.ListSegments().Sum(segment => segment.Bytes) ?? 0) + bytes > BytesMax;
+    }
+}
