@@ -6,6 +6,7 @@ using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Postgres;
+using Primacy.Recovery;
 using Primacy.Rows;
 using Primacy.Topology;
 
@@ -54,12 +55,16 @@ internal sealed class WalBench(LabCluster lab)
         CREATE INDEX ON items (orders);
         """;
 
+    const string WideLoad = "INSERT INTO load SELECT repeat('x', 1900) FROM generate_series(1, 5000)";
+    const string NarrowLoad = "INSERT INTO load SELECT generate_series(1, 3000000)";
+    const string HugeValue = "INSERT INTO load VALUES (repeat(repeat('x', 1024), 150 << 10))";
+
     const string MatchingItems =
         "SELECT count(*) FROM items AS i JOIN orders AS o ON (o.id, o.note) = (orders, i.note)";
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (arguments is not ([] or ["parser" or "report" or "merge"]))
+        if (arguments is not ([] or ["parser" or "report" or "merge" or "decode"]))
             return BenchOptions.Explain();
         if (arguments is [] or ["parser"])
             await RunAsync(1, bench => bench.MeasureParserAsync());
@@ -67,6 +72,11 @@ internal sealed class WalBench(LabCluster lab)
             await RunAsync(2, bench => bench.MeasureReportAsync());
         if (arguments is [] or ["merge"])
             await RunAsync(2, bench => bench.MeasureMergeAsync());
+        if (arguments is ["decode"])
+        {
+            await RunAsync(2, bench => bench.MeasureDecodingAsync([]));
+            await RunAsync(2, bench => bench.MeasureDecodingAsync([PlaceOrders(50_000), NarrowLoad, HugeValue]));
+        }
         return 0;
     }
 
@@ -127,6 +137,35 @@ internal sealed class WalBench(LabCluster lab)
                     + $"{Environment.WorkingSet >> 20} MiB resident"
             );
         }
+    }
+
+    /// <summary>Loads of wide rows fill the WAL up, after some other work.</summary>
+    async Task MeasureDecodingAsync(string[] work)
+    {
+        const long WalBytes = 700_000_000;
+        await SplitAsync(ShopSchema, "CREATE TABLE load (line text)");
+        var start = await lab.QueryScalarAsync<string>(1, "SELECT pg_current_wal_lsn()::text");
+        await ExecuteAsync(1, work);
+        while (await lab.QueryScalarAsync<bool>(1, $"SELECT pg_current_wal_insert_lsn() - '{start}' < {WalBytes}"))
+            await ExecuteAsync(1, WideLoad);
+        await SwitchSegmentAsync();
+        await lab.KillAsync(1);
+        var (rows, used) = (Path.Combine(lab.Directory, "rows"), Environment.CpuUsage.TotalTime);
+        var wal = new WalDirectory(Path.Combine(lab.Instances[0].DataDirectory, "pg_wal"));
+        var result = await wal.ExportAsync(
+            Connect(lab.Instances[1]).Item2,
+            rows,
+            TimeProvider.System,
+            CancellationToken.None
+        );
+        using var process = Process.GetCurrentProcess();
+        Console.WriteLine(
+            $"{result.Sides[0].Commits} transactions in "
+                + $"{result.Sides[0].To.BytesSince(result.Sides[0].Fork) / 1_000_000} MB: "
+                + $"{result.Tables.Sum(table => table.Sides[0].Inserted)} rows in the script, "
+                + $"{(Environment.CpuUsage.TotalTime - used).TotalSeconds:F0} s of processor time, "
+                + $"at most {process.PeakWorkingSet64 >> 20} MiB resident so far. {string.Join(' ', result.Gaps)}"
+        );
     }
 
     /// <summary>The tables are empty at the fork, so that a dump has the same rows as the merge script.</summary>

@@ -20,6 +20,8 @@ internal static class CopyPolicy
     /// <summary>Returns the place of the best copy that has something to merge.</summary>
     public static LossSource FindSource(this Loss loss)
     {
+        if (NeedsRescue(loss))
+            return LossSource.StoppedMember;
         if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Commits - export.Commits)
             return export switch
             {
@@ -124,6 +126,12 @@ internal static class CopyPolicy
         view.Primaries.MaxBy(one =>
             (lineage?.FindFork(Lineage.Of(view, one)) ?? default, one.State is { IsFenced: false })
         );
+
+    /// <summary>Checks whether all that is missing was held back from an incomplete export of the service.</summary>
+    static bool NeedsRescue(Loss loss) =>
+        loss is { Holders.Count: > 0, IsReadable: false, Failure: null, Missing: > 0 }
+        && loss.Exports is [{ Host: null, HasAllRows: false, Gaps.Count: > 0 }]
+        && loss.Merges.Sum(merge => merge.Held) >= loss.Missing;
 
     static bool IsSameBranch(SavedCopy one, SavedCopy other) =>
         one.Instance == other.Instance

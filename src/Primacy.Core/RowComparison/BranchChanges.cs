@@ -38,6 +38,12 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     /// <summary>The number of transactions that the server can run at the same time; null if it is unknown.</summary>
     public int? ConcurrentMax { get; init; }
 
+    /// <summary>The ID from which on transactions are known to have written nothing before the fork.</summary>
+    public uint? FirstAfterFork { get; init; }
+
+    /// <summary>Selects the changes that are kept; null for all.</summary>
+    public ChangeFilter? Filter { get; init; }
+
     /// <summary>End of the last record.</summary>
     public Lsn To { get; private set; } = start;
 
@@ -190,6 +196,23 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     void Add(uint id, RelationFile file, RowPosition from, RowPosition to)
     {
+        if (Filter is null)
+            Keep(id, file, from, to);
+        else
+            Keep(file, Filter.Apply(id, file, from, to, this));
+    }
+
+    void Keep(RelationFile file, FilteredChange change)
+    {
+        if (change.IsFirstOmission)
+            Keep(change.Id, file, RowChange.Omitted, RowChange.Truncated);
+        if (change.From != default || change.To != default)
+            Keep(change.Id, file, change.From, change.To);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    void Keep(uint id, RelationFile file, RowPosition from, RowPosition to)
+    {
         _open.GetOrAdd(id).Add(new RowChange(GetFile(file), from, to, To));
         if (++_openRows + _committed.Size <= sizeMax)
             return;
@@ -276,7 +299,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             transaction = null;
         if (transaction is { } || end.DropsFiles)
             Commits++;
-        var hasUnknownStart = !_baseline.Covers(end);
+        var hasUnknownStart =
+            !_baseline.Covers(end) && !new TransactionBaseline(FirstAfterFork, IsFresh: false).Covers(end);
         if (hasUnknownStart)
             CommitsWithUnknownStart++;
         if (end.DropsFiles)

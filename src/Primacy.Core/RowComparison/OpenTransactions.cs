@@ -105,7 +105,7 @@ internal sealed class OpenTransaction
     {
         foreach (ref readonly var change in Rows)
         {
-            if (change.To != RowChange.Truncated)
+            if (change.To != RowChange.Truncated || change.From == RowChange.Omitted)
                 return false;
         }
         return Created is null;
@@ -122,4 +122,7 @@ internal readonly record struct RowChange(BranchFile File, RowPosition From, Row
 {
     /// <summary>As the new position: the file was cut off before the block of the former one.</summary>
     public static RowPosition Truncated => new(ulong.MaxValue);
+
+    /// <summary>A truncation from this position on removes nothing, and stands for changes that are omitted.</summary>
+    public static RowPosition Omitted => new(uint.MaxValue, 0);
 }

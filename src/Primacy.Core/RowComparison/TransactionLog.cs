@@ -18,6 +18,9 @@ internal sealed class TransactionLog(int countMax)
 
     /// <summary>The groups without the ties that <see cref="FileHistory.Replaced"/> lists.</summary>
     readonly DisjointSets _subgroups = new();
+
+    /// <summary>The transactions that wrote versions of the same row of a catalog.</summary>
+    readonly DisjointSets _definers = new();
     readonly Dictionary<RelationFile, FileHistory> _files = [];
     readonly HashSet<Lsn> _moves = [];
 
@@ -64,6 +67,7 @@ internal sealed class TransactionLog(int countMax)
         );
         _groups.Add();
         _subgroups.Add();
+        _definers.Add();
         foreach (ref readonly var change in transaction.Rows)
         {
             if (!_files.TryGetValue(change.File.Id, out var file))
@@ -72,11 +76,20 @@ internal sealed class TransactionLog(int countMax)
                 file.Transactions.Add(number);
             if (change.To != RowChange.Truncated)
                 Add(file, change, number);
+            else if (change.From == RowChange.Omitted)
+                file.Incomplete.Add(number);
         }
     }
 
     /// <summary>Returns the number of the first transaction of a transaction's group.</summary>
     public int FindGroup(int number) => _groups.Find(number);
+
+    /// <summary>Adds the transactions whose rows of catalogs some others have updated.</summary>
+    public HashSet<int> WithEarlierDefiners(IEnumerable<int> numbers)
+    {
+        var sets = numbers.Select(_definers.Find).ToHashSet();
+        return [.. Enumerable.Range(0, _transactions.Count).Where(number => sets.Contains(_definers.Find(number)))];
+    }
 
     /// <summary>Returns the groups that the transactions would form if some rows of the fork did not count.</summary>
     public DisjointSets GroupWithout(IReadOnlySet<(RelationFile File, RowPosition Origin)> rows)
@@ -117,6 +130,8 @@ internal sealed class TransactionLog(int countMax)
             // Catalog rows would join all transactions that use temporary tables.
             if (!CatalogFiles.IsInitial(change.File.Id.Number))
                 Join(file, former, change.From, number);
+            else if (change.To != default)
+                _definers.Join(former.Transaction, number);
             row = row with { Origin = former.Origin, First = former.First };
         }
         if (change.To != default)
@@ -165,6 +180,9 @@ internal sealed class FileHistory
     readonly Dictionary<RowPosition, RowHistory> _covered = [];
 
     public List<int> Transactions { get; } = [];
+
+    /// <summary>Those of them that a <see cref="ChangeFilter"/> has omitted, or that changed an omitted row.</summary>
+    public List<int> Incomplete { get; } = [];
 
     /// <summary>The deleted rows of the fork, by their position there.</summary>
     public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];

@@ -73,6 +73,12 @@ internal sealed class CatalogChanges
             .Distinct()
             .OrderBy(line => line.Text, StringComparer.Ordinal);
 
+    /// <summary>Checks for a change that outlasts its session. Dependencies only accompany other changes.</summary>
+    public bool IsLasting(CatalogChange change) =>
+        change.Table.Name is not StoredCatalog.Dependencies
+        && !IsTemporaryOrToast(change.Oid)
+        && !IsTemporaryOrToast((change.Row ?? change.New)?.GetNumber(change.Catalog.ParentColumn) ?? 0);
+
     IEnumerable<string> Describe(CatalogChange change)
     {
         if (change.Row is not { } row)

@@ -7,5 +7,5 @@ namespace Primacy.RowDecoding;
 internal static class MalformedData
 {
     public static bool HasCaused(Exception fault) =>
-        fault is IndexOutOfRangeException or ArgumentException or OverflowException or System.Text.Json.JsonException;
+        fault is IndexOutOfRangeException or ArgumentException or OverflowException;
 }

@@ -1,4 +1,5 @@
 using Primacy.RowComparison;
+using Primacy.Topology;
 using Primacy.Wal;
 using static System.Buffers.Binary.BinaryPrimitives;
 
@@ -19,13 +20,15 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     public const int RowHeaderBytes = 5;
 
     /// <summary>The size of the fields that precede them on a page.</summary>
-    const int SkippedBytes = 18;
+    public const int SkippedBytes = 18;
 
     const int PageHeaderBytes = 24;
     const int BytesPerEntry = 80;
+    const int BytesPerPage = 300;
 
-    readonly Dictionary<(RelationFile, RowPosition), StoredRow> _rows = [];
+    readonly Dictionary<(RelationFile, uint Block), Dictionary<ushort, StoredRow>> _pages = [];
     long _rememberedBytes;
+    Lsn _previous;
 
     /// <summary>True if rows were forgotten for lack of memory.</summary>
     public bool HasOverflowed { get; private set; }
@@ -37,25 +40,43 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     public List<StoredChange> Decode(in WalRecord record, BranchSurvey survey)
     {
         var changes = Decode(record);
-        return survey.Commits.TryGetValue(record.TransactionId, out var commit)
-            ? changes.ConvertAll(change => change with { Commit = commit })
-            : [];
+        if (!survey.Commits.TryGetValue(record.TransactionId, out var commit))
+            return [];
+        var content = WalRecordContent.Of(record);
+        foreach (var block in (ReadOnlySpan<BlockReference>)[content.First, content.Second])
+        {
+            if (survey.Pages.GetValueOrDefault((block.File, block.Block)) == record.End)
+                Forget(block.File, block.Block);
+        }
+        return changes.ConvertAll(change => change with { Commit = commit });
+    }
+
+    /// <summary>Updates the remembered rows.</summary>
+    public void Apply(in WalRecord record)
+    {
+        var content = WalRecordContent.Of(record);
+        if (IsNeeded(content.First) || IsNeeded(content.Second))
+            _ = Decode(record);
+        else
+            MoveTo(record);
     }
 
     /// <summary>Returns the row at a position after the last record; null if it is not known.</summary>
     public StoredRow? Find(RelationFile file, RowPosition position) =>
-        _rows.TryGetValue((file, position), out var row) ? row : null;
+        _pages.TryGetValue((file, position.Block), out var page) && page.TryGetValue(position.Offset, out var row)
+            ? row
+            : null;
 
-    public void Forget(RelationFile file, uint block) => Remember(new BlockReference(file, 0, block, 0), null);
+    public void Forget(RelationFile file, uint block)
+    {
+        if (_pages.Remove((file, block), out var page))
+            _rememberedBytes -= BytesPerPage + page.Values.Sum(row => row.Bytes.Length + BytesPerEntry);
+    }
 
     /// <summary>Returns the changes of a record.</summary>
     public List<StoredChange> Decode(in WalRecord record)
     {
-        if (_rememberedBytes > bytesMax)
-        {
-            _rows.Clear();
-            (_rememberedBytes, HasOverflowed) = (0, true);
-        }
+        MoveTo(record);
         var content = WalRecordContent.Of(record);
         try
         {
@@ -81,6 +102,19 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
         else if (record.ResourceManager is ResourceManager.Heap)
             AddChanged(record, content, blocks.FirstOrDefault(), changes);
         return changes;
+    }
+
+    /// <summary>Forgets all rows if they take too much memory, or if others may have replaced them in a hole.</summary>
+    void MoveTo(in WalRecord record)
+    {
+        var isFull = _rememberedBytes > bytesMax;
+        if (isFull || WalRecord.PreviousOf(record.Bytes) != _previous)
+        {
+            _pages.Clear();
+            _rememberedBytes = 0;
+        }
+        HasOverflowed |= isFull;
+        _previous = record.Lsn;
     }
 
     bool IsNeeded(BlockReference block) => block.Fork == 0 && isNeeded(block.File, block.Block);
@@ -145,25 +179,32 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     /// <param name="page">Null if the image cannot be read. What was known of the page may be outdated then.</param>
     void Remember(BlockReference block, byte[]? page)
     {
-        const int RowsPerPageMax = 291;
-        var count = page is null ? RowsPerPageMax : (ReadUInt16LittleEndian(page.AsSpan(12)) - PageHeaderBytes) / 4;
+        Forget(block.File, block.Block);
+        if (page is null)
+            return;
+        var count = (ReadUInt16LittleEndian(page.AsSpan(12)) - PageHeaderBytes) / 4;
         for (var i = 0; i < count; i++)
         {
-            var item = page is null ? 0 : (int)ReadUInt32LittleEndian(page.AsSpan(PageHeaderBytes + 4 * i));
+            var item = (int)ReadUInt32LittleEndian(page.AsSpan(PageHeaderBytes + 4 * i));
             var (start, isInUse, length) = (item & 0x7FFF, (item >> 15 & 3) == 1, item >>> 17);
-            var row = isInUse ? page![(start + SkippedBytes)..(start + length)] : null;
+            var row = isInUse ? page[(start + SkippedBytes)..(start + length)] : null;
             var writer = isInUse ? ReadUInt32LittleEndian(page.AsSpan(start)) : 0;
             Remember(block.File, new RowPosition(block.Block, (ushort)(i + 1)), row, writer);
         }
     }
 
-    void Remember(RelationFile file, RowPosition position, byte[]? row, uint writer)
+    public void Remember(RelationFile file, RowPosition position, byte[]? row, uint writer)
     {
-        if (_rows.Remove((file, position), out var former))
+        if (_pages.TryGetValue((file, position.Block), out var page) && page.Remove(position.Offset, out var former))
             _rememberedBytes -= former.Bytes.Length + BytesPerEntry;
         if (row is null || !isNeeded(file, position.Block))
             return;
-        _rows.Add((file, position), new StoredRow(row, writer));
+        if (page is null)
+        {
+            page = _pages[(file, position.Block)] = [];
+            _rememberedBytes += BytesPerPage;
+        }
+        page.Add(position.Offset, new StoredRow(row, writer));
         _rememberedBytes += row.Length + BytesPerEntry;
     }
 }

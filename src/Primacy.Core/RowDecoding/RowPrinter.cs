@@ -10,7 +10,10 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
 {
     const uint PgAttribute = 1249;
     const uint PgEnum = 3501;
-    const int ChunksMax = 50_000;
+    const int ChunkBytes = 1_996;
+
+    /// <summary>The number of values of the largest size whose chunks are kept.</summary>
+    const int PendingValuesMax = 4;
 
     /// <summary>The chunks of large values, which precede the row that points to them.</summary>
     readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
@@ -22,9 +25,12 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     readonly Dictionary<string, int> _skipped = [];
     readonly SortedSet<string> _notes = new(StringComparer.Ordinal);
 
-    /// <summary>Everything that was not printed, one sentence each.</summary>
+    /// <summary>The changes of tables that cannot be decoded, one sentence each.</summary>
     public IEnumerable<string> Gaps =>
-        _skipped.Select(one => $"{HumanReadable.Count(one.Value, "change")} of {one.Key}.").Concat(_notes);
+        _skipped.Select(one => $"{HumanReadable.Count(one.Value, "change")} of {one.Key}.");
+
+    /// <summary>Further changes and values that were not printed. A merge script may have them nevertheless.</summary>
+    public IEnumerable<string> Notes => _notes;
 
     /// <summary>Returns whether the changes so far may have added, altered or dropped a column of a table.</summary>
     public bool IsAltered(string database, uint table) =>
@@ -53,6 +59,8 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     {
         if (table.Kind is not StoredTableKind.Table)
         {
+            if (table.Oid == PgAttribute && ReadFirstOid(change.New) is { } relation)
+                table.Values.ForgetFields(relation);
             if (change is { Operation: RowOperation.Insert, New: { } row })
                 Note(table, row);
             else if (table.Oid == PgAttribute && change.Operation is RowOperation.Update)
@@ -64,7 +72,10 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         if (_withNewColumns.Contains((table.Database, table.Oid)))
             return Skip($"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
-            return Skip($"{name}, which the JSON lacks because the recording has no image of the page");
+        {
+            _notes.Add($"The JSON lacks changes of {name}, because the recording has no image of their page.");
+            return null;
+        }
         return new(table, Print(table, change.Old), Print(table, change.New));
     }
 
@@ -75,20 +86,25 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     void Note(StoredTable table, byte[] row)
     {
         var values = row.AsSpan(RowDecoder.FindData(row));
-        if (_chunks.Count == ChunksMax)
-        {
-            _chunks.Clear();
-            _notes.Add("Values of more than 100 MB are left out of their rows.");
-        }
         if (table.Kind is StoredTableKind.Toast)
-        {
-            var (value, number, content) = StoredRow.ReadChunk(row);
-            _chunks[(table.Oid, value, number)] = content;
-        }
+            KeepChunk(table, row);
         else if (table.Oid == PgAttribute)
             _withNewColumns.Add((table.Database, ReadUInt32LittleEndian(values)));
         else if (table.Oid == PgEnum)
             table.Values.ForgetLabel(ReadUInt32LittleEndian(values));
+    }
+
+    void KeepChunk(StoredTable table, byte[] row)
+    {
+        var (value, number, content) = StoredRow.ReadChunk(row);
+        var chunksMax = table.Values.BytesMax / ChunkBytes;
+        if (_chunks.Count > PendingValuesMax * chunksMax)
+        {
+            _chunks.Clear();
+            _notes.Add("The JSON may lack large values that did not fit into the memory.");
+        }
+        if (number <= chunksMax)
+            _chunks[(table.Oid, value, number)] = content;
     }
 
     /// <summary>Leaves out dropped columns, and large values that the change has not written.</summary>
@@ -98,29 +114,46 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             return null;
         var values = new List<(StoredColumn Column, string? Value)>();
         var stored = StoredRow.Split(row, table.Columns.Select(column => column.Type));
+        var size = 0L;
         foreach (var (column, bytes) in table.Columns.Zip(stored).Where(pair => !pair.First.IsDropped))
         {
             var value = bytes.Span;
+            var isPointer = !value.IsEmpty && column.Type.Length < 0 && StoredValue.IsPointer(value);
+            size += isPointer ? StoredValue.Measure(value) : 0;
             if (value.IsEmpty)
                 values.Add((column, null));
-            else if (column.Type.Length >= 0 || !StoredValue.IsPointer(value))
-                values.Add((column, Print(table, column, column.Type.Length < 0 ? StoredValue.Unpack(value) : value)));
-            else if (StoredValue.Fetch(value, TakeChunk) is { } content)
-                values.Add((column, Print(table, column, content)));
+            else if (isPointer && size > table.Values.BytesMax)
+                _notes.Add($"The JSON lacks values of {NameOf(table, column)} that are too large for the memory.");
+            else if (Print(table, column, value) is { } text)
+                values.Add((column, text));
+            if (isPointer)
+                ForgetChunks(value);
         }
         return values;
     }
 
-    string Print(StoredTable table, StoredColumn column, ReadOnlySpan<byte> value)
+    static string NameOf(StoredTable table, StoredColumn column) =>
+        $"{table.Name}.{column.Name} in database {table.Database}";
+
+    /// <summary>Returns null if a chunk is missing.</summary>
+    string? Print(StoredTable table, StoredColumn column, ReadOnlySpan<byte> value)
     {
-        if (table.Values.Print(column.Type, value) is { } text)
+        if (table.Values.PrintStored(column.Type, value, FindChunk) is { } text)
             return text;
-        _notes.Add($"Values of {table.Name}.{column.Name} in database {table.Database} are given as stored bytes.");
-        return ValuePrinter.PrintBytes(value);
+        var bytes = table.Values.PrintStored(column.Type with { Output = "byteaout" }, value, FindChunk);
+        if (bytes is not null)
+            _notes.Add($"Values of {NameOf(table, column)} are given as stored bytes.");
+        return bytes;
     }
 
-    byte[]? TakeChunk(uint table, uint value, int number) =>
-        _chunks.Remove((table, value, number), out var chunk) ? chunk : null;
+    byte[]? FindChunk(uint table, uint value, int number) => _chunks.GetValueOrDefault((table, value, number));
+
+    void ForgetChunks(ReadOnlySpan<byte> pointer)
+    {
+        var ((table, value, _), number) = (StoredValue.ReadPointer(pointer), 0);
+        while (_chunks.Remove((table, value, number)))
+            number++;
+    }
 
     PrintedChange? Skip(string what)
     {

@@ -7,6 +7,9 @@ namespace Primacy.RowDecoding;
 /// <summary>A row as it was stored at a position, after the WAL record that ends at an LSN.</summary>
 internal readonly record struct RowVersion(RelationFile File, RowPosition Position, Lsn At);
 
+/// <summary>A row of the fork that is known from another source than the WAL.</summary>
+internal sealed record SuppliedRow(RelationFile File, RowPosition Position, byte[] Bytes);
+
 /// <summary>Finds certain versions of rows in WAL. Only their pages are kept, and only while they are needed.</summary>
 internal sealed class RowReplay
 {
@@ -32,6 +35,9 @@ internal sealed class RowReplay
         _first = _wanted.FirstOrDefault().At;
     }
 
+    /// <summary>Rows that the WAL lacks, by the end of the record that updates or deletes them.</summary>
+    public Dictionary<Lsn, SuppliedRow> Supplied { get; init; } = [];
+
     public bool IsDone => _wanted.Count == 0;
 
     /// <inheritdoc cref="RowDecoder.HasOverflowed"/>
@@ -48,7 +54,9 @@ internal sealed class RowReplay
             var record = reader.Current;
             _start ??= record.Lsn;
             HasCheckpoint |= TransactionBaseline.FindCheckpoint(record) is { } redo && redo >= _start && redo < _first;
-            _ = _decoder.Decode(record);
+            if (Supplied.TryGetValue(record.End, out var old))
+                _decoder.Remember(old.File, old.Position, old.Bytes, writer: 0);
+            _decoder.Apply(record);
             while (_wanted.TryPeek(out var version) && version.At <= record.End)
                 Answer(_wanted.Dequeue(), record.End);
         }

@@ -9,11 +9,13 @@ internal readonly record struct StoredRow(byte[] Bytes, uint Writer)
 {
     const int ColumnCountBits = 0x07FF;
 
+    public static int CountColumns(byte[] row) => ReadUInt16LittleEndian(row) & ColumnCountBits;
+
     /// <summary>Returns the values with their headers; empty for NULL. Newer columns have none.</summary>
     /// <param name="types">The types of all columns, including dropped ones.</param>
     public static List<ReadOnlyMemory<byte>> Split(byte[] row, IEnumerable<StoredType> types)
     {
-        var (count, hasNulls) = (ReadUInt16LittleEndian(row) & ColumnCountBits, (row[2] & 1) != 0);
+        var (count, hasNulls) = (CountColumns(row), (row[2] & 1) != 0);
         var data = row.AsMemory(RowDecoder.FindData(row));
         var (values, offset) = (new List<ReadOnlyMemory<byte>>(count), 0);
         foreach (var (i, type) in types.Take(count).Index())

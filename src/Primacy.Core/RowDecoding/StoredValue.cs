@@ -3,12 +3,19 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace Primacy.RowDecoding;
 
 /// <summary>How the values of a type are stored.</summary>
-/// <param name="Output">The C function that prints them, which a domain shares with its base type.</param>
+/// <param name="Output">
+/// The C function that prints them, which a domain shares with its base type; LIBRARY:FUNCTION for an extension.
+/// </param>
 /// <param name="Length">Their size; negative if it varies.</param>
 /// <param name="Alignment">They start at multiples of this number of bytes.</param>
 internal sealed record StoredType(string Output, int Length, int Alignment)
 {
-    public bool IsExactNumber => Output is "int2out" or "int4out" or "int8out" or "numeric_out";
+    /// <summary>Separates them in the text of an array.</summary>
+    public string Delimiter { get; init; } = ",";
+
+    public bool IsInteger => Output is "int2out" or "int4out" or "int8out";
+
+    public bool IsExactNumber => IsInteger || Output is "numeric_out";
 
     public bool IsNumberOrBoolean =>
         Output
@@ -55,6 +62,12 @@ internal static class StoredValue
         (value[0] & 1) != 0 ? value[1..]
         : (value[0] & 2) != 0 ? Decompress(value[HeaderBytes..])
         : value[HeaderBytes..];
+
+    /// <summary>Returns the size that a value of a variable size has without compression.</summary>
+    public static int Measure(ReadOnlySpan<byte> value) =>
+        IsPointer(value) ? ReadPointer(value).Size
+        : (value[0] & 3) == 2 ? (int)(ReadUInt32LittleEndian(value[HeaderBytes..]) & SizeBits)
+        : value.Length;
 
     /// <summary>Returns the OIDs of the TOAST table and of the value, and its size without compression.</summary>
     public static (uint Table, uint Value, int Size) ReadPointer(ReadOnlySpan<byte> pointer) =>

@@ -2,6 +2,8 @@ using System.Text;
 using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Losses.Copies;
+using Primacy.Rows.Decoding;
+using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -10,6 +12,9 @@ namespace Primacy.DataDirectory;
 /// <summary>Reads the WAL files of the server on this host, without starting or changing it.</summary>
 internal sealed class LocalWal(LocalServer local, ControlData control)
 {
+    /// <summary>How far before a fork the decoder searches for the images of pages.</summary>
+    const ulong BytesBeforeForkMax = 1 << 30;
+
     static readonly Lsn NoEnd = new(ulong.MaxValue);
 
     readonly EquatableArray<TimelineSwitch> _switches = local.ReadSwitches(control.Timeline);
@@ -21,16 +26,42 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
     /// <summary>Returns the start of the last record, which may be far past what the control data shows.</summary>
     public Lsn FindLastRecord(CancellationToken cancellation)
     {
-        var (reader, last) = (new WalReader(SegmentOf(control.Checkpoint)), control.Checkpoint);
-        var files = ListFrom(reader.Start);
-        // As for the server, the first invalid record is the end.
-        while (reader.Error is null && files.TryReadInto(reader, NoEnd))
-        {
-            cancellation.ThrowIfCancellationRequested();
-            while (reader.Read() is WalReadResult.Record)
-                last = Lsn.Max(last, reader.Current.Lsn);
-        }
+        var last = control.Checkpoint;
+        Read(last, (in WalRecord record) => last = record.Lsn, cancellation);
         return last;
+    }
+
+    /// <summary>Checks whether its WAL ends with <see cref="StandbyObstacles"/>.</summary>
+    public bool HasStandbyObstacles(CancellationToken cancellation)
+    {
+        var obstacles = new StandbyObstacles();
+        Read(control.Redo, obstacles.Add, cancellation);
+        return obstacles.Exist;
+    }
+
+    /// <summary>Describes the WAL for the decoder.</summary>
+    /// <param name="archived">The result of <see cref="RestoreAsync"/>.</param>
+    public RecordedServer ToRecording(
+        InstanceId name,
+        Lsn fork,
+        Dictionary<Lsn, string> archived,
+        CancellationToken cancellation
+    )
+    {
+        var start = SegmentOf(control.Checkpoint);
+        while (fork.Value < start.Value + BytesBeforeForkMax && Exists(new(start.Value - control.SegmentBytes)))
+            start = new(start.Value - control.SegmentBytes);
+        var info = new WalServerInfo
+        {
+            StartedAt = DateTimeOffset.UnixEpoch,
+            SegmentBytes = control.SegmentBytes,
+            System = control.System,
+            Timeline = control.Timeline,
+            FlushedLsn = Lsn.Max(FindLastRecord(cancellation), control.ReplayEnd),
+        };
+        return new(name, info, _switches, ListFrom(start, archived), start) { IsLocal = true };
+
+        bool Exists(Lsn segment) => archived.ContainsKey(segment) || File.Exists(PathOf(segment));
     }
 
     /// <summary>Returns the links to tablespaces that a recovery would create, with their targets.</summary>
@@ -39,25 +70,17 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
         // The record has an OID and a path. See commands/tablespace.h of PostgreSQL.
         const int Create = 0;
         var links = new List<(string, string)>();
-        var reader = new WalReader(SegmentOf(control.Redo));
-        var files = ListFrom(reader.Start);
-        while (reader.Error is null && files.TryReadInto(reader, NoEnd))
-        {
-            cancellation.ThrowIfCancellationRequested();
-            while (reader.Read() is WalReadResult.Record)
-            {
-                var record = reader.Current;
-                if (
-                    record is not { ResourceManager: ResourceManager.Tablespace, Operation: Create }
-                    || record.Lsn < control.Redo
-                )
-                    continue;
-                var main = WalRecordContent.Of(record).Main;
-                if (Encoding.UTF8.GetString(main[sizeof(uint)..]).TrimEnd('\0') is [_, ..] target)
-                    links.Add(($"pg_tblspc/{BitConverter.ToUInt32(main)}", target));
-            }
-        }
+        Read(control.Redo, Add, cancellation);
         return links;
+
+        void Add(in WalRecord record)
+        {
+            if (record is not { ResourceManager: ResourceManager.Tablespace, Operation: Create })
+                return;
+            var main = WalRecordContent.Of(record).Main;
+            if (Encoding.UTF8.GetString(main[sizeof(uint)..]).TrimEnd('\0') is [_, ..] target)
+                links.Add(($"pg_tblspc/{BitConverter.ToUInt32(main)}", target));
+        }
     }
 
     /// <summary>Counts the transactions after a fork; null if a part of that WAL does not exist any more.</summary>
@@ -74,13 +97,17 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
     }
 
     /// <summary>Fetches the segments from a fork on that the server has removed, if its archive has them.</summary>
-    public async Task<RecordedWal> RestoreAsync(HistoryFork? fork, string directory, CancellationToken cancellation)
+    public async Task<Dictionary<Lsn, string>> RestoreAsync(
+        HistoryFork? fork,
+        string directory,
+        CancellationToken cancellation
+    )
     {
         var (size, segments) = (control.SegmentBytes, new Dictionary<Lsn, string>());
         PrivateDirectory.Create(directory);
         // Otherwise the archive may have the primary's WAL under the same names.
         if (fork is not { IsNested: true, At: var start })
-            return new(segments, size);
+            return segments;
         for (var at = SegmentOf(start); at < control.Checkpoint && !File.Exists(PathOf(at)); at = new(at.Value + size))
         {
             var name = Path.GetFileName(PathOf(at));
@@ -89,7 +116,7 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
             segments[at] = Path.Combine(directory, name);
             await File.WriteAllBytesAsync(segments[at], content, cancellation);
         }
-        return new(segments, size);
+        return segments;
     }
 
     /// <summary>Returns the segments of a branch, back to the last checkpoint before its fork.</summary>
@@ -113,11 +140,31 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
         }
     }
 
-    RecordedWal ListFrom(Lsn start)
+    /// <summary>As for the server, the first invalid record is the end.</summary>
+    void Read(Lsn from, RecordHandler handle, CancellationToken cancellation)
     {
-        var segments = new Dictionary<Lsn, string>();
-        for (var at = start; File.Exists(PathOf(at)); at = new(at.Value + control.SegmentBytes))
-            segments[at] = PathOf(at);
+        var reader = new WalReader(SegmentOf(from));
+        var files = ListFrom(reader.Start);
+        while (reader.Error is null && files.TryReadInto(reader, NoEnd))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            while (reader.Read() is WalReadResult.Record)
+            {
+                if (reader.Current.Lsn >= from)
+                    handle(reader.Current);
+            }
+        }
+    }
+
+    RecordedWal ListFrom(Lsn start, Dictionary<Lsn, string>? archived = null)
+    {
+        var segments = new Dictionary<Lsn, string>(archived ?? []);
+        for (
+            var at = start;
+            segments.ContainsKey(at) || File.Exists(PathOf(at));
+            at = new(at.Value + control.SegmentBytes)
+        )
+            segments.TryAdd(at, PathOf(at));
         return new(segments, control.SegmentBytes);
     }
 

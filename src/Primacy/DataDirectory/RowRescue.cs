@@ -4,8 +4,6 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
@@ -14,9 +12,7 @@ namespace Primacy.DataDirectory;
 /// <summary>Exports the rows that a stopped server has and the primary lacks.</summary>
 internal sealed class RowRescue(LocalServer local, Action<string> report, TimeProvider time)
 {
-    static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
     static readonly TimeSpan FlushTimeout = TimeSpan.FromSeconds(5);
-    static readonly InstanceId Loser = new("loser");
 
     /// <summary>Writes the export. It leaves no directory if there is nothing to rescue.</summary>
     /// <param name="fork">The fork of their histories; null if only their WAL can show it.</param>
@@ -29,7 +25,10 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
     )
     {
         await CheckStoppedAsync(cancellation);
-        var read = await ExportDirectory.WriteAsync(path, files => ExportAsync(primary, fork, files, cancellation));
+        var read = await ExportDirectory.WriteAsync(
+            path,
+            files => new StoppedServerExport(local, primary, fork, report, time).WriteAsync(files, cancellation)
+        );
         var saved = ExportSummary.Of(read).Sides[0];
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
@@ -86,39 +85,6 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         await local.RemoveStaleLockAsync(time, cancellation);
         if (local.IsNewCopy)
             throw new RejoinException("the data directory is a backup or was rewound, and has not been started since");
-    }
-
-    async Task<DataDivergence> ExportAsync(
-        ConnectionSettings primary,
-        HistoryFork? fork,
-        ExportDirectory files,
-        CancellationToken cancellation
-    )
-    {
-        var control = await local.ReadControlDataAsync(cancellation);
-        if (control.IsCrashedPrimary)
-        {
-            report("The server has crashed. Replaying its WAL in single-user mode.");
-            var directory = Directory.CreateTempSubdirectory("primacy-").FullName;
-            (await LinkedProcess.RecoverAsync(local, directory, cancellation)).Check();
-            control = await local.ReadControlDataAsync(cancellation);
-        }
-        report("Exporting the rows that only this server has.");
-        await using var server = new PrivateServer(local, control, time);
-        var own = await server.StartAsync(primary, cancellation);
-        // The directory of a database never begins with a dot.
-        var restored = Path.Combine(files.Path, ".wal");
-        var archived = await new LocalWal(local, control).RestoreAsync(fork, restored, cancellation);
-        var reader = new DivergenceReader(time, QueryTimeout)
-        {
-            FindRecording = (instance, info) => instance == Loser ? archived : new([], info.SegmentBytes),
-        };
-        var read = await reader.ExportAsync((Loser, own), (new InstanceId("primary"), primary), files, cancellation);
-        // The user may not be allowed to read the primary's WAL.
-        if (read.Sides.Count == 0 && fork is { At: var at })
-            read = await reader.ExportAsync((Loser, own), at, files, cancellation);
-        Directory.Delete(restored, recursive: true);
-        return read.Sides.Count > 0 ? read : throw new RejoinException(string.Join(' ', read.Gaps).TrimEnd('.'));
     }
 }
 

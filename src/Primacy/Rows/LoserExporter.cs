@@ -30,6 +30,9 @@ internal sealed class LoserExporter(
     /// <inheritdoc cref="FoundFork.IsKnown"/>
     public required bool IsForkKnown { get; init; }
 
+    /// <inheritdoc cref="DatabaseExport.DecodesTables"/>
+    public required bool DecodesTables { get; init; }
+
     public async Task<DataDivergence> ExportAsync(TimeProvider time, CancellationToken cancellation)
     {
         var changed = loser.Changes.Databases.ToHashSet();
@@ -91,6 +94,7 @@ internal sealed class LoserExporter(
         var export = new DatabaseExport(directory.Enter(session.Name), Added, IsForkKnown, reader.Gaps)
         {
             Unapplied = _unapplied,
+            DecodesTables = DecodesTables,
         };
         await new RowExporter(export, side, other).ExportAsync(definitions.HasChanges, cancellation);
     }

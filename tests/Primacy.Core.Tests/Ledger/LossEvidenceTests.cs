@@ -134,6 +134,19 @@ public sealed class LossEvidenceTests
     }
 
     [Fact]
+    public void IncompleteExport_IsMergedAndAMemberHasTheRest_AdvisesARescue()
+    {
+        var export = Export("a", 3) with { Databases = [], Gaps = ["A table is new."] };
+        var loss = Observed.WithCopies([export]) with { Holders = [new("a")] };
+
+        var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 1, 3)]);
+
+        Assert.Equal(LossSource.Service, loss.FindSource());
+        Assert.Equal(LossSource.StoppedMember, merged.FindSource());
+        Assert.Equal(LossSource.Service, (merged with { Holders = [] }).FindSource());
+    }
+
+    [Fact]
     public void SavedWal_ThatCannotBeDecoded_IsNamedWithItsObstacle()
     {
         var wal = Export("a", 3) with

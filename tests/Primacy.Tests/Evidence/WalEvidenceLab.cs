@@ -138,8 +138,10 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
 
     public async Task<Lsn> ForkByHistoryAsync(int number)
     {
-        var timeline = (await ReadHistoryAsync(number)).Timeline!.Value.Value;
-        var history = await QueryAsync(number, $"SELECT pg_read_file('pg_wal/{timeline:X8}.history')");
+        var history = await QueryAsync(
+            number,
+            "SELECT pg_read_file('pg_wal/' || max(name)) FROM pg_ls_waldir() WHERE name LIKE '%.history'"
+        );
         return Lsn.Parse(history.Trim().Split('\n')[^1].Split('\t')[1]);
     }
 

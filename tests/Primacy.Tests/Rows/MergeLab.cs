@@ -5,6 +5,7 @@ using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.RowComparison;
+using Primacy.RowDecoding;
 using Primacy.Rows;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
@@ -95,7 +96,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
     }
 
     /// <summary>Exports from the loser's WAL files, from the segment of the fork on. Returns the gaps.</summary>
-    public async Task<IReadOnlyList<string>> ExportRecordingAsync()
+    public async Task<IReadOnlyList<string>> ExportRecordingAsync(DecodingLimits? limits = null, string export = "rows")
     {
         var (instance, fork) = (WalEvidenceLab.Id(Lost), await servers.ForkByHistoryAsync(Kept));
         await using var loser = new ComparedServer(
@@ -113,9 +114,12 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             .ToDictionary();
         var recorded = new RecordedServer(instance, loser.Info, [], new(segments, size), segments.Keys.Min());
         var result = await ExportDirectory.WriteAsync(
-            _directory["rows"],
+            _directory[export],
             directory =>
-                new RecordedBranch(recorded, fork, TimeProvider.System).ExportAsync(
+                new RecordedBranch(recorded, fork, TimeProvider.System)
+                {
+                    Limits = limits ?? TableDecoder.DefaultLimits,
+                }.ExportAsync(
                     (
                         WalEvidenceLab.Id(Kept),
                         WalEvidenceLab.Settings(servers.Lab, Kept) with
@@ -162,6 +166,14 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return result.StandardOutput;
     }
 
+    /// <summary>Requires that nothing is held back, and that both servers then have the same rows.</summary>
+    public async Task AssertMergesAllAsync(string database, string export = "rows")
+    {
+        var output = await MergeAsync(database, "plain=*.*", export);
+        Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
+        Assert.Equal(await DumpAsync(database, Lost), await DumpAsync(database));
+    }
+
     public Task<string> UndoAsync(string database, bool isDryRun = false)
     {
         var options = new MergeOptions { IsDryRun = isDryRun };
@@ -189,10 +201,10 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return (result.StandardError + result.StandardOutput).Trim();
     }
 
-    /// <summary>Returns all rows of the application's tables on the kept server; long ones as a hash.</summary>
-    public Task<string> DumpAsync(string database) =>
+    /// <summary>Returns all rows of the application's tables on a server; long ones as a hash.</summary>
+    public Task<string> DumpAsync(string database, int number = Kept) =>
         RunAsync(
-            Kept,
+            number,
             database,
             """
             CREATE FUNCTION pg_temp.rows_of(rel regclass) RETURNS SETOF text LANGUAGE plpgsql AS $$

@@ -53,8 +53,9 @@ public sealed class RecordedMergeTests
             """
             CREATE TABLE log (what text); CREATE TABLE widened (x int); CREATE TABLE narrowed AS SELECT 1 AS x, 1 AS y;
             CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE moods (m mood);
+            CREATE TYPE pair AS (a int); CREATE TABLE pairs (p pair);
             CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child (parent int REFERENCES parent);
-            CREATE TABLE place (name text PRIMARY KEY, area box, n int); INSERT INTO place VALUES ('a', '0,0,1,1', 1)
+            CREATE TABLE place (name text PRIMARY KEY, path jsonpath, n int); INSERT INTO place VALUES ('a', '1', 1)
             """
         );
         await lab.Servers.SplitAsync(Kept);
@@ -63,22 +64,32 @@ public sealed class RecordedMergeTests
             "ALTER TYPE mood ADD VALUE 'angry'",
             "CREATE TABLE theirs (x int); ALTER TABLE widened ADD y int; ALTER TABLE t ADD y float8",
             "ALTER TABLE t ALTER y SET DEFAULT 7; INSERT INTO parent VALUES (1)",
+            "ALTER TYPE pair ADD ATTRIBUTE theirs int",
             "VACUUM FULL parent"
         );
-        string[] carried = ["INSERT INTO t VALUES (50)", "UPDATE place SET n = 60"];
+        string[] carried =
+        [
+            "CREATE TEMP TABLE scratch (id serial PRIMARY KEY, note text)",
+            "INSERT INTO t VALUES (50)",
+            "UPDATE place SET n = 60",
+        ];
         string[] held =
         [
             "ALTER TYPE mood ADD VALUE 'fine'",
             "CREATE TABLE ours (x int)",
             "ALTER TABLE widened ADD z int",
             "ALTER TABLE narrowed DROP y",
+            "ALTER TYPE pair ADD ATTRIBUTE ours int",
+            "INSERT INTO pairs VALUES ('(1,2)')",
+            "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
+            "ALTER FUNCTION f STABLE",
             "INSERT INTO moods VALUES ('fine')",
             "INSERT INTO ours VALUES (1)",
             "INSERT INTO widened VALUES (1, 2)",
             "UPDATE narrowed SET x = 2",
             "INSERT INTO parent VALUES (1)",
             "INSERT INTO child VALUES (1)",
-            "INSERT INTO place VALUES ('b', '0,0,2,2')",
+            "INSERT INTO place VALUES ('b', '2')",
         ];
         await lab.RunAsync(
             Lost,
@@ -93,6 +104,6 @@ public sealed class RecordedMergeTests
             string.Join('|', carried),
             await lab.RunAsync(Kept, Database, "SELECT string_agg(what, '|' ORDER BY what) FROM log")
         );
-        Assert.Equal("(50,7,1,60)", await lab.ListAsync(Kept, Database, "SELECT x, y, area(area), n FROM t, place"));
+        Assert.Equal("(50,7,1,60)", await lab.ListAsync(Kept, Database, "SELECT x, y, path, n FROM t, place"));
     }
 }

@@ -1,4 +1,5 @@
 using Primacy.Recovery;
+using Primacy.Rows.Decoding;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
@@ -89,7 +90,7 @@ internal sealed class CopyFinder(
     /// <summary>With the same commits an export is better, because WAL alone may lack some values.</summary>
     static void AddIfFuller(List<Candidate> copies, Candidate decoded)
     {
-        if (copies.Exists(other => decoded.Commits.IsSubsetOf(other.Commits)))
+        if (copies.Exists(other => other.HasAllOf(decoded)))
             return;
         var shorter = copies.FindAll(other => other.Commits.Count > 0 && other.Commits.IsSubsetOf(decoded.Commits));
         copies.RemoveAll(shorter.Contains);
@@ -125,5 +126,11 @@ internal sealed class CopyFinder(
         public string Member => member;
 
         public HashSet<string> Commits => field ??= copy.ReadCommits();
+
+        /// <summary>An export that has lacked room lists transactions without their rows.</summary>
+        public bool HasAllOf(Candidate other) =>
+            RecordedBranch.HasLackedRoom(copy.Directory)
+                ? Commits.IsProperSupersetOf(other.Commits)
+                : Commits.IsSupersetOf(other.Commits);
     }
 }

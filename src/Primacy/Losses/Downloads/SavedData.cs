@@ -6,6 +6,7 @@ using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows;
+using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
@@ -115,9 +116,15 @@ internal sealed class SavedData(
                 cluster,
                 ledger => ledger.Update(key, one => copies.Aggregate(one, LossEvidence.WithCountOf))
             );
-            var files = CopyPolicy.FindBest(copies) is { } best
-                ? ListExport(best)
-                : ListWal(FindLoss()?.FindUnexportedWal());
+            var files = CopyPolicy.FindBest(copies) switch
+            {
+                null => ListWal(FindLoss()?.FindUnexportedWal()),
+                // What fitted here is merged, and the client may have room for the rest.
+                var best
+                    when RecordedBranch.HasLackedRoom(best.Path)
+                        && FindLoss() is { Merges.Count: > 0, Recording: { Replica: null } wal } => ListWal(wal),
+                var best => ListExport(best),
+            };
             if (files.Count > 0)
                 await DownloadArchive.WriteAsync(output, cluster, FillAsync, cancellation);
             return files.Count > 0;

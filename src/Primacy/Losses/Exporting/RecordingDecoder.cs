@@ -105,6 +105,7 @@ internal sealed class RecordingDecoder
             // Earlier releases have noted an unknown fork as the start.
             IsForkUnknown = _manifest.ForkUnknown || _manifest.Fork == _manifest.From,
             ForkMin = fork ?? default,
+            Limits = TableDecoder.DefaultLimits with { SpaceBytes = writer.SpaceBytes },
         };
         var cutOff =
             _manifest.State is BranchManifest.Complete

@@ -1,4 +1,4 @@
-using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.Evidence;
 using Primacy.Postgres;
 using Primacy.RowComparison;
@@ -15,6 +15,22 @@ namespace Primacy.Rows.Decoding;
 /// <param name="presumedFork">The fork as it was known during the recording.</param>
 internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, TimeProvider time)
 {
+    /// <summary>
+    /// The kept primary regards a transaction that was open at the fork as aborted. An ID that it has used itself, or
+    /// not yet, is newer than all of those. This needs no WAL from before the fork.
+    /// </summary>
+    const string FirstAfterForkSql = """
+        SELECT id FROM ids, CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS int8) AS next,
+                       CAST(next + (id - next)::bit(32)::int4 AS int8) AS whole
+         WHERE CASE WHEN whole >= next THEN true WHEN whole > 0 THEN pg_xact_status(whole::text::xid8) = 'committed' END
+         ORDER BY whole LIMIT 1
+        """;
+
+    const string LackOfRoomName = "too-large";
+
+    /// <summary>The survey does not count the rows of catalogs.</summary>
+    const int CatalogRowsMin = 10_000;
+
     /// <summary>Limits connecting and each query.</summary>
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
@@ -25,6 +41,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
 
     /// <summary>True if the presumed fork is only a guess, so that the timeline histories decide.</summary>
     public bool IsForkUnknown { get; init; }
+
+    /// <summary>The memory and the disk space that the export may take, if the disk has that much.</summary>
+    public DecodingLimits Limits { get; set; } = TableDecoder.DefaultLimits;
 
     /// <summary>True if the export has proven that the kept primary has all recorded commits.</summary>
     public bool IsEmpty { get; private set; }
@@ -39,10 +58,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         CancellationToken cancellation
     )
     {
+        var free = new DriveInfo(directory.Path).AvailableFreeSpace;
+        Limits = Limits with { SpaceBytes = Math.Min(Limits.SpaceBytes, free) };
         await using var kept = new ComparedServer(primary.Instance, primary.Settings, Timeout, time);
         var proven = await FindForkAsync(kept, cancellation);
         var fork = Lsn.Max(proven ?? presumedFork, ForkMin);
-        var survey = new BranchSurvey(fork);
+        var survey = new BranchSurvey(fork, Limits.SizeMax);
         if (recorded.Start > fork)
             Gaps.Add($"The WAL between {fork} and {recorded.Start} was not recorded.");
         if (Read(survey.Add, cancellation) is { } unread)
@@ -53,28 +74,20 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             return result;
         if (survey.Created.Count > 0)
             Gaps.Add($"{recorded.Instance} has created, truncated or rewritten tables or indexes.");
-        var known = survey.Pages.Select(page => page.File).Except(survey.Created).ToHashSet();
-        var tables = await StoredTableReader.ReadAsync(primary.Settings, known, Gaps, Timeout, cancellation);
-        var printer = new RowPrinter(tables);
-        WriteChanges(
-            new RowDecoder(
-                (file, block) => known.Contains(file) && survey.Pages.Contains((file, block)),
-                Zstd.Decompress,
-                ForkValues.PageBytesMax
-            ),
-            survey,
-            printer,
-            directory,
-            cancellation
-        );
-        Gaps.AddRange(printer.Gaps);
-        if (proven is null || recorded.Start > fork)
-            Gaps.Add(
-                "There is no merge script. That needs the WAL since a fork that the timeline histories of "
-                    + $"{recorded.Instance} and {primary.Instance} show."
-            );
-        else if (await ReadBranchAsync(kept, fork, survey.End, cancellation) is { } branch)
+        var tables = await ReadTablesAsync(primary.Settings, survey, cancellation);
+        var branch = await ReadBranchAsync(kept, proven, survey, cancellation);
+        var log = new ChangeLog(recorded.Instance.Name, survey, tables, directory, new(Limits.JsonBytes));
+        log.Write(handle => Read(handle, cancellation));
+        Gaps.AddRange(log.Printer.Gaps);
+        var decoder = new TableDecoder(Limits, Gaps)
         {
+            NewestBeforeFork = fork == proven ? survey.NewestBeforeFork : null,
+        };
+        if (branch is null)
+            Gaps.AddRange(log.Notes);
+        else
+        {
+            directory.WriteList("not-in-json", log.Notes);
             result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
             foreach (var (oid, name) in await ListDatabasesAsync(branch, tables, cancellation))
             {
@@ -95,11 +108,11 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 };
                 var side = new ExportedSide(branch, session, old);
                 using var script = new MergeScript(directory.Enter(session.Name), side, []);
-                var database = new RecordedDatabase(side, script, printer, Gaps);
+                var database = new RecordedDatabase(side, script, log, decoder, Gaps);
                 // The printer of a changed table has seen the new labels of enums.
                 var values =
                     tables.Values.FirstOrDefault(table => table.Database == name)?.Values
-                    ?? await StoredTableReader.ReadTypesAsync(session.ReadAsync, cancellation);
+                    ?? await TypeReader.ReadAsync(session.ReadAsync, cancellation);
                 await database.ExportAsync(all.Relations, values, survey, cancellation);
                 result = result with
                 {
@@ -108,7 +121,43 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 };
             }
         }
+        ReportLackOfRoom(survey, decoder, directory);
         return result with { Gaps = [.. Gaps] };
+    }
+
+    /// <summary>Checks for an export that would have more transactions with more memory or disk space.</summary>
+    public static bool HasLackedRoom(string export) => File.Exists(Path.Combine(export, $"{LackOfRoomName}.txt"));
+
+    void ReportLackOfRoom(BranchSurvey survey, TableDecoder decoder, ExportDirectory directory)
+    {
+        const string Advice =
+            "The saved WAL has the rest. After this merge, run 'primacy recover' again on a machine "
+            + "with more memory and disk space.";
+        if (survey.Omitted.Count > 0)
+            Gaps.Add(
+                $"There was no room for the rows of {HumanReadable.Count(survey.Omitted.Count, "large transaction")}."
+            );
+        if (survey.IsCutOff)
+            Gaps.Add($"There was no room for the transactions after {survey.End}.");
+        if (survey is { Omitted.Count: 0, IsCutOff: false } && !decoder.LacksRoom)
+            return;
+        Gaps.Add(Advice);
+        directory.WriteList(LackOfRoomName, [Advice]);
+    }
+
+    /// <summary>Returns the changed relations that were there at the fork.</summary>
+    async Task<Dictionary<RelationFile, StoredTable>> ReadTablesAsync(
+        ConnectionSettings primary,
+        BranchSurvey survey,
+        CancellationToken cancellation
+    )
+    {
+        Read(survey.AddPages, cancellation);
+        var known = survey.Pages.Keys.Select(page => page.File).Except(survey.Created).ToHashSet();
+        var tables = await StoredTableReader.ReadAsync(primary, known, Gaps, Timeout, cancellation);
+        return recorded.IsLocal
+            ? tables.ToDictionary(one => one.Key, one => one.Value with { IsReadable = true })
+            : tables;
     }
 
     /// <summary>Returns the changed databases. If only roles were changed, any database shows that.</summary>
@@ -129,7 +178,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     {
         await kept.IdentifyAsync(cancellation);
         if (kept.MissingPrivilege is { })
-            return null;
+            return recorded.IsLocal && kept.Info is not null ? presumedFork : null;
         if (kept.Error is { } error)
             throw new IOException(error);
         var others = await kept.ReadHistoryAsync(cancellation);
@@ -139,14 +188,38 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     }
 
     /// <summary>Returns null if no script can be written.</summary>
-    async Task<BranchReader?> ReadBranchAsync(ComparedServer kept, Lsn fork, Lsn end, CancellationToken cancellation)
+    async Task<BranchReader?> ReadBranchAsync(
+        ComparedServer kept,
+        Lsn? proven,
+        BranchSurvey survey,
+        CancellationToken cancellation
+    )
     {
-        kept.LimitTo(recorded.Start);
-        var branch = new BranchReader(kept, DivergenceReader.SizeMaxDefault, logsTransactions: true)
+        var fork = Lsn.Max(proven ?? presumedFork, ForkMin);
+        if (proven is null || recorded.Start > fork)
         {
-            Recorded = recorded with { Info = recorded.Info with { FlushedLsn = end } },
+            Gaps.Add(
+                "There is no merge script. That needs the WAL since a fork that the timeline histories of "
+                    + $"{recorded.Instance} and {kept.Instance} show."
+            );
+            return null;
+        }
+        kept.LimitTo(recorded.Start);
+        var branch = new BranchReader(
+            kept,
+            Limits.SizeMax + Limits.SizeMax / 4 + CatalogRowsMin,
+            logsTransactions: true
+        )
+        {
+            Recorded = recorded with { Info = recorded.Info with { FlushedLsn = survey.End } },
+            FirstAfterFork = fork == proven ? await FindFirstAfterForkAsync(kept.Settings, survey, cancellation) : null,
+            CreateFilter = () => new(id => survey.Commits.GetValueOrDefault(id).Transaction, survey.Omitted),
         };
-        await branch.ReadAsync(fork, recorded.Start, cancellation);
+        // The survey has not counted the rows that a transaction wrote before the recording.
+        do await branch.ReadAsync(fork, recorded.Start, cancellation);
+        while (
+            branch.Changes is { IsOverLimit: true, Filter.LargestBeforeFork: { } large } && survey.Omitted.Add(large)
+        );
         Gaps.AddRange(branch.FindGaps());
         if (branch.Changes.HasChangedDatabases)
             Gaps.Add($"{recorded.Instance} has created, moved or dropped a database.");
@@ -158,65 +231,18 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         return branch;
     }
 
-    void WriteChanges(
-        RowDecoder decoder,
+    static async Task<uint?> FindFirstAfterForkAsync(
+        ConnectionSettings primary,
         BranchSurvey survey,
-        RowPrinter printer,
-        ExportDirectory directory,
         CancellationToken cancellation
     )
     {
-        var files = new Dictionary<StoredTable, ExportFile>();
-        try
-        {
-            Read(Write, cancellation);
-        }
-        finally
-        {
-            foreach (var file in files.Values)
-                file.Dispose();
-        }
-
-        void Write(in WalRecord record)
-        {
-            // Roles and databases are in shared catalogs.
-            foreach (var change in decoder.Decode(record, survey).Where(change => change.File.Database != 0))
-            {
-                if (printer.Print(change) is not { Table: var table } printed)
-                    continue;
-                if (!files.TryGetValue(table, out var file))
-                    file = files[table] = new(
-                        directory.Enter(table.Database),
-                        $"{table.Name}.{recorded.Instance}",
-                        "jsonl"
-                    );
-                file.WriteLine(json => WriteChange(json, change, printed));
-            }
-        }
-    }
-
-    static void WriteChange(Utf8JsonWriter json, StoredChange change, PrintedChange printed)
-    {
-        json.WriteString(
-            "change",
-            printed.New is null ? "delete"
-                : change.Operation is RowOperation.Insert ? "insert"
-                : "update"
-        );
-        json.WriteNumber("transaction", change.Commit.Transaction);
-        json.WriteString("committed", ValuePrinter.PrintTimestamp(change.Commit.At));
-        foreach (var (name, row) in new[] { ("old", printed.Old), ("new", printed.New) })
-        {
-            if (row is null)
-                continue;
-            json.WriteStartObject(name);
-            foreach (var (column, value) in row)
-            {
-                json.WritePropertyName(column.Name);
-                RowJson.WriteValue(json, value, column.Type.IsNumberOrBoolean);
-            }
-            json.WriteEndObject();
-        }
+        await using var connection = await PostgresConnection.OpenAsync(primary, Timeout, cancellation);
+        var ids = $"WITH ids (id) AS (SELECT unnest('{{{string.Join(',', survey.FirstCommits)}}}'::int8[]))";
+        return await new RowReader(connection)
+            .ReadAllAsync($"{ids} {FirstAfterForkSql}")
+            .Select(row => (uint?)row.GetInt64(0))
+            .FirstOrDefaultAsync(cancellation);
     }
 
     /// <summary>Reads all records. Returns a sentence if they end too early.</summary>
@@ -235,6 +261,4 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             ? $"The WAL after {reached} was not read completely: {reader.Error ?? "a file is missing"}."
             : null;
     }
-
-    delegate void RecordHandler(in WalRecord record);
 }

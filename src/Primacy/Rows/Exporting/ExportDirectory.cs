@@ -70,7 +70,7 @@ internal sealed class ExportDirectory
             : null;
 
     /// <summary>Writes a text file, unless there are no lines.</summary>
-    void WriteList(string name, IEnumerable<string> lines)
+    public void WriteList(string name, IEnumerable<string> lines)
     {
         using var file = new ExportFile(this, name, "txt");
         foreach (var line in lines)

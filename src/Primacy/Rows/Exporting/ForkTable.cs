@@ -74,6 +74,12 @@ internal sealed class ForkTable(ExportedTable own, RowSource rows, ForkValues va
             others = null;
         if (!Decoded.Contains(origin))
             return others is null ? null : Arrange(others);
+        return Decode(origin, row, others);
+    }
+
+    /// <summary>Like <see cref="Find"/>, but only from WAL.</summary>
+    public ForkRow? Decode(RowPosition origin, string?[]? row, string?[]? others = null)
+    {
         if (values.Find(origin, (Other, others), (own, row)) is not { } known)
             return null;
         bool[] unknown = [.. rows.Columns.Select(column => !known.ContainsKey(column.Name))];

@@ -1,6 +1,7 @@
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Rows.Reading;
+using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Rows.Exporting;
@@ -17,6 +18,8 @@ internal sealed class ForkValues
     /// <summary>The most memory that the rows of one page take in a <see cref="RowDecoder"/>.</summary>
     const int BytesPerPage = 32 << 10;
 
+    static readonly long ReplacedBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16;
+
     /// <summary>The rows of the fork, which either side's WAL may have.</summary>
     readonly Dictionary<(RelationFile, RowPosition), byte[]> _atFork = [];
     readonly Dictionary<(string Side, RowVersion), byte[]> _present = [];
@@ -26,14 +29,44 @@ internal sealed class ForkValues
     readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
     readonly Dictionary<string, ValuePrinter> _printers = [];
 
-    /// <summary>When this memory is used up, further rows stay unknown.</summary>
-    long _bytesLeft = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4;
+    readonly Dictionary<Lsn, SuppliedRow> _supplied = [];
 
     /// <summary>Intermediate versions have their own memory, since an export is complete without them.</summary>
-    long _replacedBytesLeft = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16;
+    long _replacedBytes;
+
+    /// <summary>When this memory is used up, further rows stay unknown.</summary>
+    public long BytesMax { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4;
+
+    /// <summary>The memory that all rows so far would take.</summary>
+    public long NeededBytes { get; private set; }
 
     /// <summary>The memory for the pages that a replay keeps between their image and their last change.</summary>
     public static long PageBytesMax { get; } = Math.Max(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
+
+    public void Use(ExportedSide side, ValuePrinter printer) => _printers[side.Name] = printer;
+
+    /// <summary>Forgets all rows.</summary>
+    public void Clear()
+    {
+        _atFork.Clear();
+        _present.Clear();
+        _replaced.Clear();
+        _chunks.Clear();
+        _supplied.Clear();
+        (NeededBytes, _replacedBytes) = (0, 0);
+    }
+
+    public bool HasFound(ExportedTable table, RowPosition origin) => _atFork.ContainsKey((table.File, origin));
+
+    /// <summary>Supplies a row of the fork to the next reading.</summary>
+    public void Supply(ExportedTable table, RowPosition origin, byte[] row)
+    {
+        if (table.FindHistory(origin) is { } history && TryReserve(row.Length))
+            _supplied[history.First] = new(table.File, origin, row);
+    }
+
+    /// <summary>Counts the memory of a row. Returns false if it does not fit.</summary>
+    public bool TryReserve(long bytes) => (NeededBytes += bytes + BytesPerEntry) <= BytesMax;
 
     /// <summary>Reads the WAL of a side again, for rows that it has changed.</summary>
     public async Task ReadAsync(
@@ -45,7 +78,7 @@ internal sealed class ForkValues
         if (rows.Count == 0)
             return;
         if (!_printers.ContainsKey(side.Name))
-            _printers[side.Name] = await StoredTableReader.ReadTypesAsync(side.Session.ReadAsync, cancellation);
+            _printers[side.Name] = await TypeReader.ReadAsync(side.Session.ReadAsync, cancellation);
         var (olds, wanted) = (new HashSet<RowVersion>(), new HashSet<RowVersion>());
         foreach (var (table, origin) in rows)
         {
@@ -62,7 +95,7 @@ internal sealed class ForkValues
             .ToHashSet();
         wanted.UnionWith(olds);
         wanted.UnionWith(replaced);
-        await ReplayAsync(side, wanted, Add, cancellation);
+        await ReplayAsync(side, wanted, Add, _supplied, cancellation);
         // Replacing a large value deletes its chunks, so WAL has their pages, too.
         await ReadChunksAsync(
             side,
@@ -83,26 +116,21 @@ internal sealed class ForkValues
         }
     }
 
-    /// <summary>Reads the WAL of a side that is gone again, for all rows that it has written.</summary>
+    /// <summary>Reads the WAL of a side again, for rows that it has written.</summary>
     public async Task ReadPresentAsync(
         ExportedSide side,
-        IReadOnlyList<ExportedTable> tables,
-        ValuePrinter printer,
+        IReadOnlyList<(ExportedTable Table, RowPosition At)> rows,
         CancellationToken cancellation
     )
     {
-        _printers[side.Name] = printer;
+        var versions = rows.Select(row => FindVersion(row.Table, row.At)).OfType<RowVersion>();
         await ReplayAsync(
             side,
-            [.. tables.SelectMany(table => ListPresent(side, table.File))],
+            [.. versions.Where(version => !_present.ContainsKey((side.Name, version)))],
             (version, row) => Keep(_present, (side.Name, version), row.Bytes),
             cancellation
         );
-        var values =
-            from table in tables
-            from version in ListPresent(side, table.File)
-            from value in FindPointers(table, SplitPresent(table, version.Position).Index())
-            select value;
+        var values = rows.SelectMany(row => FindPointers(row.Table, SplitPresent(row.Table, row.At).Index()));
         await ReadChunksAsync(side, [.. values], file => ListPresent(side, file), cancellation);
     }
 
@@ -169,10 +197,18 @@ internal sealed class ForkValues
         position is { } at && table.History?.Find(at) is { } row ? new RowVersion(table.File, at, row.Last) : null;
 
     /// <summary>If the pages do not fit into memory together, the missing versions are read in parts.</summary>
-    public static async Task ReplayAsync(
+    public static Task ReplayAsync(
         ExportedSide side,
         HashSet<RowVersion> wanted,
         Action<RowVersion, StoredRow> add,
+        CancellationToken cancellation
+    ) => ReplayAsync(side, wanted, add, [], cancellation);
+
+    static async Task ReplayAsync(
+        ExportedSide side,
+        HashSet<RowVersion> wanted,
+        Action<RowVersion, StoredRow> add,
+        Dictionary<Lsn, SuppliedRow> supplied,
         CancellationToken cancellation
     )
     {
@@ -187,7 +223,7 @@ internal sealed class ForkValues
         RowReplay Begin(IEnumerable<RowVersion> versions)
         {
             hasOverflowed |= last is { HasOverflowed: true };
-            return last = new RowReplay(versions, Take, Zstd.Decompress, PageBytesMax);
+            return last = new RowReplay(versions, Take, Zstd.Decompress, PageBytesMax) { Supplied = supplied };
         }
 
         void Take(RowVersion version, StoredRow row)
@@ -253,23 +289,25 @@ internal sealed class ForkValues
             if (table.Rows?.Storage[index].Type.Length >= 0 || value.IsEmpty || !StoredValue.IsPointer(value.Span))
                 continue;
             var pointer = StoredValue.ReadPointer(value.Span);
+            // A huge value that is not needed leaves room for the others.
+            if (bytes + pointer.Size > RowSource.RowBytesMax)
+                continue;
             bytes += pointer.Size;
-            if (bytes <= RowSource.RowBytesMax)
-                yield return (pointer.Table, pointer.Value);
+            yield return (pointer.Table, pointer.Value);
         }
     }
 
     void Keep<TKey>(Dictionary<TKey, byte[]> store, TKey key, byte[] bytes)
         where TKey : notnull
     {
-        if (_bytesLeft > 0 && store.TryAdd(key, bytes))
-            _bytesLeft -= bytes.Length + BytesPerEntry;
+        if (!store.ContainsKey(key) && TryReserve(bytes.Length))
+            store[key] = bytes;
     }
 
     void KeepReplaced(ExportedSide side, RowVersion version, byte[] bytes)
     {
-        if (_replacedBytesLeft > 0 && _replaced.TryAdd((side.Name, version), bytes))
-            _replacedBytesLeft -= bytes.Length + BytesPerEntry;
+        if (_replacedBytes < ReplacedBytesMax && _replaced.TryAdd((side.Name, version), bytes))
+            _replacedBytes += bytes.Length + BytesPerEntry;
     }
 
     StoredVersions? Split(ExportedTable table, RowPosition origin)

@@ -72,7 +72,7 @@ internal static class RowJson
             return;
         json.WriteNumber("transaction"u8, known.Id);
         if (s_committed is not { } last || last.At != known.At)
-            s_committed = last = (known.At, Encode(ValuePrinter.PrintTimestamp(known.At) ?? ""));
+            s_committed = last = (known.At, Encode(TimePrinter.PrintTimestamp(known.At)));
         json.WriteString("committed"u8, last.Text);
     }
 

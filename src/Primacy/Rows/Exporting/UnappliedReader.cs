@@ -27,15 +27,12 @@ internal static class UnappliedReader
          WHERE o.oid = ANY
         """;
 
-    public static async Task<(List<UnappliedChange> Unapplied, LostMerges Merges)> ReadAsync(
-        ExportedSide side,
-        CancellationToken cancellation
-    )
+    public static async Task<CatalogEffects> ReadAsync(ExportedSide side, CancellationToken cancellation)
     {
         var byTransaction = await ReadChangesAsync(side, cancellation);
         var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
         if (changes is [])
-            return ([], new(side));
+            return new([], new(side), FindDefining(side, []));
         var oids = changes.SelectMany(one =>
             (uint[])[one.Parent, one.Schema, one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0]
         );
@@ -50,13 +47,13 @@ internal static class UnappliedReader
         var catalog = new CatalogChanges(changes, names, [.. emptied]);
         var merges = new LostMerges(side);
         await merges.ReadAsync(changes, catalog, cancellation);
-        var writers = changes
-            .Select(change => change.Table.File)
-            .Distinct()
-            .SelectMany(file => side.Log.Files[file].Transactions);
+        var defining = FindDefining(
+            side,
+            byTransaction.Where(one => one.Any(catalog.IsLasting)).Select(one => one.Key)
+        );
         // A merge defines only its history, and rights that it takes back.
-        if (writers.All(merges.Contains))
-            return ([], merges);
+        if (defining.All(merges.Contains))
+            return new([], merges, defining);
         List<UnappliedChange> unapplied =
         [
             .. catalog
@@ -67,7 +64,19 @@ internal static class UnappliedReader
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
                 )),
         ];
-        return (unapplied, merges);
+        return new(unapplied, merges, defining);
+    }
+
+    /// <summary>Adds the writers of the catalogs that are not read, unless temporary tables have rows there.</summary>
+    static HashSet<int> FindDefining(ExportedSide side, IEnumerable<int> known)
+    {
+        var others =
+            from table in side.Database.Relations
+            where table.Schema == "pg_catalog" && StoredCatalog.Find(table.Name) is null
+            where table.Name is not ("pg_index" or "pg_shdepend" or "pg_partitioned_table")
+            from transaction in side.Log.Files.GetValueOrDefault(table.File)?.Transactions ?? []
+            select transaction;
+        return side.Log.WithEarlierDefiners(known.Concat(others));
     }
 
     static async Task<ILookup<int, CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
@@ -143,3 +152,7 @@ internal static class UnappliedReader
         RowVersion? New
     );
 }
+
+/// <summary>What the changes of a database's catalogs mean for its merge.</summary>
+/// <param name="Defining">The numbers of the transactions that changed other than temporary objects.</param>
+internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerges Merges, HashSet<int> Defining);

@@ -31,7 +31,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
     readonly Dictionary<int, string> _held = [];
-    readonly List<string> _incomplete = [];
+    readonly List<(string Name, KeyRange? Keys)> _incomplete = [];
     readonly Dictionary<(RelationFile, RowPosition), SharedRow> _shared = [];
     int _tables;
     int _rows;
@@ -53,17 +53,21 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     public NumberedChange NumberRow(RowHistory row) =>
         new(++_rows, from.Log.FindGroup(row.Transaction), from.Log.Transactions[row.Transaction].Id);
 
-    public void Hold(RowHistory row, string reason) => _held.TryAdd(from.Log.FindGroup(row.Transaction), reason);
+    public void Hold(RowHistory row, string reason) => Hold(row.Transaction, reason);
+
+    public void Hold(int transaction, string reason) => _held.TryAdd(from.Log.FindGroup(transaction), reason);
 
     /// <summary>Holds back all transactions that changed a file.</summary>
     public void Hold(RelationFile file, string reason)
     {
         foreach (var transaction in from.Log.Files.GetValueOrDefault(file)?.Transactions ?? [])
-            _held.TryAdd(from.Log.FindGroup(transaction), reason);
+            Hold(transaction, reason);
     }
 
     /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
-    public void HoldReferences(CatalogRelation table) => _incomplete.Add(SqlText.QuoteName(table));
+    /// <param name="keys">The keys that those rows may have; null for any.</param>
+    public void HoldReferences(CatalogRelation table, KeyRange? keys = null) =>
+        _incomplete.Add((SqlText.QuoteName(table), keys));
 
     /// <summary>Adds a row that need not tie its transactions together, if its columns are decided as sums.</summary>
     public void Share(RelationFile file, RowPosition origin, SharedRow row) => _shared[(file, origin)] = row;
@@ -85,10 +89,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CatalogDatabase database,
         IEnumerable<SequenceState> sequences,
         bool hasDefinitions,
-        IReadOnlyList<UnappliedChange> unapplied,
-        LostMerges merges
+        CatalogEffects catalogs
     )
     {
+        var (unapplied, merges, _) = catalogs;
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
         {
@@ -108,6 +112,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         var defining = database
             .Relations.Where(relation => hasDefinitions && relation is { Schema: "pg_catalog", IsTable: false })
             .SelectMany(catalog => from.Log.Files.GetValueOrDefault(catalog.File)?.Transactions ?? [])
+            .Where(catalogs.Defining.Contains)
             .ToHashSet();
         Copy(
             "merge_transactions",
@@ -117,7 +122,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     Line(
                         from.Log.FindGroup(one.Index),
                         one.Item.Id,
-                        ValuePrinter.PrintTimestamp(one.Item.At),
+                        TimePrinter.PrintTimestamp(one.Item.At),
                         (one.Item.ChangesFiles || defining.Contains(one.Index)) && !merges.Contains(one.Index),
                         one.Item.BeganBeforeFork
                     )
@@ -127,7 +132,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
-        Copy("merge_incomplete (name)", _incomplete.Select(name => Line(name)));
+        Copy(
+            "merge_incomplete (name, key_column, low, high)",
+            _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
+        );
         Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
         Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
@@ -182,7 +190,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         Copy("merge_undos", merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
 
         static IEnumerable<string> List(uint transaction, List<RecordedCommit> commits, params object[] more) =>
-            commits.Select(one => Line([transaction, one.Transaction, ValuePrinter.PrintTimestamp(one.At), .. more]));
+            commits.Select(one => Line([transaction, one.Transaction, TimePrinter.PrintTimestamp(one.At), .. more]));
     }
 
     void CopyIncrements(CatalogDatabase database)

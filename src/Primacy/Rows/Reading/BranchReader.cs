@@ -30,6 +30,20 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <summary>The recording of a side that is gone. The server then supplies only the common WAL before it.</summary>
     public RecordedServer? Recorded { get; init; }
 
+    /// <inheritdoc cref="BranchChanges.FirstAfterFork"/>
+    public uint? FirstAfterFork { get; init; }
+
+    /// <summary>Returns the filter for each reading; null to keep all changes.</summary>
+    public Func<ChangeFilter>? CreateFilter { get; init; }
+
+    /// <summary>True if the role may not read the common WAL before a recording, which is then left out.</summary>
+    bool IsRecordingOnly => Recorded is not null && server.MissingPrivilege is not null;
+
+    /// <summary>The start of the first segment that may be requested.</summary>
+    ulong Oldest => IsRecordingOnly ? Recorded!.Start.Value : Server.SegmentBytes;
+
+    string? Error => IsRecordingOnly ? null : server.Error;
+
     public InstanceId Instance => Recorded?.Instance ?? server.Instance;
 
     public ConnectionSettings Settings => server.Settings;
@@ -56,7 +70,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         var segment = server.Info!.SegmentBytes;
         var start = fork.SegmentStart(segment);
         var readable = available ?? Server.FlushedLsn.SegmentStart(segment);
-        var (step, isLast, oldest) = (segment, false, segment);
+        var (step, isLast, oldest) = (segment, false, Oldest);
         while (await TryReadAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
         {
             if (result == ReadResult.NeedsEarlierStart)
@@ -72,7 +86,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             start = new Lsn(Math.Max(readable.Value - Math.Min(step, readable.Value), oldest));
             step *= 2;
             isLast = start.Value == oldest || fork.BytesSince(start) >= BytesBeforeForkMax;
-            if (isLast)
+            if (isLast && !IsRecordingOnly)
                 _concurrentMax ??= int.Parse(
                     await server.QueryAsync(ConcurrentSql, cancellation),
                     CultureInfo.InvariantCulture
@@ -116,10 +130,10 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     {
         var segment = Server.SegmentBytes;
         var search = new BackwardSearch(
-            farthest: (long)(Math.Min(_start.Value - segment, BytesBeforeForkMax) / segment),
+            farthest: (long)(Math.Min(_start.Value - Oldest, BytesBeforeForkMax) / segment),
             recorded: (long)(_start.BytesSince(Recorded?.Start ?? _start) / segment)
         );
-        while (!search.IsOver && server.Error is null && begin() is { IsDone: false } replay)
+        while (!search.IsOver && Error is null && begin() is { IsDone: false } replay)
         {
             var back = search.NextDistance();
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
@@ -158,7 +172,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     {
         foreach (var gap in _gaps)
             yield return gap;
-        if ((server.Error ?? _reader.Error) is { } error)
+        if ((Error ?? _reader.Error) is { } error)
             yield return $"The WAL of {Instance} was read up to {Changes.To} only: {error}.";
         if (Changes.IsOverLimit)
             yield return $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted.";
@@ -174,6 +188,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         {
             Log = logsTransactions ? new(sizeMax) : null,
             ConcurrentMax = _concurrentMax,
+            FirstAfterFork = FirstAfterFork,
+            Filter = CreateFilter?.Invoke(),
         };
         (_start, _reader) = (start, new WalReader(start));
         try
@@ -234,4 +250,10 @@ internal sealed record RecordedServer(
     EquatableArray<TimelineSwitch>? Switches,
     RecordedWal Wal,
     Lsn Start
-);
+)
+{
+    /// <summary>
+    /// True for the data directory of a rescue. Its fork is proven, and its owner needs no privileges for its rows.
+    /// </summary>
+    public bool IsLocal { get; init; }
+}

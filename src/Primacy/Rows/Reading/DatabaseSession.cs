@@ -204,6 +204,15 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
             .ToHashSetAsync();
     }
 
+    /// <summary>Checks that neither a table nor one of its indexes is locked or damaged.</summary>
+    public async Task<bool> CanQueryAsync(CatalogRelation table) =>
+        await TryReadTableAsync(
+            this,
+            null,
+            () => connection.QueryAsync($"SELECT FROM ONLY {SqlText.QuoteName(table)} LIMIT 0")
+        )
+            is null;
+
     /// <summary>Reads the names of unlogged tables that contain rows.</summary>
     public ValueTask<List<string>> ReadUnloggedTablesAsync() =>
         ReadAsync(UnloggedSql).Select(row => row.GetString(0)).ToListAsync();

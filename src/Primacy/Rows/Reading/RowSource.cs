@@ -28,16 +28,15 @@ internal sealed class RowSource
          WHERE attnum > 0 AND NOT attisdropped AND attrelid =
         """;
 
-    const string StorageSql = """
-        SELECT (SELECT prosrc FROM pg_type AS t JOIN pg_proc AS p ON p.oid = typoutput WHERE t.oid = atttypid),
-               attlen::int4, CASE attalign WHEN 'd' THEN 8 WHEN 'i' THEN 4 WHEN 's' THEN 2 ELSE 1 END,
-               CASE WHEN atthasmissing AND NOT attisdropped THEN array_to_string(attmissingval, '') END
-          FROM pg_attribute WHERE attnum > 0 AND attrelid =
+    const string StorageSql = $"""
+        SELECT CASE WHEN atthasmissing AND NOT attisdropped THEN array_to_string(attmissingval, '') END,
+               {TypeReader.OutputSql}, attlen::int4, attalign::text
+          FROM pg_attribute LEFT JOIN pg_type AS t ON t.oid = atttypid WHERE attnum > 0 AND attrelid =
         """;
 
     const string TableSql = """
         SELECT relhasrules OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indimmediate),
-               coalesce(pg_relation_size(nullif(reltoastrelid, 0)), 0) > 0
+               reltoastrelid::int8
           FROM pg_class AS c WHERE oid =
         """;
 
@@ -86,7 +85,8 @@ internal sealed class RowSource
     /// <summary>PostgreSQL rejects ON CONFLICT for a table with a rule or a deferrable key.</summary>
     public bool RejectsOnConflict { get; private init; }
 
-    public static async Task<RowSource> OpenAsync(DatabaseSession session, CatalogRelation table)
+    /// <param name="mayLock">False to read only the catalogs, at the price of slower queries for rows.</param>
+    public static async Task<RowSource> OpenAsync(DatabaseSession session, CatalogRelation table, bool mayLock = true)
     {
         var columns = await session
             .ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
@@ -101,13 +101,16 @@ internal sealed class RowSource
                 (int)row.GetInt64(7) - 1
             ))
             .ToListAsync();
-        var (rejectsOnConflict, hasLargeValues) = await session
+        var (rejectsOnConflict, toast) = await session
             .ReadAsync($"{TableSql} {table.Oid}")
-            .Select(row => (row.GetBoolean(0), row.GetBoolean(1)))
+            .Select(row => (row.GetBoolean(0), row.GetInt64(1)))
             .SingleAsync();
+        var hasLargeValues =
+            toast != 0
+            && (!mayLock || await session.ReadAsync($"SELECT WHERE pg_relation_size({toast}::oid) > 0").AnyAsync());
         var storage = await session
             .ReadAsync($"{StorageSql} {table.Oid} ORDER BY attnum")
-            .Select(row => new ColumnStorage(new(row.Text(0) ?? "", row.GetInt32(1), row.GetInt32(2)), row.Text(3)))
+            .Select(row => new ColumnStorage(TypeReader.ReadType(row), row.Text(0)))
             .ToListAsync();
         return new RowSource(session, table, columns, storage, hasLargeValues)
         {
@@ -123,6 +126,12 @@ internal sealed class RowSource
         _session
             .ReadAsync($"SELECT ctid, xmin FROM ONLY {Name} {Where(positions)}")
             .ToDictionaryAsync(row => RowPosition.Parse(row.Bytes(0)), row => (uint)row.GetInt64(1));
+
+    /// <summary>Returns the ctid and further expressions for the rows at some positions.</summary>
+    public IAsyncEnumerable<ResultRow> QueryAsync(IEnumerable<string> expressions, RowPosition[] positions) =>
+        _session.ReadAsync(
+            $"SELECT {string.Join(", ", expressions.Prepend("ctid"))} FROM ONLY {Name} {Where(positions)}"
+        );
 
     /// <summary>Returns the table as it was when its rows had a number of stored columns.</summary>
     public RowSource Narrow(CatalogRelation table, int stored) =>

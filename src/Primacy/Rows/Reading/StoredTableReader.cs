@@ -8,21 +8,10 @@ namespace Primacy.Rows.Reading;
 internal static class StoredTableReader
 {
     const string DatabasesSql = "SELECT oid::int8, datname::text FROM pg_database WHERE datallowconn";
-    const string IsUtf8Sql = "SELECT getdatabaseencoding() = 'UTF8'";
-
-    /// <summary>12 is the OID of the language of built-in functions.</summary>
-    const string OutputSql = "(SELECT prosrc FROM pg_proc WHERE oid = t.typoutput AND prolang = 12)";
-
-    const string TypesSql = $"""
-        SELECT t.oid::int8, {OutputSql}, t.typlen::int4, t.typalign::text
-          FROM pg_type AS t WHERE t.typarray <> 0 AND t.typtype <> 'c'
-        """;
-
-    const string LabelsSql = "SELECT oid::int8, enumlabel::text FROM pg_enum";
 
     /// <summary>A dropped column has no type, but keeps its length and alignment.</summary>
     const string ColumnsSql = $"""
-        SELECT a.attname::text, {OutputSql}, a.attlen::int4, a.attalign::text, a.attisdropped,
+        SELECT a.attname::text, {TypeReader.OutputSql}, a.attlen::int4, a.attalign::text, a.attisdropped,
                c.oid::int8, n.nspname || '.' || c.relname, c.relkind::text, has_table_privilege(c.oid, 'SELECT'),
                coalesce(nullif(c.reltablespace, 0), d.dattablespace)::int8, file::int8
           FROM pg_class AS c
@@ -57,7 +46,8 @@ internal static class StoredTableReader
             await using var connection = await TryOpenAsync(name);
             if (connection is null)
                 continue;
-            var values = await ReadTypesAsync(new RowReader(connection).ReadAllAsync, cancellation);
+            await connection.QueryAsync("BEGIN READ ONLY");
+            var values = await TypeReader.ReadAsync(new RowReader(connection).ReadAllAsync, cancellation);
             var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
             var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
             await foreach (var row in new RowReader(connection).ReadAllAsync(sql).WithCancellation(cancellation))
@@ -65,7 +55,7 @@ internal static class StoredTableReader
                 var file = new RelationFile((uint)row.GetInt64(9), oid, (uint)row.GetInt64(10));
                 if (!tables.TryGetValue(file, out var table))
                     table = tables[file] = ReadTable(row, name, values);
-                table.Columns.Add(new(row.GetString(0), ReadType(row), row.GetBoolean(4)));
+                table.Columns.Add(new(row.GetString(0), TypeReader.ReadType(row), row.GetBoolean(4)));
             }
         }
         return tables;
@@ -85,18 +75,6 @@ internal static class StoredTableReader
         }
     }
 
-    /// <summary>Reads what is needed to print the values of a database.</summary>
-    public static async Task<ValuePrinter> ReadTypesAsync(
-        Func<string, IAsyncEnumerable<ResultRow>> query,
-        CancellationToken cancellation
-    ) =>
-        new(
-            await query(TypesSql).ToDictionaryAsync(row => (uint)row.GetInt64(0), ReadType, null, cancellation),
-            await query(LabelsSql)
-                .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1), null, cancellation),
-            await query(IsUtf8Sql).Select(row => row.GetBoolean(0)).SingleAsync(cancellation)
-        );
-
     static StoredTable ReadTable(ResultRow row, string database, ValuePrinter values)
     {
         var oid = (uint)row.GetInt64(5);
@@ -109,7 +87,4 @@ internal static class StoredTableReader
         };
         return new(database, oid, row.GetString(6), kind, values) { IsReadable = row.GetBoolean(8) };
     }
-
-    static StoredType ReadType(ResultRow row) =>
-        new(row.Text(1) ?? "", row.GetInt32(2), 1 << "csid".IndexOf(row.GetString(3)[0], StringComparison.Ordinal));
 }

@@ -1,4 +1,5 @@
 using Primacy.RowComparison;
+using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Rows.Reading;
@@ -23,6 +24,9 @@ internal sealed record DatabaseExport(
 
     /// <summary>True if all changes of both sides are known.</summary>
     public bool IsCompared { get; init; }
+
+    /// <summary>True to take the rows of a table from WAL if it is locked, or must not be queried.</summary>
+    public bool DecodesTables { get; init; }
 }
 
 /// <summary>Writes the rows that one side has changed in a database to files per table and a merge script.</summary>
@@ -46,8 +50,14 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     {
         using var script = BeginScript();
         var tables = new List<(CatalogRelation Relation, ForkTable Table)>();
+        var decoded = new List<ExportedTable>();
         foreach (var (relation, changes) in BranchComparer.List(side.ToBranch()).Tables)
         {
+            if (script is not null && await NeedsDecodingAsync(relation, changes))
+            {
+                decoded.Add(new(side, changes, await RowSource.OpenAsync(side.Session, relation, mayLock: false)));
+                continue;
+            }
             var (table, obstacle) = await OpenAsync(relation, changes);
             if (obstacle is { })
                 Fail(script, relation, changes, $"Rows of {NameOf(relation)} were not exported, because {obstacle}.");
@@ -62,12 +72,33 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)
             await ExportAsync(script, relation, table);
-        var (unapplied, merges) = await UnappliedReader.ReadAsync(side, cancellation);
-        export.Unapplied.AddRange(unapplied);
-        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, unapplied, merges);
+        await DecodeAsync(script, decoded, cancellation);
+        var catalogs = await UnappliedReader.ReadAsync(side, cancellation);
+        export.Unapplied.AddRange(catalogs.Unapplied);
+        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";
+
+    async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
+        export.DecodesTables
+        && changes is { Kind: TableChangeKind.Kept, Rows: not null }
+        && relation is { Schema: not "pg_catalog", IsOfRepmgr: false, IsReadable: true }
+        && (relation.ForeignFunction is not null || !await side.Session.CanQueryAsync(relation));
+
+    async Task DecodeAsync(MergeScript? script, List<ExportedTable> tables, CancellationToken cancellation)
+    {
+        if (script is null || tables is [])
+            return;
+        var printer = await TypeReader.ReadAsync(side.Session.ReadAsync, cancellation);
+        await new TableDecoder(TableDecoder.DefaultLimits, export.Gaps).WriteAsync(
+            side,
+            script,
+            tables,
+            printer,
+            cancellation
+        );
+    }
 
     /// <summary>Returns null if the transactions are not all known.</summary>
     MergeScript? BeginScript()

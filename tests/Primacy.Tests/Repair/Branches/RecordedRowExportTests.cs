@@ -46,7 +46,7 @@ public sealed class RecordedRowExportTests : IDisposable
         ALTER TABLE things DROP gone;
         CREATE TABLE narrow (id int, before text, count int, after text) WITH (fillfactor = 50);
         INSERT INTO narrow SELECT n, md5(n::text), 0, md5(n::text) FROM generate_series(1, 200) AS n;
-        CREATE TABLE places (at box);
+        CREATE TABLE places (at jsonpath);
         CREATE TABLE widened (id int);
         GRANT SELECT ON things, narrow, places, widened TO {{LabCluster.MonitorRole}};
         REVOKE ALL ON t FROM {{LabCluster.MonitorRole}};
@@ -99,7 +99,7 @@ public sealed class RecordedRowExportTests : IDisposable
         }
         await servers.RunAsync(
             2,
-            "INSERT INTO places VALUES ('(0,0),(1,1)'); INSERT INTO t VALUES (1)",
+            "INSERT INTO places VALUES ('$.a'); INSERT INTO t VALUES (1)",
             "ALTER TABLE widened ADD name text; INSERT INTO widened VALUES (1, 'a')",
             "CREATE TABLE fresh AS SELECT 1"
         );
@@ -126,14 +126,17 @@ public sealed class RecordedRowExportTests : IDisposable
                 "1 change of public.t in database postgres, which Primacy's role may not read.",
                 "1 change of public.widened in database postgres, which got a column since the fork.",
                 "1 change of tables that were created, truncated, rewritten or dropped since the fork.",
-                "Values of public.places.at in database postgres are given as stored bytes.",
             ],
-            gaps[..5]
+            gaps[..4]
+        );
+        Assert.Equal(
+            ["Values of public.places.at in database postgres are given as stored bytes."],
+            await File.ReadAllLinesAsync(Find("not-in-json.txt")[0], Cancellation)
         );
         // An update of things, which has no key, lacks the large values that identify its row.
         Assert.Equal(
             ["places", "t", "things", "widened"],
-            gaps[5..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
+            gaps[4..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
         );
     }
 

@@ -26,8 +26,9 @@ ALTER TABLE merge_increments ALTER transactions SET STORAGE EXTERNAL, ALTER diff
 CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 -- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
 CREATE TEMP TABLE merge_unapplied (change text);
--- Tables of which the loser has written rows that are not merged.
-CREATE TEMP TABLE merge_incomplete (name text, why text DEFAULT 'was not exported', root regclass);
+-- Tables of which the loser has written rows that are not merged, and the range of their new keys, if known.
+CREATE TEMP TABLE merge_incomplete (
+    name text, why text DEFAULT 'was not exported', root regclass, key_column name, low int8, high int8);
 -- "columns" are those of the loser, and "matched" identify a row there. "modifications" are the values of #change
 -- in the export, except i.
 CREATE TEMP TABLE merge_tables (

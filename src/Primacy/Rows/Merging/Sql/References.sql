@@ -71,15 +71,25 @@ BEGIN
                  format('refers to a deleted row of %s, whose key belongs to another row here', d.parent));
 END $$;
 
+-- Returns a condition for the values that may be the key of a row that is not merged.
+CREATE FUNCTION may_be_missing(i merge_incomplete, columns name[], value text) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN i.key_column IS NULL OR columns <> ARRAY[i.key_column] THEN 'true'
+           ELSE format('CASE WHEN concat(%1$s) ~ ''^-?[0-9]{1,19}$'' THEN concat(%1$s)::numeric BETWEEN %2$s AND %3$s '
+                       'ELSE true END', value, i.low, i.high) END
+$$;
+
 -- The loser may have given a key of a table that is not merged to another row than this server.
 CREATE PROCEDURE hold_references_to_incomplete() LANGUAGE sql AS $$
     SELECT hold_as_owner(child, 'SELECT g FROM ' || changes(child, child_columns, '{i,u}') || ' AS b WHERE num_nulls('
-                                || list('b."#%2$s"', child_columns) || ') = 0',
+                                || list('b."#%2$s"', child_columns) || ') = 0 AND '
+                                || may_be_missing(i, parent_columns, 'b."#1"'),
                          format('refers to %s, which %s', parent, why))
-      FROM merge_foreign_keys JOIN merge_incomplete ON root = root_of(parent);
-    SELECT hold(format('SELECT g FROM %s AS k', referred_keys(c, d)), format('refers to %s, which %s', root, why))
-      FROM merge_references JOIN merge_incomplete ON root = (d).parent;
-    SELECT hold(format('SELECT g FROM %s AS k', possible_keys(c, undecided, rest)),
+      FROM merge_foreign_keys JOIN merge_incomplete AS i ON root = root_of(parent);
+    SELECT hold(format('SELECT g FROM %s AS k WHERE %s', referred_keys(c, d),
+                       may_be_missing(i, ARRAY[(d).parent_col], 'value')), format('refers to %s, which %s', root, why))
+      FROM merge_references JOIN merge_incomplete AS i ON root = (d).parent;
+    SELECT hold(format('SELECT g FROM %s AS k WHERE %s', possible_keys(c, undecided, rest),
+                       may_be_missing(i, ARRAY[key_column], 'value')),
                 format('%s.%I may refer to %s, which %s', (c).root, (c).name, i.root, why))
       FROM merge_undecided, merge_incomplete AS i JOIN catalog_tables AS t ON t.rel = i.root
      WHERE name_score(stem_of((c).name), singular(t.name)) > 0;

@@ -1,0 +1,134 @@
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Rows.Decoding;
+
+/// <summary>Writes the changed rows of tables from WAL to a script, in batches that fit into the memory.</summary>
+/// <param name="gaps">Gets what the scripts lack, one sentence each.</param>
+internal sealed class TableDecoder(DecodingLimits limits, List<string> gaps)
+{
+    readonly ForkValues _values = new() { BytesMax = limits.BatchBytes };
+    readonly SpaceShare _space = new(limits.ScriptBytes);
+
+    /// <summary>The memory of this process, and any space.</summary>
+    public static DecodingLimits DefaultLimits { get; } =
+        new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, long.MaxValue);
+
+    /// <summary>Set if the sessions are on the kept primary, and <see cref="KeptRows"/> may be read there.</summary>
+    public uint? NewestBeforeFork { get; init; }
+
+    /// <summary>True if rows were held back for lack of memory or space.</summary>
+    public bool LacksRoom { get; private set; }
+
+    public async Task WriteAsync(
+        ExportedSide side,
+        MergeScript script,
+        IEnumerable<ExportedTable> tables,
+        ValuePrinter printer,
+        CancellationToken cancellation
+    )
+    {
+        _values.Use(side, printer);
+        var kept = NewestBeforeFork is { } newest ? new KeptRows(newest, _values) : null;
+        DecodedTable? open = null;
+        try
+        {
+            await foreach (var batch in ReadBatchesAsync(side, tables.SelectMany(ListRows), kept, cancellation))
+            foreach (var row in batch)
+            {
+                cancellation.ThrowIfCancellationRequested();
+                if (open is null || open.File != row.Table.File)
+                {
+                    Close(ref open);
+                    open = new(Narrow(row.Table, batch), script, _values, kept, _space);
+                }
+                open.Write(row.At, row.Origin);
+            }
+        }
+        finally
+        {
+            Close(ref open);
+            _values.Clear();
+        }
+    }
+
+    /// <summary>Written rows come first, because they show the number of columns.</summary>
+    static IEnumerable<Row> ListRows(ExportedTable table) =>
+        table.Changes.Rows is { } rows
+            ? rows
+                .Present.Select(row => new Row(table, row.At, row.Origin))
+                .Concat(rows.DeletedRows.Select(origin => new Row(table, null, origin)))
+            : [];
+
+    /// <summary>A written row has all columns of its side. Further ones were added later.</summary>
+    ForkTable Narrow(ExportedTable table, IEnumerable<Row> batch)
+    {
+        var stored = batch
+            .Where(row => row.Table.File == table.File)
+            .Max(row => _values.SplitPresent(table, row.At).Count);
+        var rows = stored > 0 ? table.Rows!.Narrow(table.Changes.Relation!, stored) : table.Rows!;
+        return new(table with { Rows = rows }, rows, _values);
+    }
+
+    void Close(ref DecodedTable? open)
+    {
+        using var table = open;
+        open = null;
+        gaps.AddRange(table?.FindGaps() ?? []);
+        LacksRoom |= table is { HasTooLargeRows: true };
+    }
+
+    /// <summary>
+    /// Only reading shows how large rows are. So a batch that does not fit is repeated with fewer rows, and the memory
+    /// that one has needed determines the size of the next.
+    /// </summary>
+    async IAsyncEnumerable<ArraySegment<Row>> ReadBatchesAsync(
+        ExportedSide side,
+        IEnumerable<Row> all,
+        KeptRows? kept,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation
+    )
+    {
+        const double Margin = 0.9;
+        var count = limits.BatchRows;
+        foreach (var rows in all.Chunk(limits.BatchRows))
+        {
+            for (var rest = new ArraySegment<Row>(rows); rest.Count > 0; )
+            {
+                var batch = rest[..Math.Min(count, rest.Count)];
+                await ReadAsync(side, batch, kept, cancellation);
+                var load = (double)Math.Max(_values.NeededBytes, 1) / _values.BytesMax;
+                count = (int)Math.Clamp(Margin * batch.Count / load, 1, limits.BatchRows);
+                if (load > 1 && batch.Count > 1)
+                    continue;
+                yield return batch;
+                rest = rest[batch.Count..];
+            }
+        }
+    }
+
+    async Task ReadAsync(ExportedSide side, ArraySegment<Row> batch, KeptRows? kept, CancellationToken cancellation)
+    {
+        _values.Clear();
+        var olds = batch
+            .Where(row => row.Origin is not null)
+            .Select(row => (row.Table, Origin: row.Origin!.Value))
+            .ToList();
+        await _values.ReadAsync(side, olds, cancellation);
+        if (kept is not null)
+        {
+            var supplied = await kept.ReadAsync(olds.Where(row => !_values.HasFound(row.Table, row.Origin)));
+            await _values.ReadAsync(side, supplied, cancellation);
+        }
+        await _values.ReadPresentAsync(
+            side,
+            [.. batch.Where(row => row.At is not null).Select(row => (row.Table, row.At!.Value))],
+            cancellation
+        );
+    }
+
+    /// <summary>A changed row, with its positions now and at the fork.</summary>
+    readonly record struct Row(ExportedTable Table, RowPosition? At, RowPosition? Origin);
+}
