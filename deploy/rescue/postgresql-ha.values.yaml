@@ -22,11 +22,12 @@ postgresql:
         [[ $(number_at "$1" 8 8) == $(((0x${1:8:8} << 32) + 0x${1:16} * size)) ]]
       }
 
-      # Copies a file completely or not at all, unless its copy is current.
+      # Copies a file completely or not at all.
       copy() {
-        [[ $1 -nt $out/$1 ]] || return 0
+        [[ ! -e $out/$1 ]] || return 0
         ((room -= $(stat -c %s "$1"), room >= 0 && SECONDS < seconds_max)) &&
-          cp --sparse=always "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" && return
+          cp --sparse=always "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" &&
+          rm -f "$out/$1.outdated" && return
         rm -f "$out/.copy"
         echo "primacy: $1 and older WAL are not kept: there is no room or time to copy them to $out" >&2
         return 1
@@ -42,6 +43,10 @@ postgresql:
         history=$({ number_at "$PGDATA/global/pg_control" 0 8; cat /dev/null ./*.history; } | sha256sum)
         out=$kept/rescue-${history:0:16}/pg_wal
         mkdir -p "$out" || return
+        # If its update failed, an earlier copy would pass for the end of the WAL.
+        for file in *; do
+          if [[ -e $out/$file && $file -nt $out/$file ]]; then mv "$out/$file" "$out/$file.outdated"; fi
+        done
         # The other half of the free space is left to the server.
         room=$(($(stat -f -c '%a * %S' "$out") / 2))
         for file in *.history; do copy "$file" || return; done

@@ -91,10 +91,11 @@ public sealed class ProtectModeTests
     public void StandbyOfAFencedPod_HasPromotedItself_IsFencedAndReplacedWithIt(bool isFenced, string expected)
     {
         var (third, idle, history) = (Promoted(Primary("c", 5, 0x5100)), Unused.Comparisons[0], HistoryOfB(""));
+        var ofLosers = idle with { One = new("b"), Other = third.Id, OneWrote = idle.OtherWrote };
         var cluster = Unused with
         {
             Members = [Unused.Members[0], Fenced(Unused.Members[1]), isFenced ? Fenced(third) : third],
-            Comparisons = [idle, idle with { Other = third.Id }],
+            Comparisons = [idle, idle with { Other = third.Id }, ofLosers],
             Histories = [history, history with { Instance = third.Id, Timeline = new(5) }],
         };
         var context = Protect with { Managers = Protect.Managers with { InPods = true } };
