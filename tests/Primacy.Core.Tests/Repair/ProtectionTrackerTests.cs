@@ -30,6 +30,19 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Poll(47));
     }
 
+    [Theory]
+    [InlineData(true, 3)]
+    [InlineData(false, 10)]
+    public void Rows_WithoutWalSendersOrUnderPropose_AreStatedAsNotSaved(bool isProtect, int senders)
+    {
+        var primary = Change(_cluster.Members[0], state => state with { Setup = new() { Limits = [100, 8, senders] } });
+        _cluster = _cluster with { Members = [primary, _cluster.Members[1]] };
+        (_savesRows, _context) = (isProtect, isProtect ? Protect : Protect with { Mode = RepairMode.Propose });
+
+        Assert.Equal("Partly Absent", Check(0));
+        Assert.Contains("rows are not saved", _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void State_WithoutRecentCheck_IsNotProtected()
     {

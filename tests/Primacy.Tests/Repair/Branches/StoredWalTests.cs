@@ -42,7 +42,7 @@ public sealed class StoredWalTests : IDisposable
         await servers.Lab.KillAsync(3, Cancellation);
         await servers.Lab.StartAsync(2, Cancellation);
         await servers.Lab.PromoteAsync(2, Cancellation);
-        await service.NotifiedAsync("2 transactions");
+        await service.PageShowsAsync("/api/v1/losses", "2 transactions");
 
         var kept = await service.CommandAsync("prune", "--force");
         Assert.Contains("open-loss", kept.ToString(), StringComparison.Ordinal);
