@@ -146,6 +146,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
         );
         await Eventually.Holds(async () => await Service.GetAsync(Losses) == "[]", "the loss is disproved");
         await Service.PlanShowsAsync("The member's hook saves the rest", "--readiness");
+        Service.Configure("mode: protect", "managers: none");
         await Service.PageShowsAsync("/api/v1/clusters", "The rewind hook is missing on node-2");
     }
 
