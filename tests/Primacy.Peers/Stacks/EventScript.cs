@@ -113,9 +113,10 @@ internal sealed class EventScript(StackRun run, EventResult result)
         ];
         foreach (var sql in statements)
             await Stack.QueryAsync(Primary, sql, Stack.Options.Database);
+        // Patroni drops the slot of a member whose key has expired meanwhile.
         await Hosts.RunAsync(
             copy,
-            $"sh ctl start -o '-c recovery_target_name={point} -c recovery_target_action=promote'"
+            $"sh ctl start -o '-c primary_slot_name= -c recovery_target_name={point} -c recovery_target_action=promote'"
         );
         await WaitForStartAsync(StartKind.Promotion);
     }

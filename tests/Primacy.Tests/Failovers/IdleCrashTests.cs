@@ -6,6 +6,8 @@ using Xunit;
 namespace Primacy.Tests.Failovers;
 
 /// <summary>The proof that a crashed primary had no WAL after the fork, on real servers.</summary>
+/// <remarks>The service has to see the crash within 3 s of the last answer.</remarks>
+[Collection(nameof(Alone))]
 [Trait("Category", "Slow")]
 public sealed class IdleCrashTests
 {
