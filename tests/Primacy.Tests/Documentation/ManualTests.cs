@@ -35,6 +35,15 @@ public sealed partial class ManualTests
             select $"{file}: {link.Value}"
         );
 
+    /// <summary>The static site takes its pages from that list.</summary>
+    [Fact]
+    public void Pages_AreAllInTheIndex() =>
+        Repository.AssertNone(
+            from page in ManualText.Pages.Keys.Except(["README", "kubernetes-install"])
+            where !ManualText.Pages["README"].Contains($"]({page}.md)", StringComparison.Ordinal)
+            select page
+        );
+
     [Fact]
     public void Commands_WithTheirOutput_AreFound() =>
         Assert.Contains(ManualText.Commands("start"), command => command is ["init", .., "--apply"]);
@@ -62,7 +71,7 @@ public sealed partial class ManualTests
     [InlineData("design/packages", "/docs/server")]
     [InlineData("design/plans", "/docs/design/repair")]
     [InlineData("receivers", "/docs/reference-receivers")]
-    [InlineData("branches.md", "/docs/design/rows#the-kept-branch")]
+    [InlineData("branches.md", "/docs/design/rows#the-wal-that-a-repair-saves")]
     [InlineData("fences", "/docs/design/fences#how-a-primary-is-stopped")]
     [InlineData("metrics", "/docs/reference-metrics")]
     [InlineData("migration", "/docs/exporter")]

@@ -89,7 +89,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await Expect(page.Locator(".loss.info.line")).ToContainTextAsync("merged");
         await Expect(page.Locator(".loss table")).ToHaveCountAsync(0);
         await CheckLayoutAsync(page, "merged");
-        await ClickAsync(page, "Details and next step");
+        await ClickAsync(page, "Next step");
         await Expect(page.Locator("#story-page .next")).ToContainTextAsync("on the host of node-1");
         await Expect(page.Locator("#story-page .merges td")).ToHaveTextAsync(["3", "0"]);
         await CheckLayoutAsync(page, "incident");

@@ -41,7 +41,7 @@ internal static partial class Manual
     /// <summary>Pages of earlier versions. Links to them are in alerts, tickets and chats.</summary>
     static readonly FrozenDictionary<string, string> s_moved = new Dictionary<string, string>
     {
-        ["branches"] = "design/rows#the-kept-branch",
+        ["branches"] = "design/rows#the-wal-that-a-repair-saves",
         ["configuration"] = "reference",
         ["design/access"] = "design/web",
         ["design/delivery"] = "design/notifications",
