@@ -79,6 +79,9 @@ internal static class LossDescription
             yield return $"Its WAL is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
         }
+        else if (loss is { Export: null, AwaitsHook: true })
+            yield return $"The hook on {loss.Instance} saves its WAL before a rewind, and Primacy fetches it after "
+                + "the rejoin. A new clone may destroy it.";
         else if (loss.Export is null)
             yield return loss.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
@@ -94,9 +97,10 @@ internal static class LossDescription
 
     /// <summary>The merge of all known WAL closes a loss, although the server may have acknowledged more.</summary>
     static string RestOf(Loss loss) =>
-        loss.Holders is [var holder, ..]
+        loss.AwaitsHook ? $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again"
+        : loss.Holders is [var holder, ..]
             ? $"Run 'primacy rescue' on the host of {holder}, unless the wrapper for pg_rewind is installed there"
-            : $"Look for DIR.rescue on {loss.Instance}, and compare with the records of the application";
+        : $"Look for DIR.rescue on {loss.Instance}, and compare with the records of the application";
 
     static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
 
@@ -112,6 +116,10 @@ internal static class LossDescription
             LossSource.Service => (action, recover),
             LossSource.Replica => ($"{action} at that replica", recover),
             LossSource.Host => ($"{action} on that host", $"{recover} --from DIR"),
+            _ when loss is { AwaitsHook: true, Merges: [] } => (
+                $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
+                recover
+            ),
             LossSource.StoppedMember => (
                 $"Save the rows on the host of {loss.Holders[0]}, while that server is stopped",
                 "primacy rescue -D DIR --primary CONNINFO --export OUT"

@@ -56,6 +56,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if one of the holders answers, so that its rows can be exported over the network.</summary>
     public bool IsReadable { get; init; }
 
+    /// <summary>True if the former primary has the rewind hook, and its WAL is still to be fetched.</summary>
+    public bool AwaitsHook { get; init; }
+
     /// <summary>The tables with changed rows, for people. It may lack some.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 

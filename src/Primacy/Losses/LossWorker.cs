@@ -76,6 +76,7 @@ internal sealed partial class LossWorker(
         if (losses.Of(cluster).LastOrDefault(one => LossEvidenceReader.IsWanted(one, now)) is not { } newest)
             return;
         losses.Change(cluster, ledger => ledger.Observe(snapshot.View, snapshot.Branches));
+        fetcher.MarkAwaited(snapshot);
         if (!_readings.TryGetValue(cluster, out var reading) || reading.Newest != newest.Key)
             _readings[cluster] = reading = new(newest.Key) { Since = now, Run = reading?.Run ?? Task.CompletedTask };
         losses.Change(cluster, ledger => ledger.Fire(snapshot.Branches, reading.HasAll ? null : reading.Since));

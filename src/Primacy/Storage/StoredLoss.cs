@@ -36,7 +36,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] long CaughtUp = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

@@ -12,6 +12,15 @@ public sealed class FetchPolicyTests
     readonly FoundWal _kept = new(new("db1"), IsLeftover: false, new(0x900), BranchEnding.EndOfWal);
 
     [Fact]
+    public void Loss_WhoseHookIsAwaited_AdvisesNoDismissal()
+    {
+        var status = Incidents.LossDescription.StatusOf("orders", _loss with { AwaitsHook = true });
+
+        Assert.Equal("primacy recover orders", status.Command);
+        Assert.StartsWith("The hook on db1 saves its WAL", status.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void KeptWal_IsComplete_OnlyFromTheFormerPrimaryBeforeItsRewind()
     {
         Assert.True(FetchPolicy.IsComplete(_kept, _loss));

@@ -83,7 +83,9 @@ public sealed class HooksCommandTests : IAsyncLifetime
     async Task HooksAsync(string arguments, int exit, string expected) =>
         Assert.Contains(
             expected,
-            await _host.ShellAsync($"{Variables}; set +e; {TestedProgram.Path} hooks {arguments} --manager-config p.yml; [ $? = {exit} ]"),
+            await _host.ShellAsync(
+                $"{Variables}; set +e; {TestedProgram.Path} hooks {arguments} --manager-config p.yml; [ $? = {exit} ]"
+            ),
             StringComparison.Ordinal
         );
 }

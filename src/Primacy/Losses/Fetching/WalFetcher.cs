@@ -1,8 +1,10 @@
+using System.Collections.Concurrent;
 using Primacy.Files;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -27,7 +29,7 @@ internal sealed partial class WalFetcher(
     static readonly TimeSpan RetryPauseMax = TimeSpan.FromMinutes(5);
 
     /// <summary>The end of the last attempt, and the pause until the next one.</summary>
-    readonly Dictionary<Question, (long At, TimeSpan Pause)> _attempts = [];
+    readonly ConcurrentDictionary<Question, (long At, TimeSpan Pause)> _attempts = [];
 
     /// <summary>Asks one member at a time.</summary>
     public async Task FetchDueAsync(CancellationToken cancellation)
@@ -36,7 +38,7 @@ internal sealed partial class WalFetcher(
         foreach (var (question, attempt) in _attempts)
         {
             if (time.GetElapsedTime(attempt.At) > FetchPolicy.ClosedAgeMax)
-                _attempts.Remove(question);
+                _attempts.TryRemove(question, out _);
         }
         foreach (var request in requests)
         {
@@ -49,6 +51,31 @@ internal sealed partial class WalFetcher(
             _attempts[request.Question] = (time.GetTimestamp(), obstacle is null ? TimeSpan.MaxValue : pause);
         }
     }
+
+    /// <summary>Sets <see cref="Loss.AwaitsHook"/>. It outlasts the checks that the member cannot answer.</summary>
+    public void MarkAwaited(ClusterSnapshot snapshot)
+    {
+        foreach (var (incident, loss) in losses.LedgerOf(snapshot.Cluster).Entries)
+        {
+            var hook = snapshot.Protection?.Hooks.FirstOrDefault(one => one.Instance == loss.Instance)?.Rewind;
+            var awaits =
+                (loss.AwaitsHook || (loss.Outcome is null && hook is HookState.Installed))
+                && store.Options.BytesMax > 0
+                && FetchPolicy.IsWanted(loss)
+                && !HasAnswered(snapshot.Cluster, loss);
+            if (awaits != loss.AwaitsHook)
+                losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, Mark));
+
+            Loss Mark(Loss one) => one with { AwaitsHook = awaits };
+        }
+    }
+
+    bool HasAnswered(string cluster, Loss loss) =>
+        _attempts.Any(one =>
+            one.Value.Pause == TimeSpan.MaxValue
+            && (one.Key.Cluster, one.Key.Branch, one.Key.Member) == (cluster, loss.Branch, loss.Instance)
+            && one.Key.Fork == loss.Fork
+        );
 
     /// <summary>A cluster in a failover or a split gets no additional load.</summary>
     IEnumerable<Request> ListRequests(string cluster)
@@ -138,6 +165,7 @@ internal sealed partial class WalFetcher(
             );
             LogFetched(request.Cluster, request.Member, request.Fork, saved.End, branch.Place, directory);
             recordings.Add(request.Cluster);
+            catalog.Synchronize(request.Cluster);
             return obstacle;
         }
         finally
