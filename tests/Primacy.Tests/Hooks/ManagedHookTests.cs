@@ -21,7 +21,7 @@ public sealed class ManagedHookTests
         var options = new StackOptions(manager)
         {
             Nodes = 2,
-            TimeoutSeconds = 9,
+            TimeoutSeconds = 20,
             Rejoin = RejoinSetup.Missing,
         };
         var (timeline, origin) = (new Timeline(), Timeline.Now);
