@@ -115,10 +115,8 @@ internal sealed class CatchUpRound : IAsyncDisposable
 
     async Task StartAsync()
     {
-        // The installation may replace pg_rewind in this directory, so it must not be that of the machine.
-        _hosts.ProgramDirectory = $"{_hosts.Home(New)}/programs";
         await _hosts.CreateAsync();
-        await _hosts.RunAsync(New, $"mkdir programs && ln -s {PeerPrograms.PostgresDirectory}/* programs");
+        await _hosts.LinkProgramsAsync();
         await _stack.StartAsync();
         await _clients.PrepareAsync(Old, megabytes: 15);
     }
@@ -142,22 +140,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
     /// <summary>Follows the manual, and then has the installed script note its times.</summary>
     async Task InstallAsync()
     {
-        var (home, address) = (_hosts.Home(StackHosts.Monitor), _hosts.Address(StackHosts.Monitor));
-        await _service.RunCommandAsync(
-            "hooks",
-            "allow-catch-up",
-            "orders",
-            "-c",
-            $"{home}/primacy.yaml",
-            "--host",
-            address
-        );
-        _hosts.Write(New, "member.token", _hosts.Read(StackHosts.Monitor, "orders-catch-up.token"));
-        var configuration = _stack is PatroniStack ? "patroni.yml" : "repmgr.conf";
-        await _hosts.RunAsync(
+        await _service.InstallCatchUpAsync(
             New,
-            $"{Executable} hooks install --catch-up --token-file member.token -D data "
-                + $"--manager-config {configuration} >install.log"
+            $"--manager-config {(_stack is PatroniStack ? "patroni.yml" : "repmgr.conf")}"
         );
         const string Script = "data.rescue/hooks/before-promotion";
         _hosts.Write(New, "timed", "#!/bin/sh\ncd; date +%s.%N >began; ./hook >>hook.log; date +%s.%N >ended\n");

@@ -28,6 +28,19 @@ internal static class RescueBench
             await Console.Error.WriteLineAsync(obstacle);
             return 1;
         }
+        var arms = cases.ToLookup(one => one.Arm is RescueArm.CatchUp);
+        var isMet = !arms.Contains(false) || await RunAllAsync([.. arms[false]], options);
+        if (arms[true].Select(one => one.Manager).Distinct().ToArray() is [_, ..] managers)
+            isMet &= await CatchUpRound.RunAllAsync(
+                managers,
+                RejoinBench.Number(options["--timeout"]),
+                options["--output"]
+            );
+        return isMet ? 0 : 1;
+    }
+
+    static async Task<bool> RunAllAsync(RescueCase[] cases, Dictionary<string, string> options)
+    {
         Console.WriteLine(RescueOutcome.Heading);
         var failed = new ConcurrentQueue<RescueCase>();
         await Parallel.ForEachAsync(
@@ -40,7 +53,7 @@ internal static class RescueBench
             }
         );
         Console.WriteLine($"{failed.Count} of {cases.Length} runs failed. The logs are in {options["--output"]}.");
-        return failed.IsEmpty ? 0 : 1;
+        return failed.IsEmpty;
     }
 
     static async Task<bool> RunAsync(RescueCase one, Dictionary<string, string> options, CancellationToken cancellation)
@@ -121,6 +134,9 @@ internal enum RescueArm
 
     /// <summary>The export of the service is merged, and then that of the stand-in.</summary>
     Both,
+
+    /// <summary>Nothing is merged. It has its own cases and table: see <see cref="CatchUpRound"/>.</summary>
+    CatchUp,
 
     /// <summary>Nothing is installed on the hosts, but archive_mode is on. It ends with primacy recover.</summary>
     Archive,

@@ -156,6 +156,18 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         return command.ExitCode;
     }
 
+    /// <summary>Sets up catching up for a member, as the manual does.</summary>
+    public async Task InstallCatchUpAsync(string node, string options)
+    {
+        var address = Hosts.Address(StackHosts.Monitor);
+        await RunCommandAsync("hooks", "allow-catch-up", "orders", "-c", $"{Home}/primacy.yaml", "--host", address);
+        Hosts.Write(node, "member.token", Hosts.Read(StackHosts.Monitor, "orders-catch-up.token"));
+        await Hosts.RunAsync(
+            node,
+            $"{executable} hooks install --catch-up --token-file member.token {options} >install.log"
+        );
+    }
+
     /// <summary>Returns the marks of the rows in all finished exports.</summary>
     public HashSet<string> ExportedMarks() =>
         [

@@ -248,7 +248,7 @@ sealed class CatchUpAttempt(CatchUpLab lab, CatchUpFault fault, Random random, u
                 File.Delete(file);
         }
 
-        string[] Find() => Directory.GetFiles(lab.Files["state"], $"{_middle}*", SearchOption.AllDirectories);
+        string[] Find() => lab.FindRecorded(_middle);
     }
 
     /// <summary>The hook gets the data directory on a small volume, in a mount namespace that ends with it.</summary>

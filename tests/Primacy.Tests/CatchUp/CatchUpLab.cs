@@ -234,6 +234,9 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         );
     }
 
+    public string[] FindRecorded(string segment) =>
+        Directory.GetFiles(Files["state"], $"{segment}*", SearchOption.AllDirectories);
+
     public string ReadCredential(string cluster = "orders") => File.ReadAllText(Files[$"{cluster}-catch-up.token"]);
 
     public void WriteToken(string name, string text) =>

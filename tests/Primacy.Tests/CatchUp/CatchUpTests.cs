@@ -1,6 +1,7 @@
 using System.Net;
 using Primacy.CatchUp;
 using Primacy.Configuration.Setup;
+using Primacy.Evidence;
 using Primacy.Lab.Servers;
 using Primacy.Topology;
 using Xunit;
@@ -30,8 +31,18 @@ public sealed class CatchUpTests
         await lab.Servers.StopAsync(3, Cancellation);
         await lab.ConfigureAsync(1, Archiving);
         await lab.ConfigureAsync(2, Archiving);
+        // As with archive_timeout, the standby's last record is in the segment before its position.
+        var last = await lab.Servers.QueryScalarAsync<string>(
+            1,
+            "SELECT pg_walfile_name(pg_switch_wal())",
+            Cancellation
+        );
         await lab.DetachAsync(2);
         await WriteSegmentAsync(lab);
+        await Eventually.Holds(
+            () => lab.FindRecorded(last!).Any(file => !SegmentFile.IsPartial(file)),
+            "that segment is recorded"
+        );
         var archived = (await lab.ReadEndAsync()).SegmentStart(16 << 20);
         await Eventually.Holds(
             async () => Lsn.Parse($"{(await lab.GetOfferAsync())["archivedTo"]}") == archived,
