@@ -40,9 +40,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
     /// <summary>The standby falls behind in each case. The primary then crashes, unless it is only cut off.</summary>
     enum Case
     {
-        WithoutHook,
         Crash,
         CutOff,
+        WithoutHook,
 
         /// <summary>The service's host drops all packets of the standby, which is the slowest way to fail.</summary>
         DeadService,
@@ -55,8 +55,8 @@ internal sealed class CatchUpRound : IAsyncDisposable
     {
         Console.WriteLine(Heading);
         var isMet = true;
-        foreach (var manager in managers)
         foreach (var one in Enum.GetValues<Case>())
+        foreach (var manager in managers)
         {
             await using var round = new CatchUpRound(manager, timeoutSeconds);
             var (name, origin) = ($"{manager}-{one}-CatchUp", Timeline.Now);
@@ -140,10 +140,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
     /// <summary>Follows the manual, and then has the installed script note its times.</summary>
     async Task InstallAsync()
     {
-        await _service.InstallCatchUpAsync(
-            New,
-            $"--manager-config {(_stack is PatroniStack ? "patroni.yml" : "repmgr.conf")}"
-        );
+        // The default of the benchmark's timeout gives the default of the hook's.
+        var (file, timeout) = (_stack is PatroniStack ? "patroni.yml" : "repmgr.conf", _stack.Options.TimeoutSeconds);
+        await _service.InstallCatchUpAsync(New, $"--manager-config {file} --timeout {5 * timeout}s");
         const string Script = "data.rescue/hooks/before-promotion";
         _hosts.Write(New, "timed", "#!/bin/sh\ncd; date +%s.%N >began; ./hook >>hook.log; date +%s.%N >ended\n");
         await _hosts.RunAsync(New, $"cp {Script} hook && cat timed >{Script}");

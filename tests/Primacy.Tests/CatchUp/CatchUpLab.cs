@@ -64,15 +64,18 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         }
     }
 
-    public Task StartServiceAsync()
+    public async Task StartServiceAsync()
     {
+        if (_service is not null)
+            File.Delete(Files["state/primacy.token"]);
         _service = LabProcess.Start(
             TestedProgram.Path,
             ["watch", "-c", Files["primacy.yaml"]],
             Files.Path,
             Files["log"]
         );
-        return UntilApiHasAsync("clusters/orders", "node-1");
+        await Eventually.Holds(() => File.Exists(Files["state/primacy.token"]), "the service listens");
+        await UntilApiHasAsync("clusters/orders", "node-1");
     }
 
     public async Task WriteAsync(int orders)
