@@ -72,7 +72,7 @@ public sealed class LedgerServiceTests
         await servers.Lab.PromoteAsync(3, Cancellation);
 
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-3");
-        await service.PageShowsAsync(Losses, "transaction of node-2 is missing on node-3. The export");
+        await service.PageShowsAsync(Losses, "merge.node-2.sql");
         await MergeAsync(first, 3);
         await MergeAsync(second, 3);
         await Eventually.Holds(async () => await service.GetAsync(Losses) is "[]", "both losses are closed");
