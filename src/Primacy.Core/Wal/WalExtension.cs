@@ -1,5 +1,5 @@
-using System.Runtime.InteropServices;
 using Primacy.Topology;
+using CollectionsMarshal = System.Runtime.InteropServices.CollectionsMarshal;
 
 namespace Primacy.Wal;
 

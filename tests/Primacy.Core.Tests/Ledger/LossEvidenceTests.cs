@@ -136,7 +136,7 @@ public sealed class LossEvidenceTests
     [Fact]
     public void IncompleteExport_IsMergedAndAMemberHasTheRest_AdvisesARescue()
     {
-        var export = Export("a", 3) with { Databases = [], Gaps = ["A table is new."] };
+        var export = Export("a", 3) with { Commits = 3, Databases = [], Gaps = ["A table is new."] };
         var loss = Observed.WithCopies([export]) with { Holders = [new("a")] };
 
         var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 1, 3)]);

@@ -114,7 +114,8 @@ internal sealed class MonitoredCluster : IAsyncDisposable
     /// <summary>Inserts rows as a client, independently of simulated network faults.</summary>
     public Task InsertOrdersAsync(int number, int count = 20)
     {
-        _service?.AddWriter(_setup.Members[number - 1]);
+        if (_setup.Members.ElementAtOrDefault(number - 1) is { } member)
+            _service?.AddWriter(member);
         return Lab.ExecuteAsync(
             number,
             $"INSERT INTO orders (placed) SELECT 'on {number}' FROM generate_series(1, {count})",

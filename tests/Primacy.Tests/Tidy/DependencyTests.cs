@@ -28,6 +28,7 @@ public sealed partial class DependencyTests
         "System.Text",
         "System.Text.Json",
         "System.Text.RegularExpressions",
+        "System.Text.Unicode",
     ];
 
     [Fact]

@@ -162,12 +162,14 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         Assert.Empty(Directory.GetDirectories(_directory.Path, "export*"));
     }
 
-    [Fact]
-    public async Task SavedData_LargerThanTheFreeSpace_IsReported()
+    [Theory]
+    [InlineData(long.MaxValue, "Run 'primacy prune', or enlarge the volume.")]
+    [InlineData(10, "Run 'primacy prune', or raise 'maxMiB' of 'splits'.")]
+    public async Task SavedData_LargerThanTheFreeSpaceOrTheBudget_IsReported(long budget, string advice)
     {
         var saved = new SavedData(
             _directory["state"],
-            new(_directory["state"], new() { BytesMax = 10 }, TimeProvider.System),
+            new(_directory["state"], new() { BytesMax = budget }, TimeProvider.System),
             null!,
             null!,
             null!,
@@ -181,10 +183,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         await using (var file = File.OpenWrite(_directory["state/branches/orders/db1-1/sparse"]))
             file.SetLength(2 * new DriveInfo(_directory.Path).TotalSize);
 
-        Assert.Contains("primacy divergence CLUSTER --export DIR", saved.FindShortage(), StringComparison.Ordinal);
-
-        Write("state/splits/orders/db1-1/segment", "6 of 10");
-        Assert.Contains("raise 'maxMiB'", saved.FindShortage(), StringComparison.Ordinal);
+        Assert.EndsWith(advice, saved.FindShortage(), StringComparison.Ordinal);
     }
 
     Task<CliRun> DownloadAsync(string token) =>

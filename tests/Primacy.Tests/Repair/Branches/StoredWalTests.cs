@@ -3,6 +3,7 @@ using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
+using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Repair.Branches.SplitRecorderTests;
 
@@ -124,7 +125,16 @@ public sealed class StoredWalTests : IDisposable
         );
         await UntilSavedAsync("0*.partial");
         var first = await WriteSegmentsAsync(servers, 1, 1);
-        await WriteNoiseAsync(servers, 1, mebibytes: 12);
+        // WAL that no standby was seen to have would rightly take the place of the first segments.
+        for (var step = 0; step < 12; step++)
+        {
+            await WriteNoiseAsync(servers, 1, mebibytes: 1);
+            var written = Lsn.Parse(await servers.QueryAsync(1, "SELECT pg_current_wal_flush_lsn()::text"));
+            await Eventually.Holds(
+                () => service.Feed.Newest["orders"].View[new InstanceId("node-2")]?.State?.Lsn >= written,
+                "the standby is seen with that WAL"
+            );
+        }
         await servers.RunAsync(1, "CHECKPOINT");
         await FailoverRecordingTests.DetachAsync(servers);
         await servers.RunAsync(1, "INSERT INTO t VALUES (20)");
