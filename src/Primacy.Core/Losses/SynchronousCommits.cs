@@ -45,7 +45,8 @@ internal sealed record SynchronousCommits(string Setting, Lsn From, int Senders,
             member.Id == successor.Id
             || member.State?.WalEnd <= fork
             || (member.State is { Upstream.IsStreaming: true } state && state.Timeline == successor.KnownTimeline);
-    }
 
-    static string NameOf(Member member) => member.LastKnown?.ApplicationName ?? "";
+        // One list often names all members, also a primary that was never observed as a standby.
+        string NameOf(Member member) => member.LastKnown?.ApplicationName ?? (member.Id == former ? former.Name : "");
+    }
 }
