@@ -71,6 +71,7 @@ internal static class FetchPolicy
             copy.Kind is CopyKind.Wal
             && copy.IsOf(loss)
             && copy.From <= loss.Fork
+            && !(copy.IntactFrom > loss.Fork)
             && copy.To >= found.End
             && (copy.ReachesEnd || !isComplete);
     }

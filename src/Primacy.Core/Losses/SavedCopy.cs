@@ -29,6 +29,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>In saved WAL, the position after which there is no commit; null until it was read.</summary>
     public Lsn? LastCommit { get; init; }
 
+    /// <summary>In saved WAL, the end of the last part that is damaged or missing; null if none is known.</summary>
+    public Lsn? IntactFrom { get; init; }
+
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 

@@ -69,6 +69,8 @@ public sealed class FetchPolicyTests
 
         Assert.True(FetchPolicy.Adds(found, _loss, [recording]));
         Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true }]));
+        Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = _loss.Fork }]));
+        Assert.True(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = found.End }]));
         Assert.True(FetchPolicy.Adds(found, merged, []));
         Assert.False(FetchPolicy.Adds(found, merged with { CountedTo = found.LastCommit }, []));
     }

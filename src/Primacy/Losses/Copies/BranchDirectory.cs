@@ -203,6 +203,10 @@ internal sealed record BranchManifest
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? LastCommit { get; init; }
 
+    /// <inheritdoc cref="SavedCopy.IntactFrom"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? IntactFrom { get; init; }
+
     /// <summary>The fork for which its scripts were last derived; null if unknown.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? DecodedFor { get; init; }
@@ -211,7 +215,7 @@ internal sealed record BranchManifest
         SegmentBytes > 0
         && ulong.TryParse(SystemIdentifier, CultureInfo.InvariantCulture, out _)
         && Array.TrueForAll(
-            [Fork, From, HeldUpTo, LastCommit ?? From, DecodedFor ?? From],
+            [Fork, From, HeldUpTo, LastCommit ?? From, IntactFrom ?? From, DecodedFor ?? From],
             one => Lsn.TryParse(one, out _)
         );
 

@@ -70,6 +70,7 @@ internal sealed class RecordingDecoder
         {
             HeldUpTo = $"{end}",
             LastCommit = $"{(survey.Tail is null ? survey.LastCommit : end)}",
+            IntactFrom = (survey.Tail ?? survey.Holes.LastOrDefault())?.To.ToString(),
         };
     }
 

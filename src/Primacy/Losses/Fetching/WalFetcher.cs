@@ -44,6 +44,9 @@ internal sealed partial class WalFetcher(
         {
             if (_attempts.TryGetValue(request.Question, out var last) && time.GetElapsedTime(last.At) < last.Pause)
                 continue;
+            // Only an intact recording makes the member's copy needless.
+            if (recordings.HasUnread(request.Cluster, request.Loss))
+                continue;
             var obstacle = await TryFetchAsync(request, cancellation);
             if (obstacle is not null && last.Pause == default)
                 LogUnread(request.Cluster, request.Member, obstacle);

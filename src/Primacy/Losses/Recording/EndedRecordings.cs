@@ -58,6 +58,17 @@ internal sealed partial class EndedRecordings(
                 .Any(one => Decide(one.Path, one.Manifest, snapshot) is RecordingStep.Survey or RecordingStep.Decode)
         );
 
+    /// <summary>Checks for a recording of a loss that has ended, and is still to be searched for damage.</summary>
+    public bool HasUnread(string cluster, Loss loss) =>
+        feed.Newest.GetValueOrDefault(cluster) is { } snapshot
+        && List(snapshot)
+            .Exists(one =>
+                one.Manifest is { State: not BranchManifest.Recording, LastCommit: null }
+                && one.Manifest.FindPrimary(snapshot.View) is null
+                && !catalog.Obstacles.ContainsKey(one.Path)
+                && CopyCatalog.ReadWal(one.Path, one.Manifest).IsOf(loss)
+            );
+
     /// <summary>Takes the next step for each recording, one at a time, because decoding takes much memory.</summary>
     public async Task ProcessAsync(CancellationToken cancellation)
     {

@@ -111,6 +111,7 @@ public sealed class StoredWalTests : IDisposable
         );
         Assert.Equal(200, await service.PostAsync("/api/v1/clusters/orders/losses/refresh", "{}"));
         Assert.NotEqual("[]", await service.GetAsync("/api/v1/losses"));
+        Assert.NotNull(CopyCatalog.ReadEntry(Path.GetDirectoryName(damaged[0])!)[0].IntactFrom);
     }
 
     [Fact]
