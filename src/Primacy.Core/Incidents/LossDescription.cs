@@ -78,7 +78,10 @@ internal static class LossDescription
         {
             yield return $"Its WAL is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
+            yield return loss.FetchObstacle;
         }
+        else if (loss.FetchObstacle is { } obstacle)
+            yield return obstacle;
         else if (loss is { Export: null, AwaitsHook: true })
             yield return $"The hook on {loss.Instance} saves its WAL before a rewind, and Primacy fetches it after "
                 + "the rejoin. A new clone may destroy it.";
@@ -116,6 +119,7 @@ internal static class LossDescription
             LossSource.Service => (action, recover),
             LossSource.Replica => ($"{action} at that replica", recover),
             LossSource.Host => ($"{action} on that host", $"{recover} --from DIR"),
+            _ when loss.FetchObstacle is not null => ("Let Primacy fetch the WAL, and then get the rows back", recover),
             _ when loss is { AwaitsHook: true, Merges: [] } => (
                 $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
                 recover

@@ -75,6 +75,21 @@ internal static class FetchPolicy
             && copy.To >= found.End
             && (copy.ReachesEnd || !isComplete);
     }
+
+    /// <summary>
+    /// Adds a commit that was found on a member, but not saved. An entry that would stay closed does not get it,
+    /// because a known commit of a closed entry is not fetched.
+    /// </summary>
+    public static LossLedger AddUnsaved(LossLedger ledger, Loss loss, Lsn commit)
+    {
+        if (ledger.Find(loss) is not { } incident)
+            return ledger;
+        var next = ledger.Update(
+            incident.Key,
+            one => one with { LastCommit = Lsn.Max(one.LastCommit ?? commit, commit) }
+        );
+        return next.Find(loss)?.Loss is { Outcome: null } ? next : ledger;
+    }
 }
 
 /// <summary>The WAL of a branch in one directory of a member, from the fork on.</summary>

@@ -64,6 +64,7 @@ internal static class LossReports
             Tables = [],
             Merges = [],
             IsReadable = false,
+            FetchObstacle = null,
         };
 
     /// <summary>

@@ -59,6 +59,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if the former primary has the rewind hook, and its WAL is still to be fetched.</summary>
     public bool AwaitsHook { get; init; }
 
+    /// <summary>The reason why WAL that was found on a member is not saved, in sentences; null if none is.</summary>
+    public string? FetchObstacle { get; init; }
+
     /// <summary>The tables with changed rows, for people. It may lack some.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 

@@ -99,7 +99,7 @@ internal sealed partial class LossWorker(
         Task ReadCopies()
         {
             recordings.Add(snapshot.Cluster);
-            var isDecoded = !recordings.IsPending(snapshot.Cluster);
+            var isDecoded = !fetcher.IsPending(snapshot.Cluster) && !recordings.IsPending(snapshot.Cluster);
             catalog.Synchronize(snapshot.Cluster);
             reading.HasAll = isDecoded;
             return Task.CompletedTask;

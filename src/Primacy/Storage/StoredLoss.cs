@@ -37,7 +37,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

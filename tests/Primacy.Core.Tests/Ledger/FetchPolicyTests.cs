@@ -21,6 +21,22 @@ public sealed class FetchPolicyTests
     }
 
     [Fact]
+    public void UnsavedCommit_OpensAMergedLossAgain_AndIsStillFetchedForADismissedOne()
+    {
+        var (commit, counted) = (new Lsn(0x800), _loss.WithCount(1, isExact: false, to: new Lsn(0x600)));
+        var open = new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(counted);
+        var key = open.Incidents[0].Key;
+        var merged = open.Update(key, one => one.WithMerges([new LossMerge("shop", default, 1, 0, 1)]));
+        Assert.NotNull(merged.Losses[0].Outcome);
+
+        var reopened = Assert.Single(FetchPolicy.AddUnsaved(merged, _loss, commit).Losses);
+        var dismissed = Assert.Single(FetchPolicy.AddUnsaved(open.Dismiss(key, ""), _loss, commit).Losses);
+
+        Assert.True(reopened is { Outcome: null, IsCertain: true });
+        Assert.True(FetchPolicy.Adds(_kept with { LastCommit = commit }, dismissed, []));
+    }
+
+    [Fact]
     public void KeptWal_IsComplete_OnlyFromTheFormerPrimaryBeforeItsRewind()
     {
         Assert.True(FetchPolicy.IsComplete(_kept, _loss));

@@ -1,5 +1,6 @@
 using Primacy.Lab;
 using Primacy.Ledger;
+using Primacy.Losses.Copies;
 using Primacy.Losses.Fetching;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
@@ -101,6 +102,26 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await AssertRecoversAsync();
     }
 
+    [Fact]
+    public async Task KeptWal_ThatDoesNotFit_IsAKnownLossWithoutAdviceToDismiss()
+    {
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Update, Insert);
+        await _server.ShellAsync($"mkdir -p {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal {Data}.rescue/rescue-1");
+        await RewindAsync();
+        var store = Directory.CreateDirectory($"{Path.GetDirectoryName(Service.ConfigFile)}/state/splits").FullName;
+        await using (var ballast = File.Create($"{store}/sparse"))
+            ballast.SetLength(new SplitOptions().BytesMax);
+
+        await Service.RestartAsync();
+
+        await Service.NotifiedAsync("node-1 still has WAL of this loss");
+        await Service.PageShowsAsync(Losses, "of the WAL of node-1 is missing");
+        Assert.DoesNotContain("primacy dismiss", await Service.GetAsync(Losses), StringComparison.Ordinal);
+        File.Delete($"{store}/sparse");
+        await AssertRecoversAsync();
+    }
+
     [Theory]
     [InlineData("--no-copy")]
     [InlineData("--new-copy")]
@@ -155,11 +176,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
     {
         await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
         await CrashAsync(Switch, "INSERT INTO orders SELECT generate_series(3, 999)");
-        var last = Primacy.Losses.Copies.WalSegmentWriter.GetFileName(
-            new(1),
-            new(ReadFork().Value + (1 << 20)),
-            1 << 20
-        );
+        var last = WalSegmentWriter.GetFileName(new(1), new(ReadFork().Value + (1 << 20)), 1 << 20);
         await _server.ShellAsync(
             $"""
             mkdir {Data}.rescue && cd {Data}.rescue

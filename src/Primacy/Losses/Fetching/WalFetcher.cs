@@ -31,6 +31,16 @@ internal sealed partial class WalFetcher(
     /// <summary>The end of the last attempt, and the pause until the next one.</summary>
     readonly ConcurrentDictionary<Question, (long At, TimeSpan Pause)> _attempts = [];
 
+    /// <summary>The reason why commits that a member has are not saved. It outlasts a restart of the member.</summary>
+    readonly ConcurrentDictionary<(string Cluster, string Branch, Lsn? Fork, InstanceId Member), string> _unsaved = [];
+
+    /// <summary>Checks whether the former primary of an open loss is about to be asked for the first time.</summary>
+    public bool IsPending(string cluster) =>
+        ListRequests(cluster)
+            .Any(one =>
+                one.Loss.Outcome is null && one.Member == one.Loss.Instance && !_attempts.ContainsKey(one.Question)
+            );
+
     /// <summary>Asks one member at a time.</summary>
     public async Task FetchDueAsync(CancellationToken cancellation)
     {
@@ -55,7 +65,10 @@ internal sealed partial class WalFetcher(
         }
     }
 
-    /// <summary>Sets <see cref="Loss.AwaitsHook"/>. It outlasts the checks that the member cannot answer.</summary>
+    /// <summary>
+    /// Sets <see cref="Loss.AwaitsHook"/> and <see cref="Loss.FetchObstacle"/>. They outlast the checks that the member
+    /// cannot answer.
+    /// </summary>
     public void MarkAwaited(ClusterSnapshot snapshot)
     {
         foreach (var (incident, loss) in losses.LedgerOf(snapshot.Cluster).Entries)
@@ -66,12 +79,19 @@ internal sealed partial class WalFetcher(
                 && store.Options.BytesMax > 0
                 && FetchPolicy.IsWanted(loss)
                 && !HasAnswered(snapshot.Cluster, loss);
-            if (awaits != loss.AwaitsHook)
+            var obstacle = FetchPolicy.IsWanted(loss) ? FindObstacle(snapshot.Cluster, loss) : null;
+            if (awaits != loss.AwaitsHook || obstacle != loss.FetchObstacle)
                 losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, Mark));
 
-            Loss Mark(Loss one) => one with { AwaitsHook = awaits };
+            Loss Mark(Loss one) => one with { AwaitsHook = awaits, FetchObstacle = obstacle };
         }
     }
+
+    string? FindObstacle(string cluster, Loss loss) =>
+        _unsaved
+            .Where(one => one.Key.Cluster == cluster && one.Key.Branch == loss.Branch && one.Key.Fork == loss.Fork)
+            .Select(one => $"{one.Key.Member} still has WAL of this loss, which Primacy could not fetch: {one.Value}")
+            .FirstOrDefault();
 
     bool HasAnswered(string cluster, Loss loss) =>
         _attempts.Any(one =>
@@ -112,9 +132,22 @@ internal sealed partial class WalFetcher(
             await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
             if (files is null)
                 return request.Loss.Outcome is null ? MemberFiles.NoAccess : null;
-            return await FindLongestAsync(files, request) is var (branch, found) && Adds(request, found)
-                ? await SaveAsync(request, branch, found)
-                : null;
+            var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
+            if (
+                await FindLongestAsync(files, request) is var (branch, found)
+                && Adds(request, found)
+                && await SaveAsync(request, branch, found) is { } obstacle
+            )
+            {
+                if (found.LastCommit is { } commit)
+                {
+                    _unsaved[key] = obstacle;
+                    losses.Change(request.Cluster, ledger => FetchPolicy.AddUnsaved(ledger, request.Loss, commit));
+                }
+                return obstacle;
+            }
+            _unsaved.TryRemove(key, out _);
+            return null;
         }
         // Whatever has failed, the WAL is still on the member.
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
@@ -149,9 +182,9 @@ internal sealed partial class WalFetcher(
             $"{name}-{time.GetUtcNow():yyyyMMdd-HHmmss-fff}"
         );
         var partial = directory + WalSegmentWriter.PartialSuffix;
-        PrivateDirectory.Create(partial);
         try
         {
+            PrivateDirectory.Create(partial);
             var download = new BranchDownload(branch, request.Fork, store, partial);
             await download.CopyBranchAsync(found.End);
             var obstacle = download.Obstacle;
@@ -170,6 +203,10 @@ internal sealed partial class WalFetcher(
             recordings.Add(request.Cluster);
             catalog.Synchronize(request.Cluster);
             return obstacle;
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            return fault.Message;
         }
         finally
         {

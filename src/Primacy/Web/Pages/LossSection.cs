@@ -56,7 +56,8 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     public bool OffersDownload => IsOpen && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
 
     /// <summary>True if no copy has anything to merge.</summary>
-    public bool OffersDismissal => IsOpen && !Loss.AwaitsHook && Loss.FindSource() is LossSource.None;
+    public bool OffersDismissal =>
+        IsOpen && Loss is { AwaitsHook: false, FetchObstacle: null } && Loss.FindSource() is LossSource.None;
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [("detected", RepairStepState.Done), ("rows saved", StateOfExport), ("merged", StateOfMerge)];
