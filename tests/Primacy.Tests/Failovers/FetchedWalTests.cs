@@ -198,6 +198,27 @@ public sealed class FetchedWalTests : IAsyncLifetime
         );
     }
 
+    [Fact]
+    public async Task KeptWal_FromBeforeAFurtherStart_GivesNoExactCount()
+    {
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Update);
+        await _server.ShellAsync($"mkdir -p {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal {Data}.rescue/rescue-1");
+        await _lab.StartAsync(1, Cancellation);
+        await _server.SqlAsync(1, Switch, Insert);
+        await _lab.KillAsync(1, Cancellation);
+        var first = WalSegmentWriter.GetFileName(new(1), ReadFork(), 1 << 20);
+        await _server.ShellAsync(
+            $"cd {Data}.rescue && mkdir rescue-2 && cp -r {Data}/pg_wal rescue-2 && rm rescue-2/pg_wal/{first}"
+        );
+        await RewindAsync();
+
+        await Service.RestartAsync();
+
+        await Service.PageShowsAsync(Losses, "Later WAL may have been lost");
+        await Service.PageShowsAsync(Losses, "At least 1 transaction of node-1");
+    }
+
     async Task<FoundWal> ScanAsync(string place)
     {
         await using var files = await MemberFiles.OpenAsync(WalEvidenceLab.Settings(_lab, 1), Cancellation);

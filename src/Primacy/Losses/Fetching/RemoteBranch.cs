@@ -77,6 +77,21 @@ internal sealed record RemoteBranch(
         };
     }
 
+    /// <summary>Checks for a segment of this history that begins after a position, even behind a gap.</summary>
+    public async Task<bool> HasWalAfterAsync(Lsn end)
+    {
+        foreach (var name in (await Files.ListAsync(Place)).Keys)
+        {
+            if (
+                WalSegmentWriter.ParseFileName(name, Files.SegmentBytes) is { } start
+                && start > end
+                && await ReadAsync(start) is [_, ..]
+            )
+                return true;
+        }
+        return false;
+    }
+
     bool IsOfLaterTimeline(string name) =>
         WalSegmentWriter.ParseFileName(name, Files.SegmentBytes) is not null
         && uint.Parse(name.AsSpan(0, 8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)

@@ -161,16 +161,28 @@ internal sealed partial class WalFetcher(
     static async Task<(RemoteBranch, FoundWal)?> FindLongestAsync(MemberFiles files, Request request)
     {
         var (loss, all) = (request.Loss, new List<(RemoteBranch, FoundWal Wal)>());
+        var places = new List<RemoteBranch>();
         foreach (var place in (await files.ListKeptAsync()).Append(MemberFiles.OwnWal))
         {
             if (
-                await RemoteBranch.OpenAsync(files, place, request.State.System, request.Timeline) is { } branch
-                && FetchPolicy.IsOfBranch(branch.Lineage, loss, request.Primary)
-                && await branch.ScanAsync(request.Member, request.Fork) is { } found
+                await RemoteBranch.OpenAsync(files, place, request.State.System, request.Timeline) is not { } branch
+                || !FetchPolicy.IsOfBranch(branch.Lineage, loss, request.Primary)
             )
+                continue;
+            places.Add(branch);
+            if (await branch.ScanAsync(request.Member, request.Fork) is { } found)
                 all.Add((branch, found));
         }
-        return all.Count == 0 ? null : all.MaxBy(one => (one.Wal.End, FetchPolicy.IsComplete(one.Wal, loss)));
+        if (all.Count == 0)
+            return null;
+        var (longest, wal) = all.MaxBy(one => (one.Wal.End, FetchPolicy.IsComplete(one.Wal, loss)));
+        // The server may have run again after this copy, until it had recycled the segment of the fork.
+        foreach (var kept in places.Where(one => one.Place is not MemberFiles.OwnWal))
+        {
+            if (await kept.HasWalAfterAsync(wal.End))
+                return (longest, wal with { Ending = BranchEnding.Damage });
+        }
+        return (longest, wal);
     }
 
     /// <summary>Returns why not all of the branch is saved; null if it is.</summary>
