@@ -33,7 +33,7 @@ internal sealed class PruneRoutes(
         if (body is { Force: true, Cluster: { } cluster } && !IsSettled(cluster))
             throw new RequestException(
                 409,
-                $"It is not known yet what '{cluster}' has lost. Repeat this when it has one primary."
+                $"It is not known yet what '{cluster}' has lost. Repeat this when its failover or split is over."
             );
         if (!body.DryRun)
             Audit(body, actor);
@@ -48,7 +48,7 @@ internal sealed class PruneRoutes(
         || (
             feed.Newest.GetValueOrDefault(cluster) is { IsComplete: true, View.Primaries.Count: 1 } snapshot
             && snapshot.FindSplit() is null
-            && snapshot.Branches.WaitingSince is null
+            && snapshot.Branches is { Undisputed: not null, WaitingSince: null }
         );
 
     void Audit(PruneBody body, Actor actor)

@@ -159,6 +159,22 @@ public sealed class StoredWalTests : IDisposable
     }
 
     [Fact]
+    public async Task ForcedPrune_WhileOnlyAnOutdatedPrimaryRuns_IsRefused()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: propose");
+        await servers.Lab.KillAsync(1, Cancellation);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await service.PageShowsAsync("/metrics", "primacy_failovers_total{cluster=\"orders\"} 1");
+        await servers.Lab.KillAsync(2, Cancellation);
+        await Eventually.Holds(() => service.Primaries is [], "no primary runs");
+        await servers.Lab.StartAsync(1, Cancellation);
+        await Eventually.Holds(() => service.Primaries is ["node-1"], "the former primary runs");
+
+        Assert.Equal(409, await service.PostAsync("/api/v1/prune", """{"cluster":"orders","force":true}"""));
+    }
+
+    [Fact]
     public async Task FourWalSenders_AreLeftToTheMissingStandbyAndToBackups()
     {
         await using var servers = await WalEvidenceLab.StartAsync();
