@@ -91,7 +91,7 @@ internal sealed class CatchUpRound : IAsyncDisposable
         );
         await _service.StartAsync();
         if (one is not Case.WithoutHook)
-            await InstallAsync();
+            await InstallAsync(one);
         var failover = await FailOverAsync(one);
         var missing = await _clients.FindMissingAsync(New);
         var (began, ended) =
@@ -138,11 +138,12 @@ internal sealed class CatchUpRound : IAsyncDisposable
     }
 
     /// <summary>Follows the manual, and then has the installed script note its times.</summary>
-    async Task InstallAsync()
+    async Task InstallAsync(Case one)
     {
-        // The default of the benchmark's timeout gives the default of the hook's.
-        var (file, timeout) = (_stack is PatroniStack ? "patroni.yml" : "repmgr.conf", _stack.Options.TimeoutSeconds);
-        await _service.InstallCatchUpAsync(New, $"--manager-config {file} --timeout {5 * timeout}s");
+        var file = _stack is PatroniStack ? "patroni.yml" : "repmgr.conf";
+        // The default of the benchmark's timeout gives the default of the hook's, which a dead service is to measure.
+        var timeout = one is Case.DeadService ? "" : $"--timeout {5 * _stack.Options.TimeoutSeconds}s";
+        await _service.InstallCatchUpAsync(New, $"--manager-config {file} {timeout}");
         const string Script = "data.rescue/hooks/before-promotion";
         _hosts.Write(New, "timed", "#!/bin/sh\ncd; date +%s.%N >began; ./hook >>hook.log; date +%s.%N >ended\n");
         await _hosts.RunAsync(New, $"cp {Script} hook && cat timed >{Script}");
