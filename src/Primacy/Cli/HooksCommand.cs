@@ -144,7 +144,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>
     async Task ApplyAsync(List<HookChange> changes)
     {
-        if (changes.Exists(one => one is { NeedsReload: true, IsDone: false }))
+        if (!Environment.IsPrivilegedProcess && changes.Exists(one => one is { NeedsReload: true, IsDone: false }))
             await member.FindWriterAsync(member.Configuration.Path, call.Cancellation);
         // An interrupted run may have changed the file without a reload.
         if (changes.FindLastIndex(one => one.NeedsReload) is >= 0 and var last && changes.Exists(one => !one.IsDone))

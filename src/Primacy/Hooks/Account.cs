@@ -52,6 +52,23 @@ internal sealed record Account(string Name)
     public async Task<bool> SucceedsAsync(string command, string path, CancellationToken cancellation) =>
         (await RunAsync("/bin/sh", ["-c", command, "sh", path], cancellation)).IsSuccess;
 
+    /// <summary>
+    /// Returns the first part of a path in which this user or a group could put a link; null if there is none. In a
+    /// directory with the sticky bit, such as /tmp, users replace only their own entries.
+    /// </summary>
+    public async Task<string?> FindControlledPartAsync(string path, CancellationToken cancellation)
+    {
+        var parts = new Stack<string>();
+        for (var part = path; part is not null; part = Path.GetDirectoryName(part))
+            parts.Push(part);
+        const string Find = """
+            user=$1; shift
+            find "$@" -maxdepth 0 \( -user "$user" -o ! -perm -1000 \( -perm -002 -o -perm -020 ! -group 0 \) \)
+            """;
+        var found = await Current.RunScriptAsync(Find, [Name, .. parts], cancellation);
+        return found is "" ? null : found.Split('\n')[0];
+    }
+
     /// <summary>Replaces a file atomically, and creates its directory.</summary>
     public Task WriteAsync(string path, string content, UnixFileMode mode, CancellationToken cancellation) =>
         RunScriptAsync(

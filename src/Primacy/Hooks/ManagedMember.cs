@@ -86,7 +86,9 @@ internal sealed record ManagedMember(
     /// <summary>Creates <see cref="KeptDirectory"/>, under each name that the data directory has.</summary>
     public async Task<List<HookChange>> PlanDirectoryAsync(CancellationToken cancellation)
     {
-        var (changes, alias) = (new List<HookChange>(), $"{ConfiguredDirectory}.rescue");
+        var changes = new List<HookChange>();
+        var parent = RejoinDirectories.ResolveLinks(Path.GetDirectoryName(ConfiguredDirectory)!);
+        var alias = Path.Combine(parent, $"{Path.GetFileName(ConfiguredDirectory)}.rescue");
         if (!Directory.Exists(KeptDirectory))
         {
             var writer = await FindWriterAsync(Path.GetDirectoryName(KeptDirectory)!, cancellation);
@@ -97,18 +99,28 @@ internal sealed record ManagedMember(
         }
         if (RejoinDirectories.ResolveLinks(alias) != RejoinDirectories.ResolveLinks(KeptDirectory))
         {
-            var writer = await FindWriterAsync(Path.GetDirectoryName(alias)!, cancellation);
+            var writer = await FindWriterAsync(parent, cancellation);
             changes.Add((this with { Owner = writer }).Link(alias, KeptDirectory));
         }
         return changes;
     }
 
     /// <summary>Returns the server's user if that may change a file or directory, and otherwise root.</summary>
-    /// <exception cref="HookException">It takes root, and this process is not root.</exception>
-    public async Task<Account> FindWriterAsync(string path, CancellationToken cancellation) =>
-        await Owner.SucceedsAsync("""[ -w "$1" ] || [ -O "$1" ]""", path, cancellation) ? Owner
-        : Environment.IsPrivilegedProcess ? Account.Current
-        : throw new HookException($"{Owner.Name} may not change {path}: run this as root");
+    /// <param name="path">A path without symbolic links.</param>
+    /// <exception cref="HookException">It takes root, and this process is not root or could be misled.</exception>
+    public async Task<Account> FindWriterAsync(string path, CancellationToken cancellation)
+    {
+        if (await Owner.SucceedsAsync("""[ -w "$1" ] || [ -O "$1" ]""", path, cancellation))
+            return Owner;
+        if (!Environment.IsPrivilegedProcess)
+            throw new HookException($"{Owner.Name} may not change {path}: run this as root");
+        return await Owner.FindControlledPartAsync(path, cancellation) is { } part
+            ? throw new HookException(
+                $"root does not write to {path}, because another user could redirect that in {part}. "
+                    + $"Let {Owner.Name} write to the first directory, or only root to the second"
+            )
+            : Account.Current;
+    }
 
     public HookChange Reload() =>
         Run(

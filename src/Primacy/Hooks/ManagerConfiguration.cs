@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using Primacy.DataDirectory;
 
 namespace Primacy.Hooks;
 
@@ -10,6 +11,9 @@ namespace Primacy.Hooks;
 internal abstract class ManagerConfiguration(string path)
 {
     static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+
+    /// <summary>The file without symbolic links, as it was found at first.</summary>
+    readonly string _target = RejoinDirectories.ResolveLinks(path);
 
     /// <summary>The file that is edited.</summary>
     public string Path => path;
@@ -43,7 +47,7 @@ internal abstract class ManagerConfiguration(string path)
 
     static string FormerPrefixOf(string name) => $"# {name} before primacy hooks: ";
 
-    string Read() => Decode(File.ReadAllBytes(path));
+    string Read() => Decode(File.ReadAllBytes(_target));
 
     string Decode(byte[] content)
     {
@@ -91,7 +95,16 @@ internal abstract class ManagerConfiguration(string path)
     /// <summary>Writes in place, which keeps the file's owner and labels, and works for a mounted file.</summary>
     void Rewrite(Func<string, string> change)
     {
-        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite, bufferSize: 0);
+        using var file = new FileStream(
+            _target,
+            FileMode.Open,
+            FileAccess.ReadWrite,
+            FileShare.ReadWrite,
+            bufferSize: 0
+        );
+        // The server's user often owns the directory, and could lead root to another file while the operator is asked.
+        if (new FileInfo($"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}").LinkTarget != _target)
+            throw new HookException($"{path} was replaced in the meantime, and is not changed: check it");
         var before = new byte[file.Length];
         file.ReadExactly(before);
         var after = StrictUtf8.GetBytes(change(Decode(before)));

@@ -1,3 +1,4 @@
+using Primacy.Hooks;
 using Primacy.Lab;
 using Primacy.Tests.DataDirectory;
 using Xunit;
@@ -62,6 +63,27 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await HooksAsync("check", 0, "The rewind hook works");
         await HooksAsync("remove", 0, "Remove the diversion");
         await _host.ShellAsync("grep 'version 2' programs/pg_rewind && [ ! -s dpkg/diversions ]");
+    }
+
+    [Fact]
+    public async Task Install_AsRoot_EditsRootsFile_AndLeavesTheRestToTheServersUser()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "this needs root");
+        await SetVersionAsync("4.1.4");
+
+        var ofRoot = await Account.Current.RunScriptAsync(
+            $"""
+            cd {_lab.Directory}
+            {Variables}
+            chown root p.yml
+            {TestedProgram.Path} hooks install --manager-config p.yml >&2
+            find p.yml linked.rescue linked.rescue/ -user root
+            """,
+            [],
+            TestContext.Current.CancellationToken
+        );
+
+        Assert.Equal("p.yml", ofRoot);
     }
 
     Task<string> SetVersionAsync(string version) =>

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Primacy.Hooks;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Hooks;
@@ -53,6 +54,34 @@ public sealed class ManagerConfigurationTests : IDisposable
             ("hook", "own"),
             ($"{file.Get("bin_name")!["pg_rewind"]}", $"{file.GetFormer("bin_name")!["initdb"]}")
         );
+    }
+
+    [Fact]
+    public async Task File_BecomesALinkBeforeTheChange_IsNotFollowed()
+    {
+        var (change, other) = (Open("r.conf", "key = own").Set("key", "x"), Open("other", "text"));
+        File.Delete(_files["r.conf"]);
+        File.CreateSymbolicLink(_files["r.conf"], other.Path);
+
+        await Assert.ThrowsAsync<HookException>(() => change.ApplyAsync(Cancellation));
+
+        Assert.Equal("text", await File.ReadAllTextAsync(other.Path, Cancellation));
+    }
+
+    [Theory]
+    [InlineData("chown nobody")]
+    [InlineData("chmod o+w")]
+    public async Task Root_BelowADirectoryThatTheServersUserControls_WritesNothing(string command)
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "this needs root");
+        var programs = Directory.CreateDirectory(_files["bin"]).FullName;
+        var member = new ManagedMember(HaManagers.Repmgr, Open("r.conf", ""), _files["data"], new("nobody"), null);
+        Assert.Equal(Account.Current, await member.FindWriterAsync(programs, Cancellation));
+
+        await Account.Current.RunScriptAsync($"{command} \"$1\"", [_files.Path], Cancellation);
+
+        var refusal = await Assert.ThrowsAsync<HookException>(() => member.FindWriterAsync(programs, Cancellation));
+        Assert.Contains($"redirect that in {_files.Path}.", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
