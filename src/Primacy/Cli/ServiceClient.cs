@@ -168,7 +168,13 @@ internal static class ServiceConnection
     {
         if (KubectlPlugin.Handles(arguments))
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
-        var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseCookies = false };
+        var handler = new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            // The proxy of http_proxy would get the token, and could answer in place of a service on this host.
+            UseProxy = !service.IsLoopback && ServiceToken.FindLocal(service) is null,
+        };
         if (arguments.GetValue(Authority) is { } authority)
             handler.SslOptions.CertificateChainPolicy = ReadFile(authority, CertificateFiles.TrustOnly);
         if (arguments.GetValue(Certificate) is { } certificate)
@@ -276,7 +282,8 @@ internal static class ServiceToken
         return token is { Length: > 0 } ? new AuthenticationHeaderValue("Bearer", token) : null;
     }
 
-    static string? FindLocal(Uri service) =>
+    /// <summary>Returns the token of a service on this host; null if there is none for the address.</summary>
+    public static string? FindLocal(Uri service) =>
         LocalToken.FindNewest(
             [DefaultStateDirectory.Of(ProcessEnvironment.Current), DefaultStateDirectory.OfSystem],
             service

@@ -95,7 +95,13 @@ public sealed class LocalTokenTests : IDisposable
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
-            Environment = { ["STATE_DIRECTORY"] = stateDirectory },
+            Environment =
+            {
+                ["STATE_DIRECTORY"] = stateDirectory,
+                // A request through this proxy would fail.
+                ["http_proxy"] = $"http://127.0.0.1:{PeerEnvironment.Ports(1)[0]}",
+                ["no_proxy"] = "other.invalid",
+            },
         };
         using var command = Process.Start(start)!;
         var error = await command.StandardError.ReadToEndAsync(Cancellation);
