@@ -14,6 +14,7 @@ public sealed class ProtectionTrackerTests
     VerdictCode _verdict = VerdictCode.Healthy;
     bool _savesRows = true;
     string? _storageFault;
+    HookState _hook;
     RepairReadiness? _readiness;
     ProtectionTracker _tracker = new(MetBefore: []);
 
@@ -89,6 +90,19 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Partly Present", Check(100 + delay, name));
         Assert.Equal($"b, c: No {name}.", _tracker.State!.Advice);
         Assert.Equal("Protected Absent", Check(200));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Hook_IsLostUnderProtectOrPropose_Warns(bool isProtect)
+    {
+        (_context, _hook) = (isProtect ? Protect : Protect with { Mode = RepairMode.Propose }, HookState.Installed);
+        Check(0);
+        _hook = HookState.Broken;
+
+        Assert.Equal("Partly Undetermined", Check(1));
+        Assert.Equal("Partly Present", Check(901));
     }
 
     [Fact]
@@ -210,6 +224,7 @@ public sealed class ProtectionTrackerTests
         var members = _cluster.Members.Select(one => new MemberRepairReadiness(one.Id, [.. requirements])
         {
             WasChecked = one.State is not null,
+            Hooks = new(one.Id, _hook, HookState.Missing),
         });
         _readiness = new("orders", Noon.AddSeconds(second), [.. members]);
         return Poll(second);
