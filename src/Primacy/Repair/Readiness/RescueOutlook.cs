@@ -19,18 +19,22 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
                 ? $"{NotSaved}: see '{name}'."
             : null;
         var service = obstacle ?? "The service records commits that no standby receives, while it reaches the server.";
-        var detail = $"{service} {DescribeHost(isRewound: !open.Contains("rewind"))}";
-        return new("rescue", obstacle is null && Hook is HookState.Installed, detail) { IsOptional = true };
+        // The hook of a pod runs at each start, and that of a host only before pg_rewind.
+        var callsHook = IsPod || !open.Contains("rewind");
+        var detail = $"{service} {DescribeHost(callsHook)}";
+        var isMet = obstacle is null && Hook is HookState.Installed && callsHook;
+        return new("rescue", isMet, detail) { IsOptional = true };
     }
 
-    string DescribeHost(bool isRewound) =>
+    string DescribeHost(bool callsHook) =>
         Hook switch
         {
-            HookState.Installed => "The member's hook saves the rest.",
+            HookState.Installed when callsHook => "The member's hook saves the rest.",
+            HookState.Installed => "The member's hook runs only before pg_rewind: see 'rewind'.",
             HookState.Unknown when !IsPod => MemberFiles.NoAccess,
             null or HookState.Unknown => "It cannot see whether the member has a hook.",
             _ when IsPod => "The pod has no hook that saves the rest.",
-            _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && isRewound =>
+            _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && callsHook =>
                 "To save all of them, run on the member: primacy hooks install",
             _ => "To save all of them, run 'primacy rescue' or 'primacy rejoin' before its data is replaced.",
         };
