@@ -8,12 +8,26 @@ postgresql:
     - -c
     - |
       kept=$PGDATA.rescue
-      # The first start after this time deletes a copy. Primacy fetches it when the pod has rejoined.
+      # The pod cannot know whether Primacy has fetched a copy. It deletes one only before it makes a new one, after
+      # this time, and if all copies are larger than this share of the free space.
       kept_days=7
+      kept_percent=25
       # The liveness probe does not wait much longer.
       seconds_max=20
 
       number_at() { od -An -j"$2" -N"$3" -tu"$3" "$1" | tr -d ' '; }
+
+      # The marker names a file that ends with the pod, so that Primacy notices a later pod without this script.
+      mark() {
+        local proof=${TMPDIR:-/tmp}/primacy-keep-wal
+        { echo installed >"$proof" && printf '%s\n' "$proof" installed; } >"$kept/hooks/rewind"
+      }
+
+      make_room() {
+        (($(du -sB1 "$kept" | cut -f 1) * 100 > $(stat -f -c '%a * %S' "$kept") * kept_percent)) || return 0
+        find "$kept" -path "$kept/rescue-*" \( -type f -mmin +$((kept_days * 24 * 60)) -o -type d -empty \) -delete \
+          -printf 'primacy: deleted %p to make room\n' >&2
+      }
 
       # The header of a recycled segment still has its former position.
       has_wal() {
@@ -22,9 +36,9 @@ postgresql:
         [[ $(number_at "$1" 8 8) == $(((0x${1:8:8} << 32) + 0x${1:16} * size)) ]]
       }
 
-      # Copies a file completely or not at all.
+      # Copies a file completely or not at all. An earlier copy gets the age of the others.
       copy() {
-        [[ ! -e $out/$1 ]] || return 0
+        [[ ! -e $out/$1 ]] || { touch "$out/$1"; return; }
         ((room -= $(stat -c %s "$1"), room >= 0 && SECONDS < seconds_max)) &&
           cp --sparse=always "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" &&
           rm -f "$out/$1.outdated" && return
@@ -36,9 +50,10 @@ postgresql:
       keep_wal() (
         umask 077
         shopt -s nullglob
-        mkdir -p "$kept/hooks" && touch "$kept/hooks/rewind" || return
-        find "$kept" -path "$kept/rescue-*" \( -type f -mmin +$((kept_days * 24 * 60)) -o -type d -empty \) -delete
+        mkdir -p "$kept/hooks" || return
+        mark
         [[ -f $PGDATA/global/pg_control && ! -e $PGDATA/standby.signal ]] && cd "$PGDATA/pg_wal" || return
+        make_room
         # Each history has one directory, so that a restart loop does not fill the volume.
         history=$({ number_at "$PGDATA/global/pg_control" 0 8; cat /dev/null ./*.history; } | sha256sum)
         out=$kept/rescue-${history:0:16}/pg_wal

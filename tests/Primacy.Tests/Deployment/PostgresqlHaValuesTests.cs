@@ -18,6 +18,8 @@ public sealed class PostgresqlHaValuesTests
         var data = servers.Lab.Instances[1].DataDirectory;
         await StartContainerAsync(data);
         Assert.Equal([$"{data}.rescue/hooks/rewind"], KeptFiles());
+        var marker = await File.ReadAllLinesAsync(KeptFiles()[0], Cancellation);
+        Assert.Equal([marker[1]], await File.ReadAllLinesAsync(marker[0], Cancellation));
 
         await servers.Lab.PromoteAsync(2, Cancellation);
         foreach (var order in (string[])["before a restart", "before the clone"])
@@ -31,15 +33,24 @@ public sealed class PostgresqlHaValuesTests
         Assert.Single(KeptFiles(), file => file.EndsWith("/pg_wal/00000002.history", StringComparison.Ordinal));
 
         await servers.Lab.KillAsync(2, Cancellation);
-        Directory.Delete($"{data}/global", recursive: true);
+        Directory.Move($"{data}/global", $"{data}/away");
         var kept = KeptFiles();
         await StartContainerAsync(data);
         Assert.Equal(kept, KeptFiles());
 
         foreach (var file in kept)
             File.SetLastWriteTimeUtc(file, File.GetLastWriteTimeUtc(file).AddDays(-8));
+        await StartContainerAsync(data, hasRoom: false);
+        Assert.Equal(kept, KeptFiles());
+
+        // The pod has been a primary again.
+        Directory.Move($"{data}/away", $"{data}/global");
+        await File.WriteAllTextAsync($"{data}/pg_wal/00000003.history", "another history", Cancellation);
         await StartContainerAsync(data);
-        Assert.Equal([$"{data}.rescue/hooks"], Directory.GetDirectories($"{data}.rescue"));
+        Assert.Empty(kept.Except(KeptFiles()));
+        await StartContainerAsync(data, hasRoom: false);
+        Assert.Equal([$"{data}.rescue/hooks/rewind"], kept.Where(File.Exists));
+        Assert.Single(Directory.GetDirectories($"{data}.rescue", "rescue-*"));
 
         string[] KeptFiles() => Directory.GetFiles($"{data}.rescue", "*", SearchOption.AllDirectories);
     }
@@ -53,18 +64,20 @@ public sealed class PostgresqlHaValuesTests
         await StartContainerAsync($"{volume.Path}/data");
     }
 
-    static async Task StartContainerAsync(string data)
+    static async Task StartContainerAsync(string data, bool hasRoom = true)
     {
         var values = new YamlStream();
         using var file = File.OpenText($"{Tidy.Repository.Root}/deploy/rescue/postgresql-ha.values.yaml");
         values.Load(file);
         var words = (YamlSequenceNode)values.Documents[0].RootNode["postgresql"]["command"];
         string[] command = [.. words.Select(word => word.ToString())];
+        if (!hasRoom)
+            command[2] = command[2].Replace("kept_percent=25", "kept_percent=0", StringComparison.Ordinal);
         // Helm and the kubelet would replace these.
         Assert.DoesNotMatch(@"\{\{|\$\$|\$\(\w+\)", string.Concat(command));
 
         var result = await ExternalProgram
-            .Command("env", [$"PGDATA={data}", .. command, "echo", "started"])
+            .Command("env", [$"PGDATA={data}", $"TMPDIR={Path.GetDirectoryName(data)}", .. command, "echo", "started"])
             .ExecuteBufferedAsync(Cancellation);
 
         Assert.Equal("started\n", result.StandardOutput);
