@@ -100,12 +100,12 @@ internal sealed class RepairCoordinator(
     /// <summary>An approval overrules an earlier veto, but not a later one.</summary>
     ObjectionCheck WatchForVeto(RepairCase approved)
     {
-        var earlier = FindVeto();
-        return () => FindVeto() is { } user && user != earlier ? $"{user} vetoed it." : null;
-
-        string? FindVeto() =>
-            log.InstructionsFor(approved.Loser.Cluster) is var known && known.VetoedIncident == approved.Incident
-                ? known.VetoedBy
+        var earlier = log.InstructionsFor(approved.Loser.Cluster).Vetoes;
+        return () =>
+            log.InstructionsFor(approved.Loser.Cluster) is var known
+            && known.Vetoes > earlier
+            && known.VetoedIncident == approved.Incident
+                ? $"{known.VetoedBy} vetoed it."
                 : null;
     }
 

@@ -16,10 +16,21 @@ internal sealed record RepairInstructions(string Cluster)
 
     public string? VetoedBy { get; init; }
 
+    /// <summary>The number of vetoes since Primacy has started. Like a run, it does not outlast the process.</summary>
+    public int Vetoes { get; private init; }
+
     /// <summary>The ID of the automatic run after which automation was re-armed; null if it never was.</summary>
     public string? RearmedAfter { get; init; }
 
     public StandingOrder? Order { get; init; }
+
+    public RepairInstructions WithVeto(string incident, string by) =>
+        this with
+        {
+            VetoedIncident = incident,
+            VetoedBy = by,
+            Vetoes = Vetoes + 1,
+        };
 
     public RepairInstructions Without(StandingOrder ended) => Order == ended ? this with { Order = null } : this;
 }

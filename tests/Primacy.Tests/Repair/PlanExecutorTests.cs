@@ -23,6 +23,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     /// <summary>Held while publishing an observation that depends on the progress of the run.</summary>
     readonly Lock _looking = new();
     SqliteJournal _journal = null!;
+    RepairLog _repairLog = null!;
     RepairCoordinator _repairs = null!;
 
     static TimeProvider Time => TimeProvider.System;
@@ -225,6 +226,25 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         Assert.Equal(obstacle is "nothing" ? RepairStepState.Failed : RepairStepState.Waiting, run.Steps[4].State);
     }
 
+    [Theory]
+    [InlineData(false, "It was called.")]
+    [InlineData(true, "anna vetoed it.")]
+    public async Task Approval_OverrulesAVeto_UnlessThatIsRepeated(bool isRepeated, string outcome)
+    {
+        _rejoiners.Add(new FailingRejoiner());
+        var snapshot = _feed.Newest["orders"];
+        var incident = snapshot.FindSplit()!.Key;
+        Veto();
+
+        var started = await ApproveAsync();
+        if (isRepeated)
+            Veto();
+
+        Assert.Contains(outcome, (await WaitForEndAsync(started)).Outcome, StringComparison.Ordinal);
+
+        void Veto() => _repairLog.Write(snapshot, new("repair.veto", "x"), known => known.WithVeto(incident, "anna"));
+    }
+
     [Fact]
     public async Task PodDeletion_AfterWhichTheLoserIsAPrimaryAgain_IsNotOfferedAgain()
     {
@@ -266,11 +286,12 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             Repair = RepairMode.Propose,
         };
         var notifier = new RepairNotifier(_feed, _ => null, _notified.Add, Time);
+        _repairLog = new RepairLog(_journal.Repairs, _feed, notifier, Time, new Logger<RepairLog>(_log));
         return new RepairCoordinator(
             _feed,
             new AvailableActionsProvider(new RepairTools([_fence], _rejoiners, _fence), times, Time),
             new RepairPolicy(new ServerLookup(() => [cluster])),
-            new RepairLog(_journal.Repairs, _feed, notifier, Time, new Logger<RepairLog>(_log)),
+            _repairLog,
             times,
             Time
         );

@@ -79,7 +79,7 @@ internal sealed class RepairControls(
                 snapshot,
                 request,
                 $"{request.Actor.Name} vetoed the automatic repair: no further step starts.",
-                known => known with { VetoedIncident = incident.Key, VetoedBy = request.Actor.Name }
+                known => known.WithVeto(incident.Key, request.Actor.Name)
             )
             : Reject(
                 $"{request.Cluster} has no split. To suspend automation in advance, schedule a maintenance window."
@@ -127,10 +127,8 @@ internal sealed class RepairControls(
             request,
             $"{by} lifts the fence of {member.Id}.",
             known =>
-                known with
+                (split is null ? known : known.WithVeto(split.Key, by)) with
                 {
-                    VetoedIncident = split?.Key ?? known.VetoedIncident,
-                    VetoedBy = split is null ? known.VetoedBy : by,
                     Order = known.Order?.Loser == member.Id ? null : known.Order,
                 }
         );
