@@ -129,6 +129,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfRows(),
             .. OfHooks(),
             .. OfSenders(),
+            .. OfProbes(),
             .. OfMissingCheck(),
         ];
 
@@ -237,6 +238,17 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             $"Lost rows are not saved, because {primary.Id} has no WAL sender to spare. "
                 + $"Set max_wal_senders to at least {needed} on all members."
         );
+
+    /// <summary>No repair is sure to precede them: it may need a person, and DNS remembers a deleted pod.</summary>
+    IEnumerable<ProtectionGap> OfProbes()
+    {
+        if (facts.Context.Options.HasSplitProbes)
+            yield return new(
+                "probes",
+                "In a split, the database pods' probes may restart the primary to keep, which can erase its data. "
+                    + "Upgrade their Helm release with Primacy's deploy/rescue/postgresql-ha.probes.yaml."
+            );
+    }
 
     IEnumerable<ProtectionGap> OfMissingCheck()
     {

@@ -45,6 +45,16 @@ public sealed class ProtectionTrackerTests
     }
 
     [Fact]
+    public void Probes_ThatRestartAPrimaryInASplit_LowerTheStateWithoutAWarning()
+    {
+        Check(0);
+        _context = Protect with { Options = Protect.Options.WithSplitTolerance(TimeSpan.FromSeconds(50)) };
+
+        Assert.Equal("Partly Absent", Check(1));
+        Assert.Contains("postgresql-ha.probes.yaml", _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void State_WithoutRecentCheck_IsNotProtected()
     {
         Assert.Equal("Partly Undetermined", Poll(0));
