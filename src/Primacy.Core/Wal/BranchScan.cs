@@ -13,6 +13,7 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     const int PagesAfterEnd = 32;
     const byte ShutdownCheckpoint = 0x00;
     const byte SegmentSwitch = 0x40;
+    const byte ImageForHint = 0xA0;
 
     WalReader _reader = new(start);
     int _emptyPages;
@@ -35,7 +36,7 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     public Lsn? Checkpoint { get; private set; }
 
     /// <summary>
-    /// True if the last record, but for a switch of the segment, ends a shutdown or the recovery from a crash.
+    /// True if the last record, but for <see cref="IsHousekeeping"/>, ends a shutdown or the recovery from a crash.
     /// </summary>
     public bool EndsWithShutdown { get; private set; }
 
@@ -79,7 +80,7 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     {
         HasFork |= End == fork || record.Lsn == fork || record.End == fork;
         End = record.End;
-        if (record is not { ResourceManager: ResourceManager.Xlog, Operation: SegmentSwitch })
+        if (!IsHousekeeping(record))
             EndsWithShutdown = record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint };
         if (End <= fork)
             Checkpoint = TransactionBaseline.FindCheckpoint(record) ?? Checkpoint;
@@ -90,6 +91,12 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
         )
             LastCommit = End;
     }
+
+    /// <summary>The recovery before a rewind logs in, which sets hints and prunes pages, and then switches.</summary>
+    static bool IsHousekeeping(in WalRecord record) =>
+        record
+            is { ResourceManager: ResourceManager.Xlog, Operation: SegmentSwitch or ImageForHint }
+                or { ResourceManager: ResourceManager.Heap2, TransactionId: 0 };
 }
 
 /// <summary>The reason why a scan has found no further record.</summary>

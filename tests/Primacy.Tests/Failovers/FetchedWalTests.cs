@@ -60,7 +60,8 @@ public sealed class FetchedWalTests : IAsyncLifetime
     {
         await ArchiveAsync();
         await InitAsync();
-        await CrashAsync($"BEGIN; {Insert}; CHECKPOINT; ROLLBACK");
+        // The role's row makes the recovery before the rewind write a hint after its checkpoint.
+        await CrashAsync($"BEGIN; {Insert}; ALTER ROLE postgres CONNECTION LIMIT 99; CHECKPOINT; ROLLBACK");
         await Service.RestartAsync();
         await Service.PageShowsAsync(Losses, "node-1");
 
