@@ -19,8 +19,8 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>The groups without the ties that <see cref="FileHistory.Replaced"/> lists.</summary>
     readonly DisjointSets _subgroups = new();
 
-    /// <summary>The transactions that wrote versions of the same row of a catalog.</summary>
-    readonly DisjointSets _definers = new();
+    /// <summary>The updates of rows that another transaction wrote to a catalog, in the order of commits.</summary>
+    readonly List<(int Earlier, int Later)> _redefinitions = [];
     readonly Dictionary<RelationFile, FileHistory> _files = [];
     readonly HashSet<Lsn> _moves = [];
 
@@ -67,7 +67,6 @@ internal sealed class TransactionLog(int countMax)
         );
         _groups.Add();
         _subgroups.Add();
-        _definers.Add();
         foreach (ref readonly var change in transaction.Rows)
         {
             if (!_files.TryGetValue(change.File.Id, out var file))
@@ -87,8 +86,13 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>Adds the transactions whose rows of catalogs some others have updated.</summary>
     public HashSet<int> WithEarlierDefiners(IEnumerable<int> numbers)
     {
-        var sets = numbers.Select(_definers.Find).ToHashSet();
-        return [.. Enumerable.Range(0, _transactions.Count).Where(number => sets.Contains(_definers.Find(number)))];
+        var all = numbers.ToHashSet();
+        foreach (var (earlier, later) in Enumerable.Reverse(_redefinitions))
+        {
+            if (all.Contains(later))
+                all.Add(earlier);
+        }
+        return all;
     }
 
     /// <summary>Returns the groups that the transactions would form if some rows of the fork did not count.</summary>
@@ -130,8 +134,8 @@ internal sealed class TransactionLog(int countMax)
             // Catalog rows would join all transactions that use temporary tables.
             if (!CatalogFiles.IsInitial(change.File.Id.Number))
                 Join(file, former, change.From, number);
-            else if (change.To != default)
-                _definers.Join(former.Transaction, number);
+            else if (change.To != default && former.Transaction != number)
+                _redefinitions.Add((former.Transaction, number));
             row = row with { Origin = former.Origin, First = former.First };
         }
         if (change.To != default)
