@@ -38,7 +38,12 @@ internal sealed class StoppedServerExport(
         _archived = await new LocalWal(local, control).RestoreAsync(fork, work, cancellation);
         var unlogged = FindUnloggedTables();
         var read = await TryAsync(() => QueryAsync(control, files, cancellation), cancellation);
-        if (read.Gaps.Count > 0 && fork is { At: var at } && read.Sides.All(side => side.Fork == at))
+        if (
+            read.Gaps.Count > 0
+            && fork is { At: var at }
+            && read.Sides.All(side => side.Fork == at)
+            && !await IsKeptInThePastAsync(control, cancellation)
+        )
         {
             report($"{read.Gaps[0]} Trying to decode the rows from the WAL.");
             var target = ExportDirectory.Create(Path.Combine(work, "decoded"));
@@ -104,6 +109,20 @@ internal sealed class StoppedServerExport(
         return files.FirstOrDefault() is { } first
             ? [$"The server had rows in unlogged tables, such as the one in {first}: WAL does not have their changes."]
             : [];
+    }
+
+    /// <summary>Its WAL may go on past its target, or on a timeline that its control data does not show yet.</summary>
+    async Task<bool> IsKeptInThePastAsync(ControlData control, CancellationToken cancellation)
+    {
+        try
+        {
+            return control.IsInRecovery && await local.FindReplayLimitAsync(cancellation) is not null;
+        }
+        // With an invalid configuration, only the decoder can read the server.
+        catch (RejoinException)
+        {
+            return false;
+        }
     }
 
     /// <summary>Turns a failure into a result without a side.</summary>
