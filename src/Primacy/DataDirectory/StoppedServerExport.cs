@@ -36,7 +36,7 @@ internal sealed class StoppedServerExport(
         var work = Path.Combine(files.Path, ".work");
         var control = await local.ReadControlDataAsync(cancellation);
         _archived = await new LocalWal(local, control).RestoreAsync(fork, work, cancellation);
-        var unlogged = FindUnloggedTables();
+        ReportUnloggedTables();
         var read = await TryAsync(() => QueryAsync(control, files, cancellation), cancellation);
         if (
             read.Gaps.Count > 0
@@ -54,13 +54,7 @@ internal sealed class StoppedServerExport(
                 read = Combine(read, files.Path, decoded, target.Path);
         }
         Directory.Delete(work, recursive: true);
-        return read.Sides.Count > 0
-            ? read with
-            {
-                Gaps = [.. read.Gaps, .. unlogged],
-                UnloggedTables = read.UnloggedTables + unlogged.Length,
-            }
-            : throw new RejoinException(string.Join(' ', read.Gaps).TrimEnd('.'));
+        return read.Sides.Count > 0 ? read : throw new RejoinException(string.Join(' ', read.Gaps).TrimEnd('.'));
     }
 
     /// <summary>A complete decoding replaces all scripts. Another adds those of the databases that have none.</summary>
@@ -94,10 +88,10 @@ internal sealed class StoppedServerExport(
     }
 
     /// <summary>
-    /// Returns a gap if unlogged tables have rows, which neither a standby nor the WAL shows. Unlike that of an index,
-    /// the initial file of a table is empty.
+    /// Warns of rows in unlogged tables. Every failover loses them, so they are not a gap, which would prevent every
+    /// rewind. Unlike that of an index, the initial file of a table is empty.
     /// </summary>
-    string[] FindUnloggedTables()
+    void ReportUnloggedTables()
     {
         var files = DataFiles
             .ListRelations(local.DataDirectory)
@@ -106,9 +100,8 @@ internal sealed class StoppedServerExport(
             .Where(path =>
                 new FileInfo(Path.Combine(local.DataDirectory, $"{path}_init")) is { Exists: true, Length: 0 }
             );
-        return files.FirstOrDefault() is { } first
-            ? [$"The server had rows in unlogged tables, such as the one in {first}: WAL does not have their changes."]
-            : [];
+        if (files.FirstOrDefault() is { } first)
+            report($"Warning: the rows of unlogged tables, such as the one in {first}, are not exported.");
     }
 
     /// <summary>Its WAL may go on past its target, or on a timeline that its control data does not show yet.</summary>

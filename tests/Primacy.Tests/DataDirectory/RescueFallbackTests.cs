@@ -56,10 +56,9 @@ public sealed class RescueFallbackTests
         );
         await failover.Lab.StopAsync(1, Cancellation);
 
-        await failover.RescueAsync(1, 3, "rows");
+        var output = await failover.RescueAsync(1, 0, "rows");
 
-        var gaps = await File.ReadAllLinesAsync($"{failover.Lab.Directory}/rows/not-covered.txt", Cancellation);
-        Assert.Contains("unlogged", Assert.Single(gaps), StringComparison.Ordinal);
+        Assert.Contains("rows of unlogged tables", output, StringComparison.Ordinal);
         await failover.AssertMergesAsync("rows");
     }
 
