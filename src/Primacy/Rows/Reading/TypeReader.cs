@@ -49,7 +49,8 @@ internal static class TypeReader
 
     /// <summary>
     /// Lets the server convert every possible character, because its tables differ from those of .NET. The encodings
-    /// with several bytes are all EUC, in which 8E and 8F introduce further planes.
+    /// with several bytes are all EUC, in which 8E and 8F introduce further planes. PL/pgSQL extends an array in
+    /// place only if the assignment has no other use of it.
     /// </summary>
     const string ConvertSql = """
         DO $$
@@ -67,8 +68,8 @@ internal static class TypeReader
                     WHEN name ~ '^EUC_J' THEN '{"",8f}' WHEN name ~ '^EUC' THEN '{""}' END::text[]) AS plane
             LOOP
                 BEGIN
-                    known[coalesce(cardinality(known), 0)] :=
-                        code || ':' || encode(convert(decode(code, 'hex'), name, 'UTF8'), 'hex');
+                    code := code || ':' || encode(convert(decode(code, 'hex'), name, 'UTF8'), 'hex');
+                    known := array_append(known, code);
                 EXCEPTION WHEN data_exception THEN
                 END;
             END LOOP;
