@@ -58,6 +58,29 @@ public sealed class DecodingLimitTests
     }
 
     [Fact]
+    public async Task Merge_BulkLoadBeganBeforeTheRecording_HoldsReferencesToItsFirstRows()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        await lab.Servers.RunAsync(
+            Lost,
+            "CREATE TABLE product (id int PRIMARY KEY); CREATE TABLE orders (product int REFERENCES product)"
+        );
+        await using var load = await lab.Servers.ConnectAsync(Lost);
+        await WalEvidenceLab.RunAsync(load, "BEGIN; INSERT INTO product VALUES (5000)");
+        await lab.Servers.RunAsync(Lost, "SELECT pg_switch_wal()", "INSERT INTO t VALUES (1)");
+        await lab.Servers.SplitAsync(Kept);
+        await lab.Servers.RunAsync(Kept, "INSERT INTO product VALUES (5000)");
+        await WalEvidenceLab.RunAsync(load, "INSERT INTO product SELECT generate_series(5001, 7000); COMMIT");
+        await lab.Servers.RunAsync(Lost, "INSERT INTO orders VALUES (5000)", "INSERT INTO t VALUES (2)");
+
+        await lab.ExportRecordingAsync(new(Memory, Space));
+        await lab.MergeAsync(Database, "plain=*.*");
+
+        Assert.Empty(await lab.ListAsync(Kept, Database, "TABLE orders"));
+        Assert.Equal("(1) (2)", await lab.ListAsync(Kept, Database, "TABLE t"));
+    }
+
+    [Fact]
     public async Task Merge_TooManySmallTransactions_HasTheFirstOnesInSeveralBatches()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());

@@ -147,11 +147,17 @@ internal sealed class RecordedDatabase(
                 rows.Columns.Where(column => column.IsKey).ToArray() is [var key]
                 && rows.Storage[key.Stored].Type.IsInteger
                 && MayRead(relation)
+                && !transactions.Exists(MayPrecedeRecording)
                     ? log.OmittedKeys.Find(relation.File, key.Stored, key.Name)
                     : null;
             script.HoldReferences(relation, keys);
         }
     }
+
+    /// <summary>The range of omitted keys has only those that are in the recording.</summary>
+    bool MayPrecedeRecording(int number) =>
+        side.Log.Transactions[number].HasUnknownStart
+        || (side.Log.Transactions[number].BeganBeforeFork && side.Wal.StartsBeforeRecording);
 
     bool MayRead(CatalogRelation table) => table.IsReadable || side.Wal.Recorded is { IsLocal: true };
 }

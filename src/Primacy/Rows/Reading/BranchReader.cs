@@ -55,6 +55,9 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <summary>The position up to which all WAL was read. A merge leaves the loss open for the rest.</summary>
     public Lsn CoveredTo => Recorded?.Wal.Holes is [var first, ..] ? Lsn.Min(first.From, Changes.To) : Changes.To;
 
+    /// <summary>True if the changes include WAL from before the recording.</summary>
+    public bool StartsBeforeRecording => _start < Recorded?.Start;
+
     /// <summary>True if every change since the fork is known.</summary>
     public bool IsComplete => !FindGaps().Any();
 
