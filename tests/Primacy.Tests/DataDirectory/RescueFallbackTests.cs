@@ -63,6 +63,27 @@ public sealed class RescueFallbackTests
     }
 
     [Fact]
+    public async Task Rescue_DecodedTableHasGotAColumn_ExportsItForEarlierAndLaterRows()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        await failover.ShopAsync(
+            1,
+            "CREATE FUNCTION f(n int) RETURNS int IMMUTABLE RETURN n",
+            "ALTER FUNCTION f OWNER TO primacy",
+            "CREATE INDEX ON orders (f(id))",
+            "ALTER TABLE orders ADD unit text DEFAULT 'piece'",
+            "INSERT INTO orders VALUES (4, 'later', 'box')"
+        );
+        await failover.Lab.StopAsync(1, Cancellation);
+
+        await failover.RescueAsync(1, 0, "rows");
+
+        var script = await File.ReadAllTextAsync($"{failover.Lab.Directory}/rows/shop/merge.loser.sql", Cancellation);
+        Assert.Contains("3\tlost\tpiece", script, StringComparison.Ordinal);
+        Assert.Contains("4\tlater\tbox", script, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Rescue_ServerDoesNotStart_DecodesItsWalWithTheRoleForRewinds()
     {
         await using var failover = await LossyFailover.StartAsync();

@@ -62,13 +62,16 @@ internal sealed class TableDecoder(DecodingLimits limits, List<string> gaps)
                 .Concat(rows.DeletedRows.Select(origin => new Row(table, null, origin)))
             : [];
 
-    /// <summary>A written row has all columns of its side. Further ones were added later.</summary>
+    /// <summary>A written row has all columns of its side. The kept primary may have added further ones.</summary>
     ForkTable Narrow(ExportedTable table, IEnumerable<Row> batch)
     {
         var stored = batch
             .Where(row => row.Table.File == table.File)
             .Max(row => _values.SplitPresent(table, row.At).Count);
-        var rows = stored > 0 ? table.Rows!.Narrow(table.Changes.Relation!, stored) : table.Rows!;
+        var rows =
+            stored > 0 && table.Side.Wal.Recorded is not null
+                ? table.Rows!.Narrow(table.Changes.Relation!, stored)
+                : table.Rows!;
         return new(table with { Rows = rows }, rows, _values);
     }
 
