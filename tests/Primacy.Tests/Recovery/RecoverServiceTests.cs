@@ -1,5 +1,6 @@
 using Primacy.Recovery;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Repair.Branches;
 using Xunit;
@@ -64,6 +65,27 @@ public sealed class RecoverServiceTests
 
         string[] Orders(params string[] options) =>
             ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token", .. options];
+    }
+
+    [Fact]
+    public async Task Recover_PrimaryRequestsClearText_GetsThePasswordOnlyIfTheUserNamesOrAllowsIt()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        var (lab, primary) = (servers.Lab, servers.Lab.Instances[0]);
+        var file = Path.Combine(primary.DataDirectory, "pg_hba.conf");
+        var rules = await File.ReadAllTextAsync(file, Cancellation);
+        await File.WriteAllTextAsync(file, $"host all dba samenet password\n{rules}", Cancellation);
+        await servers.RunAsync(1, $"CREATE USER dba SUPERUSER PASSWORD '{lab.Password}'", "SELECT pg_reload_conf()");
+        await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: propose");
+        await Eventually.Holds(() => service.Primaries is ["node-1"], "the primary is known");
+        var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
+        string[] undo = ["orders", "--url", $"{service.Address}", "--token-file", token, "--undo", "--yes"];
+        var terminal = new Terminal(new() { ["PGUSER"] = "dba", ["PGPASSWORD"] = lab.Password });
+        string[] allowed = [.. undo, "--primary", "require_auth=password"];
+        await LabPolling.UntilAsync(async () => (await terminal.RecoverAsync(allowed)).Exit == 2);
+
+        Expect(await terminal.RecoverAsync(undo), 1, "in clear text, which is not allowed");
+        Expect(await terminal.RecoverAsync([.. undo, "--primary", $"host=127.0.0.1 port={primary.Port}"]), 2);
     }
 
     [Fact]
