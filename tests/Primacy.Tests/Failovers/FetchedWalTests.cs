@@ -216,7 +216,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await Service.RestartAsync();
 
-        await Service.PageShowsAsync(Losses, "Later WAL may have been lost");
+        await Service.PageShowsAsync(Losses, "has 1 transaction, and may be incomplete");
         await Service.PageShowsAsync(Losses, "At least 1 transaction of node-1");
     }
 
