@@ -72,7 +72,7 @@ internal sealed class BranchRecorder(
             return FindDiskShortage(server, 0) is { } shortage
                 ? new ActionAvailability.Impossible(shortage, $"Free space in {root}.")
                 : new ActionAvailability.Possible(
-                    $"Its WAL is readable, and {FormatSize(FreeBytes)} are free for a branch.",
+                    $"Primacy can read the server's WAL, and has {FormatSize(FreeBytes)} free to save it.",
                     ""
                 );
         }
