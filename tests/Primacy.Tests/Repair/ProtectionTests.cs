@@ -154,6 +154,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await service.SubmitAsync("/repair/reopen?cluster=orders&instance=node-1", "it is the right one");
         await service.PlanShowsAsync("anna vetoed it.");
         await SellAsync(1, "again");
+        await service.NotifiedAsync("The fence of node-1 is lifted.");
     }
 
     [Fact]

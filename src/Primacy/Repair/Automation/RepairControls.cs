@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
@@ -53,6 +54,8 @@ internal sealed class RepairControls(
     TimeProvider time
 )
 {
+    const string SeePage = "See the cluster's page.";
+
     /// <summary>Returns the effect in sentences, or why there is none.</summary>
     /// <exception cref="JournalException">It cannot be saved, so nothing is done.</exception>
     public async Task<Result> ApplyAsync(RepairControlRequest request)
@@ -122,20 +125,31 @@ internal sealed class RepairControls(
             return Reject($"{member.Id} is being rejoined. Wait for the end of that step.");
         // Automation would otherwise set the fence again at once.
         var (split, by) = (snapshot.FindSplit(), request.Actor.Name);
-        Save(
+        var decision = $"{by} lifts the fence of {member.Id}. Reason: {request.Reason.Trim()}";
+        log.Write(
             snapshot,
-            request,
-            $"{by} lifts the fence of {member.Id}.",
+            new RepairLogEntry(RepairMessages.ReopenAction, decision),
             known =>
                 (split is null ? known : known.WithVeto(split.Key, by)) with
                 {
                     Order = known.Order?.Loser == member.Id ? null : known.Order,
-                }
+                },
+            request.Actor
         );
         var server = RepairCaseFinder.TargetOnAnyTimeline(view, member);
         var lift = new RepairEffect(RepairAction.Lift, RepairAuthority.Approval, server) { IsRequested = true };
         var result = await executor.RunAsync(lift, snapshot, CancellationToken.None);
-        log.Write(snapshot, new(RepairMessages.ReopenAction, result.Text), actor: request.Actor);
+        var primaries = feed.Newest.GetValueOrDefault(request.Cluster)?.View.Primaries;
+        // Receivers learn of that from the split's resolution.
+        var endsSplit = split is not null && result.Status is EffectStatus.Done && primaries is [_];
+        var outcome = new RepairLogEntry(
+            RepairMessages.ReopenAction,
+            $"{result.Text} Requested by {by}. Reason: {request.Reason.Trim()}",
+            endsSplit ? null : SeePage,
+            result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.None,
+            member.Id.Name
+        );
+        log.Write(snapshot, outcome, actor: request.Actor);
         var others = view.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
         var warning = others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too." : "";
         return result.Status is EffectStatus.Done ? new Result.Succeeded(result.Text + warning) : Reject(result.Text);
@@ -191,7 +205,7 @@ internal sealed class RepairControls(
         var entry = new RepairLogEntry(
             $"repair.{request.Control.Name}",
             $"{effect} Reason: {request.Reason.Trim()}",
-            "See the cluster's page."
+            SeePage
         );
         log.Write(snapshot, entry, change, request.Actor);
         return new(effect);
