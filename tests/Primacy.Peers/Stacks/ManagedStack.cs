@@ -207,6 +207,12 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         return [.. starts.OrderBy(start => start.At)];
     }
 
+    /// <summary>Returns when a server was stopped without writing its buffers, as Patroni does to demote it.</summary>
+    public IEnumerable<double> ImmediateShutdowns(string node) =>
+        from line in hosts.Read(node, "server.log").Split('\n')
+        where line.EndsWith(" LOG:  received immediate shutdown request", StringComparison.Ordinal)
+        select double.Parse(line.Split(' ')[0], CultureInfo.InvariantCulture);
+
     protected abstract Task LaunchRouterAsync(string primary);
 
     /// <summary>Returns a command for Primacy's configuration that runs on a member, as with ssh.</summary>

@@ -243,7 +243,11 @@ internal sealed class StackRun : IAsyncDisposable
 
     bool MayBeUnwritten(Acknowledgement commit) =>
         commit.Client.Style is CommitStyle.Asynchronous
-        && _crashes.Exists(crash => crash.Node == commit.Server && Math.Abs(crash.At - commit.At) < UnwrittenSeconds);
+        && _crashes
+            .Where(crash => crash.Node == commit.Server)
+            .Select(crash => crash.At)
+            .Concat(Stack.ImmediateShutdowns(commit.Server))
+            .Any(at => Math.Abs(at - commit.At) < UnwrittenSeconds);
 
     async Task<bool> IsReplicatedAsync()
     {
