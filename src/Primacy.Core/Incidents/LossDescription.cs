@@ -103,7 +103,11 @@ internal static class LossDescription
         loss.AwaitsHook ? $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again"
         : loss.Holders is [var holder, ..]
             ? $"Run 'primacy rescue' on the host of {holder}, unless the wrapper for pg_rewind is installed there"
-        : $"Look for DIR.rescue on {loss.Instance}, and compare with the records of the application";
+        : $"Look for DIR.rescue on {WriterOf(loss)}, and compare with the records of the application";
+
+    /// <summary>A branch that only a history shows is named after its timeline.</summary>
+    static string WriterOf(Loss loss) =>
+        loss is { Reached: null, Lineage: not null } ? "the members" : loss.Instance.Name;
 
     static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
 
@@ -130,7 +134,7 @@ internal static class LossDescription
             ),
             _ when loss.Failure is not null => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
             _ => (
-                $"Look for DIR.rescue on {loss.Instance} and for archived WAL, or accept the loss",
+                $"Look for DIR.rescue on {WriterOf(loss)} and for archived WAL, or accept the loss",
                 $"primacy dismiss {cluster} --comment TEXT"
             ),
         };

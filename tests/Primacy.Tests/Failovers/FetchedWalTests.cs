@@ -56,6 +56,30 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Recover_BeforeTheFetchHasEnded_WaitsForIt()
+    {
+        await ArchiveAsync();
+        await InitAsync();
+        await _server.SqlAsync(
+            1,
+            "ALTER FUNCTION primacy_wal.list RENAME TO quick_list",
+            """
+            CREATE FUNCTION primacy_wal.list(path text) RETURNS text LANGUAGE sql SECURITY DEFINER
+                AS 'SELECT primacy_wal.quick_list(path) FROM pg_sleep(3)'
+            """
+        );
+        await CrashAsync(Insert);
+        await RewindAsync();
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "Primacy is still searching");
+
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id = 3")));
+    }
+
+    [Fact]
     public async Task Leftovers_OfAnIdleCrash_ProveThatNothingWasLost()
     {
         await ArchiveAsync();

@@ -1,6 +1,7 @@
 using Primacy.Evidence;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -21,6 +22,7 @@ internal sealed class SavedData(
     IServerLookup lookup,
     DivergenceReader reader,
     EndedRecordings recordings,
+    WalFetcher fetcher,
     TimeProvider time
 )
 {
@@ -201,7 +203,7 @@ internal sealed class SavedData(
     async Task<string?> WaitForDecodingAsync(string cluster, CancellationToken cancellation)
     {
         var startedAt = time.GetTimestamp();
-        while (recordings.IsPending(cluster))
+        while (fetcher.IsPending(cluster) || recordings.IsPending(cluster))
         {
             if (time.GetElapsedTime(startedAt) > DecodingTimeout)
                 return "The WAL of the former primary is not decoded yet. Repeat the export later.";

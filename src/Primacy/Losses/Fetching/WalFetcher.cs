@@ -34,12 +34,8 @@ internal sealed partial class WalFetcher(
     /// <summary>The reason why commits that a member has are not saved. It outlasts a restart of the member.</summary>
     readonly ConcurrentDictionary<(string Cluster, string Branch, Lsn? Fork, InstanceId Member), string> _unsaved = [];
 
-    /// <summary>Checks whether the former primary of an open loss is about to be asked for the first time.</summary>
-    public bool IsPending(string cluster) =>
-        ListRequests(cluster)
-            .Any(one =>
-                one.Loss.Outcome is null && one.Member == one.Loss.Instance && !_attempts.ContainsKey(one.Question)
-            );
+    /// <summary>Checks whether the former primary of an open loss has yet to answer for the first time.</summary>
+    public bool IsPending(string cluster) => ListPending(cluster).Any();
 
     /// <summary>Asks one member at a time.</summary>
     public async Task FetchDueAsync(CancellationToken cancellation)
@@ -91,7 +87,19 @@ internal sealed partial class WalFetcher(
         _unsaved
             .Where(one => one.Key.Cluster == cluster && one.Key.Branch == loss.Branch && one.Key.Fork == loss.Fork)
             .Select(one => $"{one.Key.Member} still has WAL of this loss, which Primacy could not fetch: {one.Value}")
-            .FirstOrDefault();
+            .FirstOrDefault()
+        ?? (
+            !loss.HasSavedCopy() && ListPending(cluster).Any(loss.IsSameBranch)
+                ? "Primacy is still searching the members for its WAL."
+                : null
+        );
+
+    /// <summary>Any member may have written a branch that was never observed.</summary>
+    IEnumerable<Loss> ListPending(string cluster) =>
+        from one in ListRequests(cluster)
+        where one.Loss.Outcome is null && (one.Member == one.Loss.Instance || one.Loss.Reached is null)
+        where !_attempts.ContainsKey(one.Question)
+        select one.Loss;
 
     bool HasAnswered(string cluster, Loss loss) =>
         _attempts.Any(one =>

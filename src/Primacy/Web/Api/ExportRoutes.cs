@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
@@ -81,8 +82,11 @@ internal sealed partial class ExportRoutes(
                 response.Headers.ContentDisposition = default;
                 if (losses.LedgerOf(cluster).FindMergeable(loss) is null)
                     throw new RequestException(409, "The primary has this branch again. A merge would double rows.");
-                var summary = losses.Of(cluster).First(one => one.Key == loss).Verdict.Summary;
-                throw new RequestException(409, $"This service has no copy of the loss. {summary}");
+                var incident = losses.Of(cluster).First(one => one.Key == loss);
+                var next = IncidentStatus.Of(incident) is { Command: { } command } status
+                    ? $" {status.Next}: {command}"
+                    : "";
+                throw new RequestException(409, $"This service has no copy of the loss. {incident.Verdict.Summary}{next}");
             }
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException && !response.HasStarted)

@@ -175,6 +175,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             null!,
             null!,
             null!,
+            null!,
             TimeProvider.System
         );
         Assert.Null(saved.FindShortage());
