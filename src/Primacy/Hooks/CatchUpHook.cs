@@ -13,6 +13,12 @@ internal sealed class CatchUpHook(IEnumerable<string> command, string? tokenFile
     /// <summary>Only a refusal stops the promotion, and not a program that is missing or was killed.</summary>
     const string IsNotRefused = "[ $? != 2 ]";
 
+    /// <summary>
+    /// The service's certificate is pinned. .NET would still load all of the system's, which on a busy host takes
+    /// longer than the hook waits for an answer.
+    /// </summary>
+    const string NoSystemCertificates = "export SSL_CERT_FILE=/dev/null SSL_CERT_DIR=/dev/null";
+
     public string Name => "catch-up";
 
     public Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
@@ -24,17 +30,17 @@ internal sealed class CatchUpHook(IEnumerable<string> command, string? tokenFile
                 "--catch-up requires --token-file, with the file that 'primacy hooks allow-catch-up' has written"
             );
         var words = command.Concat(["-D", member.DataDirectory, "--token-file", token]).Select(RepairCommand.Quote);
-        var script = $"#!/bin/sh\nexec {string.Join(' ', words)} \"$@\"\n";
+        var script = $"#!/bin/sh\n{NoSystemCertificates}\nexec {string.Join(' ', words)} \"$@\"\n";
         List<HookChange> changes = given is null ? [] : [member.Write(token, given, ManagedMember.Private)];
         changes.Add(member.Write(ScriptOf(member), script, ManagedMember.Executable));
-        changes.Add(member.Set(setting, ValueOf(member)));
-        // The marker shows the hook as working, so it follows a trial.
+        // The manager only gets a hook that has passed a trial.
         changes.Add(
-            new("Ask the service whether it knows this member", stop => TestAsync(member, stop))
+            new("Ask the service whether it knows this member", stop => AskServiceAsync(member, stop))
             {
                 IsDone = member.IsMarked(Name),
             }
         );
+        changes.Add(member.Set(setting, ValueOf(member)));
         changes.Add(member.Mark(Name, ManagerConfiguration.SignatureOf(setting)));
         return Task.FromResult(changes);
     }
@@ -46,9 +52,16 @@ internal sealed class CatchUpHook(IEnumerable<string> command, string? tokenFile
     {
         if (member.GetSetting(SettingOf(member)) != ValueOf(member))
             throw new HookException($"{SettingOf(member)} has changed: run 'primacy hooks install --catch-up' again");
+        return await AskServiceAsync(member, cancellation);
+    }
+
+    static async Task<string> AskServiceAsync(ManagedMember member, CancellationToken cancellation)
+    {
         var result = await member.Owner.RunAsync(ScriptOf(member), ["--dry-run"], cancellation);
         var text = $"{result.Output}{result.Errors}".Replace("primacy: ", "", StringComparison.Ordinal).Trim();
-        return result.IsSuccess ? text : throw new HookException(text);
+        return result.IsSuccess
+            ? text
+            : throw new HookException($"{text} Check that the service runs and this host reaches it, and repeat this.");
     }
 
     /// <summary>
