@@ -8,6 +8,9 @@ internal static class LossDescription
 {
     const int TablesMax = 8;
 
+    /// <summary>Fewer bytes than a record has say nothing about the amount.</summary>
+    const ulong RecordBytesMin = 24;
+
     public static IncidentStatus StatusOf(string cluster, Loss loss)
     {
         if (loss.Outcome is { } outcome)
@@ -33,6 +36,8 @@ internal static class LossDescription
             { IsCountMerged: false, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
+            { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
+                $"The WAL of {loss.Instance} goes on after the merged part, and the rest is missing on {loss.Kept}.",
             { IsCertain: true, UncountedBytes: > 0 and var bytes } =>
                 $"At least {HumanReadable.Bytes(bytes)} of the WAL of {loss.Instance} is missing on {loss.Kept}.",
             _ => $"The last commits of {loss.Instance} may be missing on {loss.Kept}: the loss is unknown.",

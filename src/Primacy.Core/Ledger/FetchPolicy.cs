@@ -77,6 +77,19 @@ internal static class FetchPolicy
     }
 
     /// <summary>
+    /// Notes that a branch goes on after what a rewind has left of its commits, so that their merge does not close the
+    /// entry. Such WAL fills its last segment, and lacks the shutdown that precedes every rewind.
+    /// </summary>
+    public static LossLedger AddContinuation(LossLedger ledger, Loss loss, FoundWal found)
+    {
+        var isCutOff = found is { IsLeftover: true, Ending: BranchEnding.EndOfFile, EndsWithShutdown: false };
+        if (!isCutOff || found.LastCommit is null || ledger.Find(loss) is not { } incident)
+            return ledger;
+        var beyond = new Lsn(found.End.Value + 1);
+        return ledger.Update(incident.Key, one => one with { Reached = Lsn.Max(one.Reached ?? beyond, beyond) });
+    }
+
+    /// <summary>
     /// Adds a commit that was found on a member, but not saved. An entry that would stay closed does not get it,
     /// because a known commit of a closed entry is not fetched.
     /// </summary>

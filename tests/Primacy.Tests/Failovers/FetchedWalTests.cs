@@ -80,6 +80,27 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Leftovers_OfABranchOverSeveralSegments_LeaveTheLossOpenAfterTheirMerge()
+    {
+        await ArchiveAsync();
+        await InitAsync();
+        await CrashAsync(
+            Insert,
+            "SELECT pg_logical_emit_message(false, 'filler', repeat('x', 1 << 20))",
+            "INSERT INTO orders VALUES (4, 'gone')"
+        );
+        await RewindAsync();
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "At least 1 transaction of node-1");
+
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+
+        Assert.True(run.Exit == 3, run.Out + run.Error);
+        Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id > 2")));
+        Assert.Contains("goes on after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Leftovers_OfAnIdleCrash_ProveThatNothingWasLost()
     {
         await ArchiveAsync();

@@ -196,6 +196,7 @@ internal sealed partial class WalFetcher(
     /// <summary>Returns why not all of the branch is saved; null if it is.</summary>
     async Task<string?> SaveAsync(Request request, RemoteBranch branch, FoundWal found)
     {
+        losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, found));
         var name = $"{BranchDirectory.Sanitize(request.Loss.Instance.Name)}-{request.Timeline}-fetched";
         var directory = Path.Combine(
             store.GetDirectory(request.Cluster),
