@@ -81,7 +81,8 @@ internal static class LossDescription
                 );
         if (loss.FindUnexportedWal() is { } wal)
         {
-            yield return $"Its WAL is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
+            var saved = loss.FetchObstacle is null ? "Its WAL" : "A part of its WAL";
+            yield return $"{saved} is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
             yield return loss.FetchObstacle;
         }

@@ -142,10 +142,11 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await RewindAsync();
         await Service.RestartAsync();
         await Service.PlanShowsAsync("run 'primacy init' again", "--readiness");
+        await Service.PageShowsAsync(Losses, "node-1");
 
         await InitAsync();
 
-        await AssertRecoversAsync();
+        await AssertRecoversAtOnceAsync();
     }
 
     [Fact]
@@ -334,6 +335,11 @@ public sealed class FetchedWalTests : IAsyncLifetime
     {
         await Service.RestartAsync();
         await Service.PageShowsAsync(Losses, "\"2 transactions of node-1 are missing");
+        await AssertRecoversAtOnceAsync();
+    }
+
+    async Task AssertRecoversAtOnceAsync()
+    {
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Equal("1|paid\n2|open\n3|lost\n", await _server.ShellAsync(_server.Psql(2, "TABLE orders ORDER BY id")));

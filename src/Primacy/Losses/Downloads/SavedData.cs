@@ -203,6 +203,7 @@ internal sealed class SavedData(
     async Task<string?> WaitForDecodingAsync(string cluster, CancellationToken cancellation)
     {
         var startedAt = time.GetTimestamp();
+        fetcher.RetryNow(cluster);
         while (fetcher.IsPending(cluster) || recordings.IsPending(cluster))
         {
             if (time.GetElapsedTime(startedAt) > DecodingTimeout)

@@ -37,6 +37,16 @@ internal sealed partial class WalFetcher(
     /// <summary>Checks whether the former primary of an open loss has yet to answer for the first time.</summary>
     public bool IsPending(string cluster) => ListPending(cluster).Any();
 
+    /// <summary>Ends the pauses after failed attempts, because a person may have removed the cause.</summary>
+    public void RetryNow(string cluster)
+    {
+        foreach (var (question, attempt) in _attempts)
+        {
+            if (question.Cluster == cluster && attempt.Pause != TimeSpan.MaxValue)
+                _attempts.TryRemove(question, out _);
+        }
+    }
+
     /// <summary>Asks one member at a time.</summary>
     public async Task FetchDueAsync(CancellationToken cancellation)
     {
