@@ -86,7 +86,10 @@ internal sealed partial class ExportRoutes(
                 var next = IncidentStatus.Of(incident) is { Command: { } command } status
                     ? $" {status.Next}: {command}"
                     : "";
-                throw new RequestException(409, $"This service has no copy of the loss. {incident.Verdict.Summary}{next}");
+                throw new RequestException(
+                    409,
+                    $"This service has no copy of the loss. {incident.Verdict.Summary}{next}"
+                );
             }
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException && !response.HasStarted)
