@@ -77,13 +77,14 @@ internal static class FetchPolicy
     }
 
     /// <summary>
-    /// Notes that a branch goes on after what a rewind has left of its commits, so that their merge does not close the
-    /// entry. Such WAL fills its last segment, and lacks the shutdown that precedes every rewind.
+    /// Notes that a branch goes on after the commits that were found, so that their merge does not close the entry.
+    /// What a rewind has cut off fills its last segment, and lacks the shutdown that precedes every rewind.
     /// </summary>
     public static LossLedger AddContinuation(LossLedger ledger, Loss loss, FoundWal found)
     {
         var isCutOff = found is { IsLeftover: true, Ending: BranchEnding.EndOfFile, EndsWithShutdown: false };
-        if (!isCutOff || found.LastCommit is null || ledger.Find(loss) is not { } incident)
+        var goesOn = isCutOff || found.HasLaterSegment;
+        if (!goesOn || found.LastCommit is null || ledger.Find(loss) is not { } incident)
             return ledger;
         var beyond = new Lsn(found.End.Value + 1);
         return ledger.Update(incident.Key, one => one with { Reached = Lsn.Max(one.Reached ?? beyond, beyond) });
@@ -116,6 +117,9 @@ internal sealed record FoundWal(InstanceId Member, bool IsLeftover, Lsn End, Bra
     public bool EndsWithShutdown { get; init; }
 
     public bool HasLaterTimeline { get; init; }
+
+    /// <summary>True if the member has kept WAL of the same history after a gap.</summary>
+    public bool HasLaterSegment { get; init; }
 
     /// <summary>True if the new primary's segment of the fork is there under its own name, NAME.partial.</summary>
     public bool HasPartialTwin { get; init; }

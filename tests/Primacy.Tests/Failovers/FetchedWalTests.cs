@@ -264,6 +264,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await Service.PageShowsAsync(Losses, "has 1 transaction, and may be incomplete");
         await Service.PageShowsAsync(Losses, "At least 1 transaction of node-1");
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+        Assert.True(run.Exit == 3, run.Out + run.Error);
+        Assert.Contains("goes on after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
     }
 
     async Task<FoundWal> ScanAsync(string place)

@@ -151,8 +151,11 @@ internal sealed partial class WalFetcher(
             if (files is null)
                 return request.Loss.Outcome is null ? MemberFiles.NoAccess : null;
             var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
+            var longest = await FindLongestAsync(files, request);
+            if (longest is var (_, wal))
+                losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, wal));
             if (
-                await FindLongestAsync(files, request) is var (branch, found)
+                longest is var (branch, found)
                 && Adds(request, found)
                 && await SaveAsync(request, branch, found) is { } obstacle
             )
@@ -198,7 +201,7 @@ internal sealed partial class WalFetcher(
         foreach (var kept in places.Where(one => one.Place is not MemberFiles.OwnWal))
         {
             if (await kept.HasWalAfterAsync(wal.End))
-                return (longest, wal with { Ending = BranchEnding.Damage });
+                return (longest, wal with { Ending = BranchEnding.Damage, HasLaterSegment = true });
         }
         return (longest, wal);
     }
@@ -206,7 +209,6 @@ internal sealed partial class WalFetcher(
     /// <summary>Returns why not all of the branch is saved; null if it is.</summary>
     async Task<string?> SaveAsync(Request request, RemoteBranch branch, FoundWal found)
     {
-        losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, found));
         var name = $"{BranchDirectory.Sanitize(request.Loss.Instance.Name)}-{request.Timeline}-fetched";
         var directory = Path.Combine(
             store.GetDirectory(request.Cluster),
