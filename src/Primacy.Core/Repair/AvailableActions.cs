@@ -28,8 +28,11 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <inheritdoc cref="RepairOptions.MovesSequences"/>
     public bool MovesSequences { get; init; }
 
-    /// <summary>The reason why a restart is not offered again; null if none has failed.</summary>
-    public ActionAvailability.Impossible? LastFailure { get; private init; }
+    /// <summary>The reason why a restart is not offered, such as its failure; null if there is none.</summary>
+    public ActionAvailability.Impossible? RestartObstacle { get; private init; }
+
+    bool CanBlockWrites =>
+        Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible });
 
     /// <summary>
     /// Keeps only a fence that ends the server, for one whose fence by SQL leaks; null if there is none. No export has
@@ -52,8 +55,7 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// pod would return later than one that the manager rewinds. Configured commands stay.
     /// </summary>
     public AvailableActions LeftTo(string? manager) =>
-        manager is not null
-        && Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible })
+        manager is not null && CanBlockWrites
             ? this with
             {
                 Fences = [.. Fences.Where(fence => fence.Effect is not FenceEffect.RestartsServer)],
@@ -61,11 +63,27 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
             }
             : this;
 
+    /// <summary>Leaves out whatever stops the server, if its writes can be blocked instead.</summary>
+    public AvailableActions KeptRunning(ActionAvailability.Impossible obstacle) =>
+        CanBlockWrites
+            ? this with
+            {
+                RestartObstacle = obstacle,
+                Fences =
+                [
+                    .. Fences.Where(fence =>
+                        fence is { Effect: FenceEffect.BlocksWrites } or { Availability: ActionAvailability.Impossible }
+                    ),
+                ],
+                Rejoins = [],
+            }
+            : this;
+
     /// <summary>Leaves out the fences that restart the server, after it has returned from one as a primary.</summary>
     public AvailableActions WithoutRestart(ActionAvailability.Impossible failure) =>
         this with
         {
-            LastFailure = failure,
+            RestartObstacle = failure,
             Fences =
             [
                 .. Fences.Select(one =>

@@ -9,8 +9,9 @@ internal static class Planner
 {
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
-        actions = repairCase.LoserSide.IsLeaking
-            ? actions.OnlyStop() ?? actions
+        actions =
+            repairCase.LoserSide.IsLeaking ? actions.OnlyStop() ?? actions
+            : LeavesSuccessor(repairCase, actions) ? actions.KeptRunning(WouldSplitAgain(repairCase))
             : actions.LeftTo(repairCase.LockManager);
         var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         var (fences, rejoin) = selected;
@@ -52,13 +53,30 @@ internal static class Planner
                 Case = repairCase,
                 Steps = steps,
                 Loss = [.. description.Loss(), .. description.Replaced()],
-                RemainingWork = [.. description.RemainingWork(selected, actions.LastFailure ?? actions.RejoinObstacle)],
-                ManualRejoin = description.ManualRejoin(selected, actions.LastFailure ?? actions.RejoinObstacle),
+                RemainingWork =
+                [
+                    .. description.RemainingWork(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
+                ],
+                ManualRejoin = description.ManualRejoin(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. description.Basis(steps)],
             }
         );
     }
+
+    /// <summary>A successor is harmless if its pod is deleted together with the loser's.</summary>
+    static bool LeavesSuccessor(RepairCase repairCase, AvailableActions actions)
+    {
+        var rejoin = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0).Rejoin;
+        var replacesPods = repairCase.Pods is not null && rejoin is { ReplacesPods: true };
+        return repairCase.Successors.Count > 0 && !replacesPods;
+    }
+
+    static ActionAvailability.Impossible WouldSplitAgain(RepairCase repairCase) =>
+        new(
+            $"If {repairCase.Loser.Instance} stopped now, repmgr would promote a standby that follows it.",
+            $"Stop or rejoin {HumanReadable.List(repairCase.Successors)} first, and request a new plan."
+        );
 
     static Refusal BranchNotKept(RepairCase repairCase, ActionAvailability availability) =>
         availability is ActionAvailability.Impossible no
@@ -231,7 +249,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
     /// Lists the manual work in the order in which it has to be done: a rejoin discards the rows that only the loser
     /// has.
     /// </summary>
-    public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? lastFailure)
+    public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? obstacle)
     {
         var fences = selected.Fences;
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
@@ -243,7 +261,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
                 : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }
-        if (ManualRejoin(selected, lastFailure) is { } rejoin)
+        if (ManualRejoin(selected, obstacle) is { } rejoin)
             yield return rejoin;
         foreach (var standby in repairCase.Stranded)
             yield return $"{standby} has replayed WAL that only {loser} has: rejoin it, too.";
@@ -252,13 +270,13 @@ internal sealed class PlanDescription(RepairCase repairCase)
     }
 
     /// <summary>Describes how the loser becomes a standby; null if a step of the plan does that.</summary>
-    public string? ManualRejoin(SelectedActions selected, ActionAvailability.Impossible? lastFailure)
+    public string? ManualRejoin(SelectedActions selected, ActionAvailability.Impossible? obstacle)
     {
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
         if (selected.Rejoin is not null)
             return null;
-        if (lastFailure is not null)
-            return $"{lastFailure.Reason} {lastFailure.Remedy}";
+        if (obstacle is not null)
+            return $"{obstacle.Reason} {obstacle.Remedy}";
         if (repairCase.LoserSide.IsPatroniSilent)
             return $"Patroni on {loser} does not answer. {RepairMessages.RestartPatroni(loser)}";
         if (selected.Fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites))

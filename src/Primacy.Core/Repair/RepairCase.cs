@@ -22,6 +22,9 @@ internal sealed record RepairCase
     /// <summary>Standbys that have replayed WAL of the loser's branch, and are not replaced with it.</summary>
     public EquatableArray<InstanceId> Stranded { get; init; }
 
+    /// <summary>Standbys of the loser, one of which repmgr would promote if the loser stopped.</summary>
+    public EquatableArray<InstanceId> Successors { get; init; }
+
     /// <summary>The exact fork point, where the losing primary's branch starts.</summary>
     public required Lsn Fork { get; init; }
 

@@ -69,6 +69,7 @@ internal static class RepairCaseFinder
                 Loser = target,
                 Others = [.. others.Skip(1).Select(other => Target(view, other)).OfType<RepairTarget>()],
                 Stranded = [.. FindStranded(view, kept.Id, loser.Id).Where(one => pods?.Contains(one) is not true)],
+                Successors = [.. FindSuccessors(view, loser)],
                 Fork = fork,
                 Decision = decision.Reason,
                 IsOperatorDecision = decision.IsOperatorDecision,
@@ -82,6 +83,12 @@ internal static class RepairCaseFinder
             }
         );
     }
+
+    /// <summary>repmgr has no leader lock that would keep a standby from replacing its own primary.</summary>
+    static IEnumerable<InstanceId> FindSuccessors(ClusterView view, Member loser) =>
+        ManagerStatement.FindEvident(view).HasFlag(HaManagers.Repmgr)
+            ? view.FollowersOf(loser).Select(one => one.Id)
+            : [];
 
     static IEnumerable<InstanceId> FindStranded(ClusterView view, InstanceId keep, InstanceId loser) =>
         from one in view.DivergedMembers

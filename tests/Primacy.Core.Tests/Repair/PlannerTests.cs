@@ -1,3 +1,4 @@
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Repair;
@@ -54,6 +55,23 @@ public sealed class PlannerTests
             ],
             plan.Steps.Select(step => step.Kind)
         );
+    }
+
+    [Theory]
+    [InlineData(true, "a", false)]
+    [InlineData(true, "b", true)]
+    [InlineData(false, "a", true)]
+    public void Loser_is_not_stopped_while_repmgr_would_promote_its_standby(bool hasRepmgr, string upstream, bool stops)
+    {
+        var standby = ProtectedSplits.Change(
+            SplitCluster.Standby("c", upstream, upstream == "a" ? 3u : 4u),
+            state => state with { Managers = hasRepmgr ? HaManagers.Repmgr : HaManagers.None }
+        );
+
+        var plan = Plan(new SplitCluster().With(standby).Case(keep: "b"), Records, Sql, Pod);
+
+        Assert.Equal(stops ? ["sql", "pod"] : ["sql"], plan.Steps.Select(step => step.Method).OfType<string>());
+        Assert.Equal(!stops, plan.ManualRejoin?.Contains("Stop or rejoin c first", StringComparison.Ordinal));
     }
 
     [Fact]
