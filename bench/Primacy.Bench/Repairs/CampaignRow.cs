@@ -68,7 +68,8 @@ internal sealed record CampaignRow(int Seed, Scenario Scenario, RunResult Protec
     static string Describe(EventResult one) =>
         $"{Missing(one)} missing, {Unsaved(one)} not exported, outage {one.OutageSeconds:0.0} s"
         + (one.StopSeconds is { } seconds ? $", last commit {seconds:0.00} s" : "")
-        + (one.FollowUp is null ? "" : $", {Recovered(one)} back, {one.Alerts.Count} notifications");
+        + (one.FollowUp is null ? "" : $", {Recovered(one)} back, {one.Alerts.Count} notifications")
+        + (one.FollowUp?.LaterWarnings.Count is > 0 and var count ? $", {count} warnings after the merge" : "");
 
     static string StopTimes(IEnumerable<EventResult> events) =>
         events.Select(one => one.StopSeconds).OfType<double>().Order().ToArray() is [.., var worst] times

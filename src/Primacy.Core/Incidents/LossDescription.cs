@@ -14,7 +14,7 @@ internal static class LossDescription
     public static IncidentStatus StatusOf(string cluster, Loss loss)
     {
         if (loss.Outcome is { } outcome)
-            return new(outcome.Text, NextAction.None, loss is { IsMerged: true, IsExact: false } ? RestOf(loss) : null);
+            return new(outcome.Text, NextAction.None, loss.HasOnlyUnknownRest ? RestOf(loss) : null);
         var (next, command) = NextOf(cluster, loss);
         return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = DetailOf(loss) };
     }
@@ -33,6 +33,8 @@ internal static class LossDescription
     public static string AmountOf(Loss loss) =>
         loss switch
         {
+            { HasOnlyUnknownRest: true } =>
+                $"All saved transactions of {loss.Instance} are back on {loss.Kept}, but its last ones may be unsaved.",
             { IsCountMerged: false, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
@@ -97,6 +99,8 @@ internal static class LossDescription
                 : "No member is known to have a copy, and no export was reported.";
         else if (loss.Holders.Count > 0 && !IsSaved(loss))
             yield return $"More may be on {holders}.";
+        if (loss.HasOnlyUnknownRest && (loss.AwaitsHook || loss.Holders.Count > 0))
+            yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
 
     static string HostOf(string? host, bool isReplica) =>
@@ -104,7 +108,7 @@ internal static class LossDescription
         : isReplica ? $"the replica {host} of Primacy"
         : host;
 
-    /// <summary>The merge of all known WAL closes a loss, although the server may have acknowledged more.</summary>
+    /// <summary>The end of the alert has a next step, because a rewind may come before the warning does.</summary>
     static string RestOf(Loss loss) =>
         loss.AwaitsHook ? $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again"
         : loss.Holders is [var holder, ..]
@@ -118,9 +122,10 @@ internal static class LossDescription
     static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
 
     /// <summary>No command contains a text that was reported.</summary>
-    static (string Next, string Command) NextOf(string cluster, Loss loss)
+    static (string Next, string? Command) NextOf(string cluster, Loss loss)
     {
         var recover = $"primacy recover {cluster}";
+        var dismiss = $"primacy dismiss {cluster} --comment TEXT";
         var action = loss.Merges.Sum(merge => merge.Held) is > 0 and var held
             ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
             : "Get the rows back";
@@ -129,7 +134,18 @@ internal static class LossDescription
             LossSource.Service => (action, recover),
             LossSource.Replica => ($"{action} at that replica", recover),
             LossSource.Host => ($"{action} on that host", $"{recover} --from DIR"),
-            _ when loss.FetchObstacle is not null => ("Let Primacy fetch the WAL, and then get the rows back", recover),
+            _ when loss is { HasOnlyUnknownRest: true, AwaitsHook: true } => (
+                $"Let {loss.Instance} rejoin, so that Primacy can read the end of its WAL",
+                null
+            ),
+            LossSource.None when loss is { HasOnlyUnknownRest: true, Failure: null } => (
+                "Compare the last moments with the records of the application, and then close this warning",
+                dismiss
+            ),
+            _ when loss is { FetchObstacle: not null, IsMerged: false } => (
+                "Let Primacy fetch the WAL, and then get the rows back",
+                recover
+            ),
             _ when loss is { AwaitsHook: true, Merges: [] } => (
                 $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
                 recover
@@ -139,10 +155,7 @@ internal static class LossDescription
                 "primacy rescue -D DIR --primary CONNINFO --export OUT"
             ),
             _ when loss.Failure is not null => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
-            _ => (
-                $"Look for DIR.rescue on {WriterOf(loss)} and for archived WAL, or accept the loss",
-                $"primacy dismiss {cluster} --comment TEXT"
-            ),
+            _ => ($"Look for DIR.rescue on {WriterOf(loss)} and for archived WAL, or accept the loss", dismiss),
         };
     }
 

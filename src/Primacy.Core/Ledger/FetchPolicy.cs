@@ -86,6 +86,9 @@ internal static class FetchPolicy
         var goesOn = isCutOff || found.HasLaterSegment;
         if (!goesOn || found.LastCommit is null || ledger.Find(loss) is not { } incident)
             return ledger;
+        // Another copy has shown more of the branch already.
+        if (found.End < incident.Loss?.CountedTo)
+            return ledger;
         var beyond = new Lsn(found.End.Value + 1);
         return ledger.Update(incident.Key, one => one with { Reached = Lsn.Max(one.Reached ?? beyond, beyond) });
     }

@@ -78,12 +78,17 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var loss = change(before);
         if (loss == before)
             return this;
+        if (loss is { Outcome: null, HasOnlyUnknownRest: true } && !incident.Verdict.IsUnconfirmed)
+            return ContinueAsWarning(incident, loss);
         if (before.Outcome is not { } outcome)
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
         // A person has accepted only what was known at that time.
         var hasGrown = loss.HasMoreCommitsThan(before) || loss.Bytes > before.Bytes;
         var staysClosed =
-            IsRestored(loss) || loss.FindOutcome() is not null || (outcome.Kind is LossEnding.Accepted && !hasGrown);
+            IsRestored(loss)
+            || loss.IsMerged
+            || loss.FindOutcome() is not null
+            || (outcome.Kind is LossEnding.Accepted && !hasGrown);
         return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
     }
 
@@ -92,10 +97,11 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         Update(
             key,
             loss =>
-                loss with
-                {
-                    Outcome = loss.Outcome ?? new(LossEnding.Accepted, $"{LossDescription.AmountOf(loss)} {reason}"),
-                }
+            {
+                // Whoever accepts the rest after a merge has not accepted that the merge is undone or lost.
+                var kind = loss.IsMerged ? LossEnding.Merged : LossEnding.Accepted;
+                return loss with { Outcome = loss.Outcome ?? new(kind, $"{LossDescription.AmountOf(loss)} {reason}") };
+            }
         );
 
     /// <summary>Adds what the members show to the entries.</summary>
@@ -194,6 +200,19 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         return Restore($"{primary.Id} is the primary now, and has the WAL of {loss.Instance} up to {fork}.").Add(rest);
 
         LossLedger Restore(string text) => Update(key, one => one with { Outcome = new(LossEnding.Restored, text) });
+    }
+
+    /// <summary>
+    /// Resolves the critical alert after a merge, and opens a warning about the unknown rest. That is stored first, so
+    /// that a crash of the service in between leaves the entry open.
+    /// </summary>
+    LossLedger ContinueAsWarning(Incident critical, Loss loss)
+    {
+        var resolved = Store(critical, loss with { Outcome = loss.ToMergeOutcome() });
+        if (Find(loss)?.Key != critical.Key)
+            return resolved;
+        var opened = resolved.Open(loss);
+        return opened with { Changes = [.. Changes, opened.Changes[^1], resolved.Changes[^1]] };
     }
 
     LossLedger Open(Loss loss)

@@ -59,10 +59,11 @@ internal static class LossReports
                     .Select(one => one with { Gaps = [.. one.Gaps.Take(1)] }),
             ],
             Recording = loss.Recording is { Replica: null } wal ? wal with { Replica = replica } : null,
+            // Without them, a new replica would take the warning after a merge for a loss that is still to be merged.
+            Merges = loss is { Outcome: null, IsMerged: true } ? loss.Merges : [],
             // Each replica reads these from the servers, and the Lease is limited in size.
             Holders = [],
             Tables = [],
-            Merges = [],
             IsReadable = false,
             FetchObstacle = null,
         };
@@ -81,7 +82,10 @@ internal static class LossReports
             known.Key,
             loss =>
             {
-                var isAccepted = shared.Outcome?.Kind is LossEnding.Accepted && !loss.HasMoreCommitsThan(shared);
+                var isDismissal =
+                    shared.Outcome?.Kind is LossEnding.Accepted
+                    || (shared is { Outcome.Kind: LossEnding.Merged, IsExact: false } && loss.HasOnlyUnknownRest);
+                var isAccepted = isDismissal && !loss.HasMoreCommitsThan(shared);
                 // Replicas probe at different moments, so another position does not show that a branch has grown.
                 var account = shared with
                 {

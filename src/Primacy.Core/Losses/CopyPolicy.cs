@@ -20,6 +20,8 @@ internal static class CopyPolicy
     /// <summary>Returns the place of the best copy that has something to merge.</summary>
     public static LossSource FindSource(this Loss loss)
     {
+        if (loss.IsMerged)
+            return loss is { Holders.Count: > 0, IsCountedToEnd: false } ? LossSource.StoppedMember : LossSource.None;
         if (NeedsRescue(loss))
             return LossSource.StoppedMember;
         if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Commits - export.Commits)
@@ -56,9 +58,9 @@ internal static class CopyPolicy
             newer.Any(one => IsSameBranch(one, old) && one.Commits >= old.Commits && !one.Gaps.Except(old.Gaps).Any())
         );
 
-    /// <summary>Checks whether an open loss has one of these copies, so that only a person may delete them.</summary>
+    /// <summary>Checks whether an open loss needs these copies, so that only a person may delete them.</summary>
     public static bool IsNeeded(IEnumerable<SavedCopy> copies, IEnumerable<Loss> losses) =>
-        losses.Any(loss => loss.Outcome is null && copies.Any(copy => copy.IsOf(loss) || copy.HasStartOf(loss)));
+        losses.Any(loss => AwaitsMerge(loss) && copies.Any(copy => copy.IsOf(loss) || copy.HasStartOf(loss)));
 
     /// <summary>Checks whether an open loss has commits in this WAL that none of its exports has.</summary>
     public static bool IsOnlyCopy(IEnumerable<SavedCopy> wal, IEnumerable<Loss> losses) =>
@@ -68,9 +70,7 @@ internal static class CopyPolicy
     public static bool IsMerged(IEnumerable<SavedCopy> sides, IEnumerable<Loss> losses)
     {
         var lost = losses.Where(loss => sides.Any(side => side.Commits > 0 && side.IsOf(loss))).ToList();
-        return lost.Count == 0
-            ? sides.Any(side => side.IsMerged)
-            : lost.TrueForAll(loss => loss is { Outcome: not null, IsMerged: true });
+        return lost.Count == 0 ? sides.Any(side => side.IsMerged) : lost.TrueForAll(loss => loss.IsMerged);
     }
 
     /// <summary>
@@ -79,7 +79,7 @@ internal static class CopyPolicy
     /// </summary>
     public static List<SavedCopy> Recommend(IReadOnlyList<SavedCopy> copies, IReadOnlyList<Loss> losses, bool isSplit)
     {
-        var open = losses.Where(loss => loss.Outcome is null).ToList();
+        var open = losses.Where(AwaitsMerge).ToList();
         var best = open.Select(loss => FindBest(copies.Where(copy => copy.IsOf(loss)))).OfType<SavedCopy>().ToList();
         if (!isSplit && open.Count > 0 && open.TrueForAll(loss => loss.Fork is not null))
             return best;
@@ -126,6 +126,8 @@ internal static class CopyPolicy
         view.Primaries.MaxBy(one =>
             (lineage?.FindFork(Lineage.Of(view, one)) ?? default, one.State is { IsFenced: false })
         );
+
+    static bool AwaitsMerge(Loss loss) => loss is { Outcome: null, IsMerged: false };
 
     /// <summary>Checks whether all that is missing was held back from an incomplete export of the service.</summary>
     static bool NeedsRescue(Loss loss) =>

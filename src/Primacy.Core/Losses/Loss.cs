@@ -119,7 +119,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried));
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
-    public bool IsCertain => IsCounted || HasUncountedCommit || (UncountedBytes > 0 && !ExpectsNoCommit);
+    public bool IsCertain =>
+        !HasOnlyUnknownRest && (IsCounted || HasUncountedCommit || (UncountedBytes > 0 && !ExpectsNoCommit));
 
     /// <summary>
     /// True for a synchronous primary, and for a side of a split that had no client until its last count.
@@ -160,6 +161,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// True if the merges cover all known WAL. Scripts before version 0.4 do not state how far they reach.
     /// </summary>
     public bool IsMerged => IsCountMerged && (UncountedBytes == 0 || CountedTo is null);
+
+    /// <summary>
+    /// True if all known WAL is merged, but the end of the branch is unknown. A server acknowledges a commit before it
+    /// sends it, so the recording of a crash may lack the last ones.
+    /// </summary>
+    public bool HasOnlyUnknownRest => IsMerged && !IsExact;
 
     /// <summary>Checks for a higher count, or for a recorded commit where a loss was merely possible.</summary>
     public bool HasMoreCommitsThan(Loss other) =>
@@ -202,6 +209,8 @@ internal enum LossEnding
     /// <summary>A person has accepted it, or an earlier version has closed it.</summary>
     Accepted,
     NothingLost,
+
+    /// <summary>All known WAL is merged. An unknown rest has an incident of its own, or was accepted.</summary>
     Merged,
 
     /// <summary>The history of the primary contains its fork again, so its scripts would double rows.</summary>

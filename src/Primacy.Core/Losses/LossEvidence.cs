@@ -13,7 +13,7 @@ internal static class LossEvidence
     public static LossOutcome? FindOutcome(this Loss loss)
     {
         if (loss.IsMerged)
-            return new(LossEnding.Merged, DescribeMerge(loss));
+            return loss.IsExact ? loss.ToMergeOutcome() : null;
         var proof = loss switch
         {
             { IsCounted: true } or { HasUncountedCommit: true } => null,
@@ -25,6 +25,20 @@ internal static class LossEvidence
             _ => null,
         };
         return proof is null ? null : new(LossEnding.NothingLost, $"Nothing was lost: {proof}.");
+    }
+
+    /// <summary>Returns the end of an incident whose known commits are merged.</summary>
+    public static LossOutcome ToMergeOutcome(this Loss loss)
+    {
+        var applied = HumanReadable.Count(loss.Merges.Sum(merge => merge.Carried), "transaction");
+        var rest = loss switch
+        {
+            { IsExact: true } => "",
+            { Holders.Count: > 0, AwaitsHook: false } =>
+                $" More may be on {HumanReadable.List(loss.Holders)}: rescue its rows before a rewind.",
+            _ => " Commits that the export lacks cannot be ruled out.",
+        };
+        return new(LossEnding.Merged, $"The merge has brought back {applied} of {loss.Instance}.{rest}");
     }
 
     /// <summary>Combines two accounts of one branch.</summary>
@@ -189,19 +203,6 @@ internal static class LossEvidence
                 .OfType<LossExport>()
                 .OrderBy(one => one.Host, StringComparer.Ordinal),
         ];
-
-    static string DescribeMerge(Loss loss)
-    {
-        var applied = HumanReadable.Count(loss.Merges.Sum(merge => merge.Carried), "transaction");
-        var rest = loss switch
-        {
-            { IsExact: true } => "",
-            { Holders.Count: > 0 } =>
-                $" More may be on {HumanReadable.List(loss.Holders)}: rescue its rows before a rewind.",
-            _ => " Commits that the export lacks cannot be ruled out.",
-        };
-        return $"The merge has brought back {applied} of {loss.Instance}.{rest}";
-    }
 
     static Lsn? Later(Lsn? one, Lsn? other) => one is null || other > one ? other : one;
 }

@@ -93,7 +93,7 @@ internal sealed class LossEvidenceReader(
                 Update(one => one with { IsShutdownAtFork = isShutdown });
             if (await ReadRecoveryPointAsync(loss, view, deadline.Token) is { } point)
                 Update(one => one.WithRecoveryPoint(point.Timeline, point.At));
-            if (loss.IsCertain || incident.FiredAt is { })
+            if (loss.IsCertain || loss.IsMerged || incident.FiredAt is { })
                 await ReadMergesAsync(snapshot, incident, primary, deadline.Token);
 
             void Update(Func<Loss, Loss> change) =>

@@ -56,8 +56,11 @@ internal sealed partial class LossRegistry(
     /// <summary>Returns the open and closed losses of a cluster, oldest first.</summary>
     public EquatableArray<Incident> Of(string cluster) => _byCluster.GetValueOrDefault(cluster);
 
+    /// <summary>Returns the notified losses of a cluster. The newest of the most severe ones is the last.</summary>
     public EquatableArray<Incident> FiringOf(string cluster) =>
-        Of(cluster) is { Count: > 0 } all ? [.. all.Where(one => one.Phase is IncidentPhase.Firing)] : default;
+        Of(cluster) is { Count: > 0 } all
+            ? [.. all.Where(one => one.Phase is IncidentPhase.Firing).OrderBy(one => one.Verdict.Severity)]
+            : default;
 
     /// <summary>Returns the newest catch-ups of a cluster. The entry of their failover stores them.</summary>
     public EquatableArray<CatchUpReceipt> ReceiptsOf(string cluster) => _receipts.GetValueOrDefault(cluster);

@@ -27,13 +27,27 @@ public sealed class FetchPolicyTests
         var open = new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(counted);
         var key = open.Incidents[0].Key;
         var merged = open.Update(key, one => one.WithMerges([new LossMerge("shop", default, 1, 0, 1)]));
-        Assert.NotNull(merged.Losses[0].Outcome);
+        merged = merged.Dismiss(merged.Incidents[^1].Key, "");
+        Assert.Equal(LossEnding.Merged, merged.Losses[0].Outcome?.Kind);
 
         var reopened = Assert.Single(FetchPolicy.AddUnsaved(merged, _loss, commit).Losses);
         var dismissed = Assert.Single(FetchPolicy.AddUnsaved(open.Dismiss(key, ""), _loss, commit).Losses);
 
         Assert.True(reopened is { Outcome: null, IsCertain: true });
         Assert.True(FetchPolicy.Adds(_kept with { LastCommit = commit }, dismissed, []));
+    }
+
+    [Theory]
+    [InlineData(0x900, true)]
+    [InlineData(0xA00, false)]
+    public void CutOffWal_OpensADismissedLoss_OnlyBeyondItsCount(ulong counted, bool opens)
+    {
+        var open = new LossLedger("orders", [], default).Add(_loss.WithCount(1, isExact: false, to: new Lsn(counted)));
+        var cutOff = _kept with { IsLeftover = true, Ending = BranchEnding.EndOfFile, LastCommit = new Lsn(0x800) };
+
+        var ledger = FetchPolicy.AddContinuation(open.Dismiss(open.Incidents[0].Key, ""), _loss, cutOff);
+
+        Assert.Equal(opens, Assert.Single(ledger.Losses).Outcome is null);
     }
 
     [Fact]

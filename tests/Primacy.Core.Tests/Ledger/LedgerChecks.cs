@@ -39,7 +39,7 @@ static class LedgerChecks
         }
     }
 
-    /// <summary>Only a merge of all known WAL may leave commits behind, and it must not claim to be complete.</summary>
+    /// <summary>Every missing commit has an alert, which is critical once the replica has seen the commit.</summary>
     public static void CheckAlerts(LedgerHistory history, IEnumerable<ModelRecord> missing)
     {
         foreach (var commit in missing.Where(one => one.IsAcknowledged))
@@ -48,9 +48,8 @@ static class LedgerChecks
             var entries = replica.Service.Ledger.Entries.Where(one => Contains(history, one.Loss, commit)).ToList();
             var alerts = entries.FindAll(one => one.Incident.Phase is IncidentPhase.Firing);
             var isKnown = replica.Seen.Contains(commit);
-            var isWarned = !isKnown && entries.Exists(one => one.Loss is { IsMerged: true, IsExact: false });
             Require(history, entries.Count > 0, $"1: {replica.Name} has no entry", commit);
-            Require(history, alerts.Count > 0 || isWarned, $"2: {replica.Name} has no alert", commit);
+            Require(history, alerts.Count > 0, $"2: {replica.Name} has no alert", commit);
             Require(
                 history,
                 !isKnown || alerts.Exists(one => one.Incident.Verdict.Severity is Severity.Critical),

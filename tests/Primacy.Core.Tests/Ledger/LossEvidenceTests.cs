@@ -59,16 +59,16 @@ public sealed class LossEvidenceTests
     [InlineData(true, true, "")]
     [InlineData(false, true, " More may be on a: rescue its rows before a rewind.")]
     [InlineData(false, false, " Commits that the export lacks cannot be ruled out.")]
-    public void Merge_ClosesALossWithItsLastDatabase_AndSaysWhatMayRemain(bool isExact, bool hasCopy, string rest)
+    public void Merge_EndsWithItsLastDatabase_AndClosesOnlyAnExactLoss(bool isExact, bool hasCopy, string rest)
     {
         var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
         LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, Exported: 7);
 
-        Assert.Null(loss.WithMerges([shop]).FindOutcome());
-        Assert.Equal(
-            $"The merge has brought back 7 transactions of a.{rest}",
-            loss.WithMerges([shop, shop with { Database = "billing", Carried = 3 }]).FindOutcome()?.Text
-        );
+        var merged = loss.WithMerges([shop, shop with { Database = "billing", Carried = 3 }]);
+
+        Assert.Equal((false, true), (loss.WithMerges([shop]).IsMerged, merged.IsMerged));
+        Assert.Equal(isExact, merged.FindOutcome() is not null);
+        Assert.Equal($"The merge has brought back 7 transactions of a.{rest}", merged.ToMergeOutcome().Text);
     }
 
     [Theory]
@@ -99,8 +99,8 @@ public sealed class LossEvidenceTests
 
     [Theory]
     [InlineData(true, false, "")]
-    [InlineData(false, true, "Run 'primacy rescue' on the host of a")]
-    [InlineData(false, false, "Look for DIR.rescue on a")]
+    [InlineData(false, true, "Save the rows on the host of a")]
+    [InlineData(false, false, "Compare the last moments with the records of the application")]
     public void Merge_OfALowerBound_StillHasANextStep(bool isExact, bool hasCopy, string next)
     {
         var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };

@@ -29,8 +29,11 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
             _followed.UnionWith(Firing);
             _exitCodes.Add(await primacy.RunCommandAsync([.. command.Split(' '), "--yes"]));
         }
+        var warnings = await primacy.MergedLossesAsync();
+        await run.Hosts.WithinAsync(run.Hosts.DeadlineSeconds, AreLossesNotifiedAsync);
         var after = await run.ReadMarksAsync();
-        var staysOpen = Firing.Any(one => one.IsLoss);
+        var staysOpen = Firing.Any(one => one.IsLoss && !warnings.Contains(one.Incident));
+        string[] warned = [.. warnings.Intersect(Firing.Select(one => one.Incident))];
         foreach (var key in await primacy.OpenLossesAsync())
             await primacy.RunCommandAsync("dismiss", key, "--comment", "nothing more can be recovered");
         await WithinReactionTimeAsync(() => Task.FromResult(Firing is []));
@@ -40,6 +43,7 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
             Doubled = CountDoubled(after) - CountDoubled(before),
             FailedCommands = _exitCodes.Count(code => code != 0),
             StaysOpen = staysOpen,
+            LaterWarnings = warned,
         };
     }
 
@@ -84,8 +88,11 @@ internal sealed record FollowUpResult
 
     public int FailedCommands { get; init; }
 
-    /// <summary>True if an alert about lost commits was still firing after the commands.</summary>
+    /// <summary>True if an alert about a loss that is not merged was still firing after the commands.</summary>
     public bool StaysOpen { get; init; }
+
+    /// <summary>The keys of the alerts that were firing after a merge, because the end of its WAL is unknown.</summary>
+    public IReadOnlyList<string> LaterWarnings { get; init; } = [];
 }
 
 /// <summary>An entry in the receiver's log.</summary>

@@ -131,6 +131,14 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public async Task<string[]> OpenLossesAsync() =>
         [.. Items(await GetJsonAsync("api/v1/losses")).Select(one => $"{one["key"]}")];
 
+    /// <summary>Returns the keys of the open losses whose known commits are all back.</summary>
+    public async Task<string[]> MergedLossesAsync() =>
+        [
+            .. from one in Items(await GetJsonAsync("api/v1/losses"))
+            where $"{one["merged"]}" == "true"
+            select $"{one["key"]}",
+        ];
+
     /// <summary>Returns the state of protection, as JSON.</summary>
     public async Task<string> ProtectionAsync() => (await GetJsonAsync(Cluster))?["protection"]?.ToJsonString() ?? "";
 

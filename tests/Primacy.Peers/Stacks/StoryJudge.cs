@@ -10,6 +10,9 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
     const int LossyCrashMax = 5;
     const int SplitMax = 6;
 
+    /// <summary>A warning that begins when the rows are back has its start and its end.</summary>
+    const int LaterWarningMax = 2;
+
     /// <summary>The missing commits that were on a disk.</summary>
     Acknowledgement[] Missing => [.. result.Missing.Where(one => one.Fate is not CommitFate.Unwritten)];
 
@@ -26,7 +29,7 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
 
     IEnumerable<string> SilentLoss()
     {
-        if (NotBack is not [] && !followUp.StaysOpen)
+        if (NotBack is not [] && followUp is { StaysOpen: false, LaterWarnings: [] })
             yield return $"silent-loss: {NotBack.Length} commits are missing, and no alert is firing";
         else if (Missing.Any(one => one.Fate is CommitFate.Exported) && !HasCriticalLoss)
             yield return "silent-loss: missing commits were saved, but no alert was critical";
@@ -46,20 +49,28 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
     {
         if (HasCriticalLoss && !IsLossy)
             yield return "false-alarm: a critical alert reports lost commits, but none is missing";
+        if (result.Alerts.Any(one => one.IsCritical && IsLaterWarning(one)))
+            yield return "false-alarm: an alert is critical, although all known commits are back";
         var hadOnePrimary = result.Event.Kind is EventKind.Crash or EventKind.LossyFailover or EventKind.LossyChain;
         if (hadOnePrimary && result.Alerts.Any(one => one.IsSplit))
             yield return "false-alarm: two primaries were reported after a crash";
     }
 
     IEnumerable<string> Counts() =>
-        from part in Parts()
+        from part in Parts().Concat(LaterWarnings())
         where part.Count > part.Max
         select $"notifications: {part.Count} for {part.Name}, at most {part.Max} are allowed";
 
-    /// <summary>Divides the notifications among the faults of the event.</summary>
+    IEnumerable<(string Name, int Count, int Max)> LaterWarnings() =>
+        from key in followUp.LaterWarnings
+        select ("the warning after a merge", result.Alerts.Count(one => one.Incident == key), LaterWarningMax);
+
+    bool IsLaterWarning(ReceivedAlert alert) => followUp.LaterWarnings.Contains(alert.Incident);
+
+    /// <summary>Divides the notifications up to the return of the rows among the faults of the event.</summary>
     (string Name, int Count, int Max)[] Parts()
     {
-        var all = result.Alerts;
+        var all = result.Alerts.Where(one => !IsLaterWarning(one)).ToList();
         if (result.Event is { IsHarmless: true, Kind: not EventKind.StandbyCrash })
             return [("planned work", all.Count, 0)];
         if (result.Event.Kind is EventKind.LossyChain)

@@ -42,7 +42,7 @@ public sealed class LedgerServiceTests
     [Theory]
     [InlineData("node-1", "node-2")]
     [InlineData("node-2", "node-1")]
-    public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_AndBothLossesCloseWithOneRow(
+    public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_AndBothAreMergedWithOneRow(
         string first,
         string second
     )
@@ -75,7 +75,7 @@ public sealed class LedgerServiceTests
         await service.PageShowsAsync(Losses, "merge.node-2.sql");
         await MergeAsync(first, 3);
         await MergeAsync(second, 3);
-        await Eventually.Holds(async () => await service.GetAsync(Losses) is "[]", "both losses are closed");
+        await Eventually.Holds(async () => await service.ReadMergedAsync() is [true, true], "both losses are merged");
         Assert.Equal("1", await servers.QueryAsync(3, "SELECT count(*)::text FROM t WHERE x = 20"));
 
         string[] ScriptsOf(string side) =>
@@ -86,7 +86,7 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public async Task Merge_BesideTheReturnedPrimary_ClosesTheLoss()
+    public async Task Merge_BesideTheReturnedPrimary_ResolvesTheAlert()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
@@ -101,7 +101,9 @@ public sealed class LedgerServiceTests
         await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
 
         Assert.Equal(200, await service.PostAsync("/api/v1/clusters/orders/losses/refresh", "{}"));
-        Assert.Equal("[]", await service.GetAsync(Losses));
+        // The warning about the rest ends when the fenced side is counted.
+        Assert.DoesNotContain(false, await service.ReadMergedAsync());
+        await service.NotifiedAsync("The merge has brought back 1 transaction");
     }
 
     [Fact]

@@ -17,7 +17,7 @@ public sealed class RecoverServiceTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Recover_ClosesTheLoss_UndoOpensIt_AndSavedWalWorksWithoutTheService()
+    public async Task Recover_ResolvesTheAlert_UndoOpensIt_AndSavedWalWorksWithoutTheService()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         await servers.RunAsync(
@@ -40,7 +40,9 @@ public sealed class RecoverServiceTests
         await service.NotifiedAsync("primacy recover orders");
 
         Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
-        Assert.Equal(("33", "[]"), (await servers.QueryAsync(2, Stock), await service.GetAsync("/api/v1/losses")));
+        Assert.True(Assert.Single(await service.ReadMergedAsync()));
+        Expect(await terminal.RecoverAsync(Orders("--yes")), 2, "nothing more to merge", "A warning remains");
+        Assert.Equal("33", await servers.QueryAsync(2, Stock));
         Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:");
         Assert.Equal("35", await servers.QueryAsync(2, Stock));
         await service.RestartAsync();

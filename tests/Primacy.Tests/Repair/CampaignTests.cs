@@ -177,6 +177,21 @@ public sealed class CampaignTests
     }
 
     [Fact]
+    public void Judge_WarningAfterAMerge_IsSentOnce_AndIsNotCritical()
+    {
+        var warning = Loss with { Incident = "rest", IsCritical = false };
+        var merged = Followed(EventKind.LossyFailover, Loss, warning, warning) with
+        {
+            Commits = [Commit(1, CommitFate.Lost)],
+            FollowUp = new() { LaterWarnings = ["rest"] },
+        };
+
+        AssertHolds(merged);
+        AssertBreaks("notifications", merged with { Alerts = [.. merged.Alerts, warning] });
+        AssertBreaks("false-alarm", merged with { Alerts = [Loss, warning with { IsCritical = true }] });
+    }
+
+    [Fact]
     public void Judge_CriticalLossWithoutAMissingCommit_Fails()
     {
         AssertHolds(Followed(EventKind.Crash, Loss with { IsCritical = false }));

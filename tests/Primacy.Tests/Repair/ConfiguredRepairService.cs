@@ -209,6 +209,15 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public Task<string> GetAsync(string path) => _http.GetStringAsync(new Uri(_host!.Address!, path), Cancellation);
 
+    /// <summary>Returns for each open loss whether it is merged, and so only a warning about later commits.</summary>
+    public async Task<bool[]> ReadMergedAsync() =>
+        [
+            .. JsonElement
+                .Parse(await GetAsync("/api/v1/losses"))
+                .EnumerateArray()
+                .Select(loss => loss.GetProperty("merged").GetBoolean()),
+        ];
+
     public async Task<int> PostAsync(string path, string json)
     {
         using var content = new StringContent(json, null, "application/json");

@@ -32,6 +32,6 @@ public sealed class LossSectionTests
 
         var section = LossSection.Of(new LossLedger("orders", [], now).Add(merged).Incidents[0]);
 
-        Assert.Equal(isExact ? Severity.None : Severity.Info, section?.Severity);
+        Assert.Equal(isExact ? Severity.None : Severity.Warning, section?.Severity);
     }
 }

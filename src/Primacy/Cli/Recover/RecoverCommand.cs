@@ -37,9 +37,9 @@ internal sealed class RecoverCommand(
     static readonly HelpSection Exits = new(
         "Exit codes",
         """
-        0  all transactions are back or undone; with --dry-run, they would be
+        0  all known transactions are back or undone; with --dry-run, they would be
         1  a step failed, the merge was not confirmed, or the command line is invalid
-        2  there is no open loss, or no merge to undo
+        2  there is no loss to merge, or no merge to undo
         3  some transactions are held back, or something else is still missing
         """
     );
@@ -117,10 +117,10 @@ internal sealed class RecoverCommand(
     {
         var from = call.GetValue(RecoverOptions.From);
         var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
-        if (from is null && losses is [])
+        if (from is null && losses.All(loss => loss.Merged))
         {
             await service!.RequireNoSplitAsync();
-            return await ReportAsync(null, []);
+            return await ReportAsync(null, []) with { OpenLosses = losses };
         }
         var primary = await Primaries.FindAsync();
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
@@ -132,7 +132,7 @@ internal sealed class RecoverCommand(
         if (from is not null)
             copies.Add(await merge.RunAsync(await finder.FindAsync(from)));
         // A later loss may have changed the rows of an earlier one.
-        foreach (var loss in losses.OrderBy(one => one.Since))
+        foreach (var loss in losses.Where(one => !one.Merged).OrderBy(one => one.Since))
         {
             copies.Add(await RecoverLossAsync(loss, finder, merge));
             scratch.Clear();

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Primacy.Analysis;
 using Primacy.Recovery;
+using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
 
@@ -103,18 +104,30 @@ internal sealed class RecoveryOutput(CommandCall call)
         if (report.Copies is [])
         {
             _screen.Line(
-                report.Undo
-                    ? $"{report.Primary} has no merge that can be undone."
-                    : $"{call.GetValue(RecoverOptions.Cluster)} has no open loss."
+                report.Undo ? $"{report.Primary} has no merge that can be undone."
+                : report.OpenLosses is [_, ..] ? "There is nothing more to merge."
+                : $"{call.GetValue(RecoverOptions.Cluster)} has no open loss."
             );
+            WriteOpenLosses(report.OpenLosses ?? []);
             return;
         }
         foreach (var result in report.Databases.Where(one => one.Committed))
             WriteKeys(result);
         WriteSentence(string.Join(' ', Summarize(report)));
-        _screen.Section("Open losses:", [.. report.OpenLosses?.Select(loss => loss.State.Headline) ?? []]);
+        WriteOpenLosses(report.OpenLosses ?? []);
         if (!report.Undo)
             WriteNextSteps(report);
+    }
+
+    void WriteOpenLosses(IReadOnlyList<LossReport> losses)
+    {
+        _screen.Section("Open losses:", [.. losses.Where(loss => !loss.Merged).Select(loss => loss.State.Headline)]);
+        foreach (var state in losses.Where(loss => loss.Merged).Select(loss => loss.State))
+        {
+            _screen.Section("A warning remains:", [state.Headline, $"{state.Next}."]);
+            if (state.Command is { } command)
+                _screen.Line($"    {command}");
+        }
     }
 
     /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
@@ -145,7 +158,7 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"{TransactionsAre(report.Held)} {(report.Undo ? "not undone" : "held back")}.";
         foreach (var database in failed)
             yield return $"The run in the database {database} failed.";
-        if (report is { Undo: false, OpenLosses: [] })
+        if (report is { Undo: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
             yield return "The alert is resolved.";
     }
 

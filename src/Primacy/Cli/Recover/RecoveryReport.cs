@@ -50,7 +50,7 @@ internal sealed record RecoveryReport(
     /// <summary>Only the service can judge whether an incomplete copy covers all that is known of a loss.</summary>
     bool IsAnythingElseMissing =>
         Copies.Any(copy => copy.Error is not null || copy.NotApplied.Count > 0)
-        || (OpenLosses is null ? Copies.Any(copy => copy.Gaps.Count > 0) : OpenLosses.Count > 0);
+        || (OpenLosses is null ? Copies.Any(copy => copy.Gaps.Count > 0) : OpenLosses.Any(loss => !loss.Merged));
 
     public string ToJson() =>
         JsonSerializer.Serialize(this, new RecoveryJson(new(ApiJson.Readable.Options)).RecoveryReport);

@@ -49,9 +49,12 @@ internal sealed class ClusterStatusReader(
     IncidentStatus WithOutcome(IncidentStatus status, Incident split)
     {
         var own = losses.Of(split.Cluster).Where(one => one.Loss?.Split == split.Key).ToArray();
-        return status.Action is NextAction.Recover && own.Length > 0 && own.All(one => one.ResolvedAt is not null)
-            ? new($"One primary again. {own[^1].Verdict.Summary}", NextAction.None) { IsContained = true }
-            : status;
+        var open = own.Where(one => one.ResolvedAt is null).ToArray();
+        if (status.Action is not NextAction.Recover || own is [] || open.Any(one => one.Loss is { IsMerged: false }))
+            return status;
+        if (open is [.., var warning])
+            return IncidentStatus.Of(warning) with { IsContained = true };
+        return new($"One primary again. {own[^1].Verdict.Summary}", NextAction.None) { IsContained = true };
     }
 
     /// <summary>Another critical verdict hides a split. One that has just ended is not resolved yet.</summary>

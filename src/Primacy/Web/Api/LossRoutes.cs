@@ -58,6 +58,7 @@ internal sealed record DismissalBody(string Incident, string Comment);
 /// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
 /// <param name="Script">The name of the lost side's script in each database of the export; null if unknown.</param>
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
+/// <param name="Merged">True if all known commits are back. An open loss is then a warning about later ones.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -77,7 +78,8 @@ internal sealed record LossReport(
     StateReport State,
     string? Script = null,
     string? RecordingHost = null,
-    string? RecordingPath = null
+    string? RecordingPath = null,
+    bool Merged = false
 )
 {
     /// <summary>Describes losses, newest first.</summary>
@@ -106,6 +108,7 @@ internal sealed record LossReport(
                 StateReport.From(IncidentStatus.Of(incident)),
                 loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
                 loss.Recording?.Replica,
-                loss.Recording?.Path
+                loss.Recording?.Path,
+                loss.IsMerged
             );
 }

@@ -53,11 +53,16 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     public int OmittedGaps => Math.Max(0, (Loss.Export?.Gaps.Count ?? 0) - GapsMax);
 
     /// <summary>True if the service has the rows, or can export them now.</summary>
-    public bool OffersDownload => IsOpen && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
+    public bool OffersDownload =>
+        IsOpen && !Loss.IsMerged && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
 
     /// <summary>True if no copy has anything to merge.</summary>
     public bool OffersDismissal =>
-        IsOpen && Loss is { AwaitsHook: false, FetchObstacle: null } && Loss.FindSource() is LossSource.None;
+        IsOpen
+        && (
+            Loss.IsMerged
+            || (Loss is { AwaitsHook: false, FetchObstacle: null } && Loss.FindSource() is LossSource.None)
+        );
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [("detected", RepairStepState.Done), ("rows saved", StateOfExport), ("merged", StateOfMerge)];
