@@ -41,6 +41,7 @@ public sealed class RecoverServiceTests
 
         Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
         Assert.True(Assert.Single(await service.ReadMergedAsync()));
+        await Eventually.Holds(ShowsWarningAsync, "the status shows the warning");
         Expect(await terminal.RecoverAsync(Orders("--yes")), 2, "nothing more to merge", "A warning remains");
         Assert.Equal("33", await servers.QueryAsync(2, Stock));
         Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:");
@@ -64,6 +65,14 @@ public sealed class RecoverServiceTests
         string[] wal = ["--from", $"{directory}/state", "--decisions", $"{directory}/state/decisions/orders.txt"];
         Expect(await terminal.RecoverAsync([.. offline, .. wal]), 3, "may be incomplete", "back on");
         Assert.Equal("33", await servers.QueryAsync(2, Stock));
+
+        async Task<bool> ShowsWarningAsync()
+        {
+            var status = await service.GetAsync("/api/v1/clusters");
+            // Until the next poll, it has the resolved alert. It must never be without either.
+            Assert.Matches("are missing on node-2|may be unsaved", status);
+            return status.Contains("may be unsaved", StringComparison.Ordinal);
+        }
 
         string[] Orders(params string[] options) =>
             ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token", .. options];

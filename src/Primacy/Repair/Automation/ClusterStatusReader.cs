@@ -42,8 +42,15 @@ internal sealed class ClusterStatusReader(
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
-        return (IncidentStatus.Of(snapshot.Cluster, headline, snapshot.Losses), null, null);
+        return (IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot)), null, null);
     }
+
+    /// <summary>The warning after a merge shows before it is notified: a rewind may destroy the rest.</summary>
+    EquatableArray<Incident> LossesOf(ClusterSnapshot snapshot) =>
+        [
+            .. losses.Of(snapshot.Cluster).Where(one => one is { Phase: IncidentPhase.Pending, Loss.IsMerged: true }),
+            .. snapshot.Losses,
+        ];
 
     /// <summary>The rows of a split are no longer asked for once they are merged or dismissed.</summary>
     IncidentStatus WithOutcome(IncidentStatus status, Incident split)
