@@ -98,7 +98,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             key,
             loss =>
             {
-                // Whoever accepts the rest after a merge has not accepted that the merge is undone or lost.
+                // A merged entry must open again if its merge is undone or lost, even after a dismissal.
                 var kind = loss.IsMerged ? LossEnding.Merged : LossEnding.Accepted;
                 return loss with { Outcome = loss.Outcome ?? new(kind, $"{LossDescription.AmountOf(loss)} {reason}") };
             }

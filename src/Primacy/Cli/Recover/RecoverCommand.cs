@@ -39,7 +39,7 @@ internal sealed class RecoverCommand(
         """
         0  all known transactions are back or undone; with --dry-run, they would be
         1  a step failed, the merge was not confirmed, or the command line is invalid
-        2  there is no loss to merge, or no merge to undo
+        2  there is nothing to merge or to undo
         3  some transactions are held back, or something else is still missing
         """
     );
