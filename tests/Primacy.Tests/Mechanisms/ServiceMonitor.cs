@@ -172,6 +172,20 @@ internal sealed class ServiceMonitor : IAsyncDisposable
             $"{member} is a primary"
         );
 
+    /// <summary>
+    /// Waits until a standby streams the new timeline of its promoted source. It has no vote while it switches, and a
+    /// vote that changes no recommendation is not notified.
+    /// </summary>
+    public Task WaitForFollowerAsync(string standby, string promoted) =>
+        WaitForAsync(
+            () =>
+                Newest!.View is var view
+                && view[new InstanceId(promoted)] is { State: { Role: ServerRole.Primary } state } primary
+                && view.FollowersOf(primary)
+                    .Any(one => one.Id.Name == standby && one.State?.Timeline == state.Timeline),
+            $"{standby} follows {promoted} on its new timeline"
+        );
+
     /// <summary>Waits until a member was observed with another postmaster than its first one.</summary>
     public Task WaitForRestartAsync(string member) =>
         WaitForAsync(() => LastKnown(member).PreviousPostmasterSeenAt is not null, $"{member} was restarted");

@@ -88,6 +88,7 @@ public sealed class UnusualPrimaryTests
         await cluster.BreakAsync(async lab =>
         {
             await lab.PromoteAsync(3, MonitoredCluster.Cancellation);
+            await cluster.Service.WaitForFollowerAsync("west-2", "west-1");
             await cluster.InsertOrdersAsync(3);
         });
 
