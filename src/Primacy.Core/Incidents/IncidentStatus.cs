@@ -25,7 +25,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         new($"{CountPrimaries(split)} Fencing {loser}.", NextAction.None, "Wait a few seconds") { Fencing = loser };
 
     public static IncidentStatus Of(Incident incident) =>
-        incident.Loss is { } loss ? LossDescription.StatusOf(incident.Cluster, loss)
+        incident.Loss is { } loss ? LossDescription.StatusOf(incident.Cluster, incident.Key, loss)
         : incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved } ? AfterSplit(incident)
         : Of(incident.Cluster, incident.Verdict, incident.Repair);
 

@@ -11,11 +11,11 @@ internal static class LossDescription
     /// <summary>Fewer bytes than a record has say nothing about the amount.</summary>
     const ulong RecordBytesMin = 24;
 
-    public static IncidentStatus StatusOf(string cluster, Loss loss)
+    public static IncidentStatus StatusOf(string cluster, string key, Loss loss)
     {
         if (loss.Outcome is { } outcome)
             return new(outcome.Text, NextAction.None, loss.HasOnlyUnknownRest ? RestOf(loss) : null);
-        var (next, command) = NextOf(cluster, loss);
+        var (next, command) = NextOf(cluster, key, loss);
         return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = DetailOf(loss) };
     }
 
@@ -122,10 +122,11 @@ internal static class LossDescription
     static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
 
     /// <summary>No command contains a text that was reported.</summary>
-    static (string Next, string? Command) NextOf(string cluster, Loss loss)
+    static (string Next, string? Command) NextOf(string cluster, string key, Loss loss)
     {
         var recover = $"primacy recover {cluster}";
-        var dismiss = $"primacy dismiss {cluster} --comment TEXT";
+        // With the cluster's name, a command from an old alert could dismiss a later loss.
+        var dismiss = $"primacy dismiss {key} --comment TEXT";
         var action = loss.Merges.Sum(merge => merge.Held) is > 0 and var held
             ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
             : "Get the rows back";

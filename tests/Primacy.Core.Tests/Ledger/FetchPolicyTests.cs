@@ -14,7 +14,7 @@ public sealed class FetchPolicyTests
     [Fact]
     public void Loss_WhoseHookIsAwaited_AdvisesNoDismissal()
     {
-        var status = Incidents.LossDescription.StatusOf("orders", _loss with { AwaitsHook = true });
+        var status = Incidents.LossDescription.StatusOf("orders", "key", _loss with { AwaitsHook = true });
 
         Assert.Equal("primacy recover orders", status.Command);
         Assert.StartsWith("The hook on db1 saves its WAL", status.Detail, StringComparison.Ordinal);

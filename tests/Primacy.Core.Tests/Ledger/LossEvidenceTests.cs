@@ -109,9 +109,9 @@ public sealed class LossEvidenceTests
 
         Assert.Equal(
             next,
-            (LossDescription.StatusOf("orders", merged with { Outcome = merged.FindOutcome() }).Next ?? "").Split(',')[
-                0
-            ]
+            (
+                LossDescription.StatusOf("orders", "key", merged with { Outcome = merged.FindOutcome() }).Next ?? ""
+            ).Split(',')[0]
         );
     }
 
@@ -130,7 +130,7 @@ public sealed class LossEvidenceTests
 
         Assert.NotEqual(recorded.News, rescued.News);
         Assert.Equal(("$(x)", "rows"), (rescued.Export?.Path, rescued.LocalExport?.Path));
-        Assert.Equal("primacy recover orders --from DIR", LossDescription.StatusOf("orders", rescued).Command);
+        Assert.Equal("primacy recover orders --from DIR", LossDescription.StatusOf("orders", "key", rescued).Command);
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class LossEvidenceTests
             Gaps = ["No space."],
         };
 
-        var status = LossDescription.StatusOf("orders", Observed.WithCopies([wal]));
+        var status = LossDescription.StatusOf("orders", "key", Observed.WithCopies([wal]));
 
         Assert.Equal("Its WAL is saved in wal on the host of Primacy. No space.", status.Detail);
         Assert.Equal("primacy recover orders", status.Command);
@@ -230,7 +230,7 @@ public sealed class LossEvidenceTests
     {
         var undone = Observed.WithCopies([Export("a", 3)]).WithMerges([new("shop", default, 1, 6, 7)]);
 
-        Assert.Equal("Get back 6 held or undone transactions", LossDescription.StatusOf("orders", undone).Next);
+        Assert.Equal("Get back 6 held or undone transactions", LossDescription.StatusOf("orders", "key", undone).Next);
     }
 
     static SavedCopy Export(string instance, uint timeline) =>

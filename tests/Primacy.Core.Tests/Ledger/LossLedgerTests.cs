@@ -41,7 +41,7 @@ public sealed class LossLedgerTests
         Poll("a standby of=b started=1s");
 
         Assert.Equal([expected], Notified);
-        Assert.StartsWith("primacy dismiss", IncidentStatus.Of(Incidents[0]).Command, StringComparison.Ordinal);
+        Assert.Equal($"primacy dismiss {Incidents[0].Key} --comment TEXT", IncidentStatus.Of(Incidents[0]).Command);
     }
 
     [Theory]
