@@ -173,10 +173,11 @@ internal sealed class AutomationPolicy(
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
             && selected.Rejoin is not null;
         // In the other modes, the fence is part of the plan, which then waits before it restarts the loser.
-        var waitReason = FencesFirst ? selected.Rejoin?.WaitReason : null;
+        // So is a stop by command, which lasts and must not wait while clients can write.
+        var waitReason = FencesFirst && (isFenced || repairCase.Pods is not null) ? selected.Rejoin?.WaitReason : null;
         if (canRejoin && copy is null)
             return waitReason is not null && !PartitionWait.IsHarmful(repairCase, view, context.Options)
-                ? Decline([Objection.Waiting(ObjectionCodes.CutOff, waitReason)])
+                ? Decline([Objection.Waiting(ObjectionCodes.RejoinWaits, waitReason)])
                 : Plan(repairCase, actions);
         return (FencesFirst && isFenced) || (canRejoin && copy is { IsTransient: true })
             ? Decline([copy ?? NoRejoin(repairCase, actions)])

@@ -24,7 +24,7 @@ internal static class ObjectionCodes
     public const string Disarmed = "disarmed";
     public const string RecentRepair = "recent-repair";
     public const string Retry = "retry";
-    public const string CutOff = "cut-off";
+    public const string RejoinWaits = "rejoin-waits";
     public const string ManagerUnstated = "manager-unstated";
     public const string ManagerUnlisted = "manager-unlisted";
     public const string ManagerPaused = "manager-paused";

@@ -24,15 +24,11 @@ internal sealed class StepGuard(
     /// </summary>
     public async Task<string?> AwaitLastingResultAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
     {
-        if (
-            step.Kind is not PlanStepKind.Fence
-            || tools.FindFence(step.Method) is not { Effect: FenceEffect.RestartsServer }
-            || Plan.Steps.FirstOrDefault(one => one.Kind is PlanStepKind.Rejoin) is not { } rejoin
-        )
+        if (!StartsLoser(step) || Plan.Steps.FirstOrDefault(one => one.Kind is PlanStepKind.Rejoin) is not { } rejoin)
             return null;
         var isLogged = false;
         while (
-            !IsWaitingHarmful
+            !(step.Kind is PlanStepKind.Fence && IsWaitingHarmful)
             && await tools.RejoinerOf(rejoin).FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, stop) is { } reason
         )
         {
@@ -45,6 +41,14 @@ internal sealed class StepGuard(
         }
         return null;
     }
+
+    bool StartsLoser(PlanStep step) =>
+        step.Kind switch
+        {
+            PlanStepKind.Fence => tools.FindFence(step.Method) is { Effect: FenceEffect.RestartsServer },
+            PlanStepKind.Rejoin => !tools.RejoinerOf(step).IsPassive,
+            _ => false,
+        };
 
     bool IsWaitingHarmful => progress.Newest is { View: var view } && PartitionWait.IsHarmful(Plan.Case, view, Options);
 

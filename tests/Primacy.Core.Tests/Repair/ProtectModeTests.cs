@@ -146,7 +146,7 @@ public sealed class ProtectModeTests
             _ => actions
         ).Decide();
 
-        Assert.Equal(waits ? "cut-off" : "", string.Join(' ', decision.Objections.Select(one => one.Code)));
+        Assert.Equal(waits ? "rejoin-waits" : "", string.Join(' ', decision.Objections.Select(one => one.Code)));
         Assert.Equal(waits, decision.Plan is not { Rejoins: true });
     }
 

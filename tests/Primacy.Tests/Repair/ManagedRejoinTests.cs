@@ -96,15 +96,17 @@ public sealed class ManagedRejoinTests
         await service.PlanShowsAsync("repmgr checks no more while node-1 runs", "--readiness");
         await service.PlanShowsAsync("repmgr checks no more while node-2 runs", "--readiness");
         await repmgr.RepmgrAsync(1, ["service", "pause"], Cancellation);
+        await SlowDownNextCheckpointAsync(repmgr);
         await repmgr.StopWithoutManagerAsync(1, Cancellation);
         await repmgr.RepmgrAsync(2, ["standby", "promote"], Cancellation);
         await repmgr.RepmgrAsync(3, ["standby", "follow", "--upstream-node-id=2"], Cancellation);
-        await repmgr.ExecuteAsync(2, "CHECKPOINT", Cancellation);
         await WriteAsync(repmgr, 2);
         await repmgr.StartWithoutManagerAsync(1, Cancellation);
         await WriteAsync(repmgr, 1);
 
-        await service.RepairAsync("node-1.conf node rejoin");
+        var repair = service.RepairAsync("node-1.conf node rejoin");
+        await EndAwaitedCheckpointAsync(repmgr, text => service.PageShowsAsync("/api/v1/audit", text));
+        await repair;
 
         Assert.Contains(service.Run!.Steps, step => step.Title == "fence (command)");
         await HasDataAsync(repmgr, 1, of: 2);
@@ -130,15 +132,16 @@ public sealed class ManagedRejoinTests
             $"mode: protect, vetoTime: 0s, stopCommand: {JsonSerializer.Serialize(stop)}, rejoinCommand: {JsonSerializer.Serialize(rejoin)}",
             "managers: { repmgr: true }"
         );
+        await SlowDownNextCheckpointAsync(repmgr);
         await repmgr.StopWithoutManagerAsync(1, Cancellation);
         const string IsFollowed =
             "SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_stat_replication WHERE application_name = 'node-3')";
         await LabPolling.UntilAsync(() => PeerEnvironment.ScalarAsync<bool>(repmgr.Ports[1], IsFollowed, Cancellation));
-        await repmgr.ExecuteAsync(2, "CHECKPOINT", Cancellation);
         await WriteAsync(repmgr, 2);
         await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr NOLOGIN", Cancellation);
         await repmgr.StartWithoutManagerAsync(1, Cancellation);
 
+        await EndAwaitedCheckpointAsync(repmgr, text => service.PlanShowsAsync(text));
         await service.NotifiedAsync("exit code 255");
         await service.NotifiedAsync("node-1 cannot connect to node-2");
         await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr LOGIN", Cancellation);
@@ -154,6 +157,20 @@ public sealed class ManagedRejoinTests
         const string Replayed = "SELECT count(*) = 1 FROM pg_database WHERE datname = 'shop'";
         await LabPolling.UntilAsync(() => PeerEnvironment.ScalarAsync<bool>(cluster.Ports[1], Replayed, Cancellation));
         return await ConfiguredRepairService.StartAsync(cluster.Ports, cluster.Password, repair, managers);
+    }
+
+    /// <summary>With many changed pages, the checkpoint after a promotion takes minutes.</summary>
+    static Task SlowDownNextCheckpointAsync(RepmgrCluster repmgr) =>
+        repmgr.ExecuteAsync(1, "CREATE TABLE filler AS SELECT generate_series(1, 500000)", Cancellation);
+
+    /// <summary>Requires that Primacy names the checkpoint of node-2 if pg_rewind needs it, and then ends it.</summary>
+    static async Task EndAwaitedCheckpointAsync(RepmgrCluster repmgr, Func<string, Task> shows)
+    {
+        const string IsNeeded = "SELECT current_setting('server_version_num')::int < 160000";
+        if (!await PeerEnvironment.ScalarAsync<bool>(repmgr.Ports[1], IsNeeded, Cancellation))
+            return;
+        await shows("node-2 has completed its first checkpoint");
+        await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "CHECKPOINT", Cancellation);
     }
 
     static Task<object?> WriteAsync(IManagedCluster cluster, int number) =>

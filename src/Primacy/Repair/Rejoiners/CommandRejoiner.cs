@@ -27,6 +27,15 @@ internal sealed class CommandRejoiner(ServerLookup lookup, TimeProvider time) : 
             )
             : null;
 
+    public async Task<string?> FindWaitReasonAsync(
+        RepairTarget loser,
+        RepairTarget keep,
+        CancellationToken cancellation
+    ) =>
+        CommandFor(loser, keep).OnlyRewinds
+            ? await new RewindCheck(lookup).FindWaitReasonAsync(keep, cancellation)
+            : null;
+
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation)
     {
         var command = CommandFor(request.Loser, request.Keep);

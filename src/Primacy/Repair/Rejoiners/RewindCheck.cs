@@ -24,22 +24,48 @@ internal sealed class RewindCheck(ServerLookup lookup)
             NOT EXISTS (SELECT FROM pg_ls_waldir() WHERE length(name) = 24
                         AND right(name, 16) = right(pg_walfile_name('{new Lsn(fork.Value + 1)}'), 16))
             """;
-        return await ConfirmsAsync(keep, isRecycled, cancellation)
-            && await ConfirmsAsync(loser, "current_setting('restore_command') = ''", cancellation);
+        return await AskAsync(keep, isRecycled, cancellation) is true
+            && await AskAsync(loser, "current_setting('restore_command') = ''", cancellation) is true;
     }
 
-    async Task<bool> ConfirmsAsync(RepairTarget server, string condition, CancellationToken cancellation)
+    /// <summary>
+    /// Returns why a rewind would come too early; null if it would not. Before version 16, pg_rewind takes the timeline
+    /// of the last checkpoint for the current one, and finds nothing to do. A forced checkpoint would be a second one,
+    /// which may recycle the WAL since the fork.
+    /// </summary>
+    public async Task<string?> FindWaitReasonAsync(RepairTarget keep, CancellationToken cancellation)
+    {
+        var lacksCheckpoint = $"""
+            current_setting('server_version_num')::int < 160000
+            AND (SELECT timeline_id FROM pg_control_checkpoint()) < {keep.Timeline}
+            """;
+        return await AskAsync(keep, lacksCheckpoint, cancellation) switch
+        {
+            false => null,
+            true => $"pg_rewind does nothing until {keep.Instance} has completed its first checkpoint as the primary, "
+                + "which may take minutes. The rejoin follows then.",
+            null => $"{keep.Instance} accepts no new session of Primacy, which checks that pg_rewind can work. "
+                + "The rejoin follows when it does.",
+        };
+    }
+
+    /// <summary>Returns null without an answer. A check that the role may not make counts as false.</summary>
+    async Task<bool?> AskAsync(RepairTarget server, string condition, CancellationToken cancellation)
     {
         if (lookup.FindConnection(server) is not { } settings)
-            return false;
+            return null;
         try
         {
             await using var session = await PostgresConnection.OpenAsync(settings, Timeout, cancellation);
             return await session.QueryRowAsync($"SELECT ({condition})::text") is ["true"];
         }
-        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        catch (ServerErrorException fault) when (fault.SqlState == SqlStates.InsufficientPrivilege)
         {
             return false;
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            return null;
         }
     }
 }
