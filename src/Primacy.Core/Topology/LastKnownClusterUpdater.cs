@@ -214,6 +214,7 @@ internal static class LastKnownClusterUpdater
             PreviouslyReachableUntil = previous is { ReachableSince: null }
                 ? previous.SeenAt
                 : previous?.PreviouslyReachableUntil,
+            UnwatchedSince = previous?.UnwatchedSince,
             IsStreaming = state is { Role: ServerRole.Standby, Upstream.IsStreaming: true },
             SeenAt = newest.At,
             StartedAt = state.StartedAt,

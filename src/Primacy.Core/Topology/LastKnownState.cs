@@ -53,6 +53,12 @@ internal sealed record LastKnownState
     /// </summary>
     public DateTimeOffset? PreviouslyReachableUntil { get; init; }
 
+    /// <summary>
+    /// The last stored poll before an outage of Primacy in which it may have returned; null if a probe has failed
+    /// since. A further restart forgets it.
+    /// </summary>
+    public DateTimeOffset? UnwatchedSince { get; init; }
+
     /// <summary>True if it was streaming at the last successful probe.</summary>
     public bool IsStreaming { get; init; }
 
@@ -105,11 +111,12 @@ internal sealed record LastKnownState
         var hasRefused = failure is ProbeFailure.TimedOut or ProbeFailure.Unreachable or ProbeFailure.NameNotFound
             ? HasRefused
             : failure is ProbeFailure.Refused && Role is ServerRole.Primary;
-        return ReachableSince is null && hasRefused == HasRefused
+        return ReachableSince is null && UnwatchedSince is null && hasRefused == HasRefused
             ? this
             : this with
             {
                 ReachableSince = null,
+                UnwatchedSince = null,
                 HasRefused = hasRefused,
             };
     }
@@ -153,6 +160,19 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
 
     /// <summary>Members that were on a separate branch, until each one is proven to be rewound or rebuilt.</summary>
     public EquatableArray<DivergedMember> DivergedMembers { get; init; }
+
+    /// <summary>Notes that members which were unreachable may have returned while Primacy was down.</summary>
+    public LastKnownCluster AfterOutage()
+    {
+        var lastPoll = Instances.Max(one => (DateTimeOffset?)one.SeenAt);
+        return this with
+        {
+            Instances =
+            [
+                .. Instances.Select(one => one.ReachableSince is null ? one with { UnwatchedSince = lastPoll } : one),
+            ],
+        };
+    }
 
     /// <summary>Keeps refused connections and logins across the reload that a new pod causes.</summary>
     public LastKnownCluster WithRefusalsOf(LastKnownCluster former)

@@ -76,6 +76,7 @@ internal sealed partial class JournalWriter(
             {
                 Succession = PrimarySuccession.From(state);
                 Branches = LoadBranches(state);
+                state = state with { LastKnown = state.LastKnown.AfterOutage() };
             }
             else
                 state = state with { LastKnown = state.LastKnown.WithRefusalsOf(_newest.LastKnown) };

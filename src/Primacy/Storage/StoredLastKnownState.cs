@@ -35,6 +35,8 @@ internal sealed record StoredLastKnownState
     [JsonPropertyName("answered_until")]
     public DateTimeOffset? PreviouslyReachableUntil { get; init; }
 
+    public DateTimeOffset? UnwatchedSince { get; init; }
+
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStreaming { get; init; }
 

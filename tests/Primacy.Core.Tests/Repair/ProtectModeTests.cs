@@ -55,6 +55,37 @@ public sealed class ProtectModeTests
     }
 
     [Theory]
+    [InlineData(-15, "b", false, "fence a now")]
+    [InlineData(-30, "b", false, "inconclusive")]
+    [InlineData(-15, "a", false, "inconclusive")]
+    [InlineData(-15, "b", true, "inconclusive")]
+    public void UnreachablePrimary_AnswersAfterAnOutageOfPrimacy_HasReturnedIfItPausedWhileWatched(
+        int resumed,
+        string followed,
+        bool isMissedAgain,
+        string expected
+    )
+    {
+        var older = Both.Members[0];
+        var absent = older.LastKnown! with { ReachableSince = null, SeenAt = Noon.AddSeconds(-70) };
+        var newer = Both.Members[1].LastKnown! with { SeenAt = Noon.AddSeconds(-20) };
+        absent = new LastKnownCluster(null, [absent, newer]).AfterOutage().Instances[0];
+        if (isMissedAgain)
+            absent = absent.AfterFailedProbe(ProbeFailure.TimedOut);
+        var back = absent with { PreviouslyReachableUntil = absent.SeenAt, ReachableSince = Noon, SeenAt = Noon };
+        var comparison = Both.Comparisons[0] with
+        {
+            OneWrote = new(new(0x5000), new(0x5040), 2, 2, Noon.AddSeconds(resumed), Noon),
+            OtherWrote = new(new(0x5000), new(0x5100), 2, 2, Noon.AddSeconds(-60), Noon),
+        };
+
+        var cluster = Both.With(older with { LastKnown = back })
+            .With(Standby("c", followed, followed == "a" ? 3u : 4u));
+
+        Assert.Equal(expected, Outcome(cluster with { Comparisons = [comparison] }));
+    }
+
+    [Theory]
     [InlineData(2, true, "sql pod pod")]
     [InlineData(1, true, "router over-limit")]
     [InlineData(2, false, "router partners-disagree")]

@@ -68,6 +68,31 @@ public sealed class ProtectionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task FrozenPrimary_WakesWhilePrimacyIsDown_IsFencedWithItsRowsSaved()
+    {
+        await _servers.CaughtUpAsync(3);
+        var ports = Lab.Instances.Select(one => one.Port);
+        await using var service = await ConfiguredRepairService.StartAsync(ports, Lab.Password, "mode: protect", None);
+        Lab.Freeze(1);
+        await Lab.PromoteAsync(2, Cancellation);
+        await Lab.FollowAsync(3, 2, Cancellation);
+        await SellAsync(2, "kept");
+        await service.NotifiedAsync("it may still accept writes");
+        await service.StopAsync();
+
+        Lab.Thaw(1);
+        await SellAsync(1, "stranded");
+        // The outage has to be longer than the time by which a probe may be late.
+        await RunAsync(1, "SELECT pg_sleep(4)");
+        await service.RestartAsync();
+
+        await service.NotifiedAsync("node-1 stays fenced");
+        await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
+        await service.ExportsAsync("public.sold.node-1.jsonl", "stranded");
+        await SellAsync(2, "again");
+    }
+
+    [Fact]
     public async Task Export_AfterTheServerHasRemovedItsWal_UsesTheRecording()
     {
         await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: propose");

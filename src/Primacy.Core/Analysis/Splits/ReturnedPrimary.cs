@@ -31,7 +31,7 @@ internal static class ReturnedPrimary
         )
             return false;
         // Without probes, a pause in its commits may be a quiet time, unless the cluster has moved on.
-        if ((takeover.Absence ?? (HasMovedOn(view, pair) ? takeover.Unobserved : null)) is not { } absence)
+        if ((HasMovedOn(view, pair) ? takeover.ShortestAbsence : takeover.Absence) is not { } absence)
             return false;
         // If most members have stayed with a silent primary, only Primacy has lost sight of it.
         if (!absence.WasRestarted && HasMajority(view, older))

@@ -63,8 +63,22 @@ internal sealed class Takeover
     /// <summary>The time from the promotion on in which the older primary was not seen; null if it was.</summary>
     public Absence? Absence => FindRestart() ?? FindSilence();
 
+    /// <summary>
+    /// Like <see cref="Absence"/>, but without the outages of Primacy: the older primary may have returned at any time
+    /// during one.
+    /// </summary>
+    public Absence? ShortestAbsence =>
+        Absence is { WasRestarted: false } silence
+        && _older.UnwatchedSince is { } since
+        && since < _older.ReachableSince
+            ? silence with
+            {
+                Until = ReturnBefore(since, _latest + PauseMin),
+            }
+            : Absence ?? Unobserved;
+
     /// <summary>The moments after a promotion during an outage of Primacy; null if it saw the promotion.</summary>
-    public Absence? Unobserved =>
+    Absence? Unobserved =>
         _newer.RoleChanged && !ForkDetection.IsRoleChangeObserved(_newer) && _latest + PauseMin < _newer.RoleSince
             ? new(_latest, _latest + PauseMin, WasRestarted: false)
             : null;
