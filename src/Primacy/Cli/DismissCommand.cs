@@ -39,12 +39,14 @@ internal static class DismissCommand
         var matches = open.Where(one => one.Cluster == name || one.Key == name).ToArray();
         if (matches is not [var loss])
         {
-            foreach (var match in matches)
+            // Each replica has its own keys, so that of an alert is unknown after a change of the leader.
+            var others = open.Where(one => name.StartsWith($"{one.Cluster}/", StringComparison.Ordinal)).ToArray();
+            foreach (var match in matches.Union(others))
                 call.Report($"{match.Key}: {match.State.Headline}");
             return call.Fail(
-                matches is []
-                    ? $"'{name}' has no open loss; 'primacy incidents' lists the clusters and keys"
-                    : $"'{name}' has several open losses; give the key of one"
+                others is not [] ? $"no open loss has the key '{name}'; give one of the keys above"
+                : matches is [] ? $"'{name}' has no open loss; 'primacy incidents' lists the clusters and keys"
+                : $"'{name}' has several open losses; give the key of one"
             );
         }
         var body = new DismissalBody(loss.Key, call.GetRequiredValue(Comment));

@@ -81,7 +81,13 @@ public sealed class LossServiceTests
         Assert.Equal(200, await service.PostAsync(Rescues, report));
         await service.NotifiedAsync("\"3 transactions of node-1 are missing on node-2. The export in /x on h");
 
-        Assert.Equal(0, (await service.CommandAsync("dismiss", "--comment", "sent again")).Exit);
+        var stale = await service.RunAsync(["dismiss", "orders/lost-commits/20260101T000000.000Z"], "-m", "an old one");
+        Assert.Equal(1, stale.Exit);
+        var key = stale
+            .Error.Split(' ')
+            .First(word => word.StartsWith("orders/", StringComparison.Ordinal))
+            .TrimEnd(':');
+        Assert.Equal(0, (await service.RunAsync(["dismiss", key], "--comment", "sent again")).Exit);
         await service.NotifiedAsync("Dismissed by anna: sent again");
         await service.RestartAsync();
         Assert.Equal("[]", await service.GetAsync(Losses));

@@ -149,15 +149,10 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
     public Task<CliRun> PlanAsync(params string[] arguments) => CommandAsync("plan", arguments);
 
     public Task<CliRun> CommandAsync(string command, params string[] arguments) =>
-        CliRun.Of([
-            command,
-            Cluster,
-            "--server",
-            $"{_host!.Address}",
-            "--token-file",
-            _directory["token"],
-            .. arguments,
-        ]);
+        RunAsync([command, Cluster], arguments);
+
+    public Task<CliRun> RunAsync(string[] command, params string[] options) =>
+        CliRun.Of([.. command, "--server", $"{_host!.Address}", "--token-file", _directory["token"], .. options]);
 
     /// <summary>Repeats <c>primacy plan</c> until its output contains a text.</summary>
     public Task PlanShowsAsync(string text, params string[] arguments) =>
