@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Ledger;
@@ -118,7 +119,7 @@ internal sealed partial class JournalWriter(
         }
         if (isDue || HasNews(step.State.LastKnown) || ViewChangeDetector.HasChanged(step.View, _view))
             await Queue.WaitAsync();
-        else if ((time.GetUtcNow() - _writtenAt).Duration() <= PositionAgeMax || !await Queue.WaitAsync(0))
+        else if ((time.GetUtcNow() - _writtenAt).Duration() <= PositionAgeMaxOf(step) || !await Queue.WaitAsync(0))
             return;
         try
         {
@@ -128,6 +129,23 @@ internal sealed partial class JournalWriter(
         {
             Queue.Release();
         }
+    }
+
+    /// <summary>
+    /// After a restart, the last write shows how long a former primary was seen to be absent. Just after a promotion,
+    /// the usual age would leave nothing of that time.
+    /// </summary>
+    static TimeSpan PositionAgeMaxOf(ClusterStep step)
+    {
+        var (isAbsent, isPromoted) = (false, false);
+        foreach (var one in step.State.LastKnown.Instances)
+        {
+            if (one.Role is not ServerRole.Primary)
+                continue;
+            isAbsent |= one.ReachableSince is null;
+            isPromoted |= one.RoleChanged && step.View.At - one.RoleSince < 2 * PositionAgeMax;
+        }
+        return isAbsent && isPromoted ? ForkDetection.UnobservedMax : PositionAgeMax;
     }
 
     void Append(ClusterStep step, LastKnownCluster before)

@@ -36,6 +36,29 @@ public sealed class JournalWriterTests
         );
     }
 
+    [Fact]
+    public async Task Load_SoonAfterAPromotion_KnowsHowLongTheFormerPrimaryWasSeenAbsent()
+    {
+        var state = ClusterState.Initial;
+        await PollAsync(Snapshots.Answered(Snapshots.Primary(1, "0/3000000", "db2")), Snapshots.Standby("db1"));
+        for (var second = 0; second < 28; second++)
+            await PollAsync(Snapshots.Failed(ProbeFailure.TimedOut), Snapshots.Primary(2, "0/3000100"));
+
+        var restarted = new JournalWriter("orders", _journal, _ => { }, _time, NullLogger<JournalWriter>.Instance);
+
+        var since = Assert.NotNull(restarted.Load().LastKnown.Instances[0].UnwatchedSince);
+        Assert.InRange((_time.GetUtcNow() - since).TotalSeconds, 0, 3);
+
+        ValueTask PollAsync(ProbeOutcome first, ServerState other)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            (string, ProbeOutcome)[] probes = [("db1", first), ("db2", Snapshots.Answered(other))];
+            var step = Snapshots.After(state, "orders", _time.GetUtcNow(), SupplementaryEvidence.None, probes).Step;
+            state = step.State;
+            return _writer.WriteAsync(step);
+        }
+    }
+
     [Theory]
     [MemberData(nameof(Changes))]
     public async Task Write_SignificantChange_StoresAtOnce(string change)
