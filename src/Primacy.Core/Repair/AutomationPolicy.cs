@@ -174,7 +174,8 @@ internal sealed class AutomationPolicy(
             && selected.Rejoin is not null;
         // In the other modes, the fence is part of the plan, which then waits before it restarts the loser.
         // So is a stop by command, which lasts and must not wait while clients can write.
-        var waitReason = FencesFirst && (isFenced || repairCase.Pods is not null) ? selected.Rejoin?.WaitReason : null;
+        var waitReason =
+            FencesFirst && (isFenced || selected.Rejoin is { ReplacesPods: true }) ? selected.Rejoin?.WaitReason : null;
         if (canRejoin && copy is null)
             return waitReason is not null && !PartitionWait.IsHarmful(repairCase, view, context.Options)
                 ? Decline([Objection.Waiting(ObjectionCodes.RejoinWaits, waitReason)])

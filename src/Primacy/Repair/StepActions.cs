@@ -219,6 +219,8 @@ internal sealed class StepActions(
     /// </summary>
     async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)
     {
+        if (await guard.AwaitRejoinAsync(step, reason => Log(new("repair.step", reason)), stop) is { } obstacle)
+            return StepResult.Failed($"{obstacle} The rejoin has not begun: rejoin {Run.Loser} by hand.");
         var result = await tools.RejoinerOf(step).RejoinAsync(request, stop);
         if (!result.IsPassing || (Run.IsAutomatic && !Plan.NeedsRows))
             return result;
@@ -227,7 +229,7 @@ internal sealed class StepActions(
             $"{Run.Loser} cannot connect to {Run.Keep}. Primacy repeats the rejoin until it can. {result.Outcome}",
             $"Check the network and the login from {Run.Loser} to {Run.Keep}."
         );
-        log.Write(progress.Feed.Newest[Run.Cluster], entry, actor: Run.Actor);
+        Log(entry);
         var started = time.GetTimestamp();
         var limit = Options.RejoinTimeout;
         while (result.IsPassing && time.GetElapsedTime(started) < limit)
@@ -238,6 +240,8 @@ internal sealed class StepActions(
                 : await tools.RejoinerOf(step).RejoinAsync(request, stop);
         }
         return result;
+
+        void Log(RepairLogEntry news) => log.Write(progress.Feed.Newest[Run.Cluster], news, actor: Run.Actor);
     }
 
     /// <summary>

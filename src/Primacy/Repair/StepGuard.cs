@@ -24,11 +24,16 @@ internal sealed class StepGuard(
     /// </summary>
     public async Task<string?> AwaitLastingResultAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
     {
-        if (!StartsLoser(step) || Plan.Steps.FirstOrDefault(one => one.Kind is PlanStepKind.Rejoin) is not { } rejoin)
+        if (
+            step.Kind is not PlanStepKind.Fence
+            || tools.FindFence(step.Method) is not { Effect: FenceEffect.RestartsServer }
+            || Plan.Steps.FirstOrDefault(one => one.Kind is PlanStepKind.Rejoin) is not { } rejoin
+            || !tools.RejoinerOf(rejoin).IsPassive
+        )
             return null;
         var isLogged = false;
         while (
-            !(step.Kind is PlanStepKind.Fence && IsWaitingHarmful)
+            !IsWaitingHarmful
             && await tools.RejoinerOf(rejoin).FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, stop) is { } reason
         )
         {
@@ -42,13 +47,34 @@ internal sealed class StepGuard(
         return null;
     }
 
-    bool StartsLoser(PlanStep step) =>
-        step.Kind switch
+    /// <summary>
+    /// Waits until a rejoin by Primacy can work. Returns why it is given up instead; null to go on. The loser is
+    /// already stopped, and no later plan could rejoin it, so an objection has to last.
+    /// </summary>
+    public async Task<string?> AwaitRejoinAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
+    {
+        var rejoiner = tools.RejoinerOf(step);
+        var started = time.GetTimestamp();
+        var lastAllowed = started;
+        string? logged = null;
+        while (
+            !rejoiner.IsPassive
+            && await rejoiner.FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, stop) is { } reason
+        )
         {
-            PlanStepKind.Fence => tools.FindFence(step.Method) is { Effect: FenceEffect.RestartsServer },
-            PlanStepKind.Rejoin => !tools.RejoinerOf(step).IsPassive,
-            _ => false,
-        };
+            if ((approved.Veto() ?? FindCurrentObjection(step)) is not { } objection)
+                lastAllowed = time.GetTimestamp();
+            else if (time.GetElapsedTime(lastAllowed) > timeouts.Observation)
+                return objection;
+            if (time.GetElapsedTime(started) > Options.RejoinTimeout)
+                return $"'rejoinTimeout' has passed. {reason}";
+            if (reason != logged)
+                logWait(reason);
+            logged = reason;
+            await Task.Delay(timeouts.Retry, time, stop);
+        }
+        return logged is null ? null : approved.Veto();
+    }
 
     bool IsWaitingHarmful => progress.Newest is { View: var view } && PartitionWait.IsHarmful(Plan.Case, view, Options);
 

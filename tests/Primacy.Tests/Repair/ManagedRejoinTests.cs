@@ -141,7 +141,10 @@ public sealed class ManagedRejoinTests
         await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr NOLOGIN", Cancellation);
         await repmgr.StartWithoutManagerAsync(1, Cancellation);
 
-        await EndAwaitedCheckpointAsync(repmgr, text => service.PlanShowsAsync(text));
+        await EndAwaitedCheckpointAsync(
+            repmgr,
+            text => service.PageShowsAsync("/api/v1/clusters/orders", $"Wait. {text}")
+        );
         await service.NotifiedAsync("exit code 255");
         await service.NotifiedAsync("node-1 cannot connect to node-2");
         await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "ALTER ROLE repmgr LOGIN", Cancellation);
@@ -169,7 +172,7 @@ public sealed class ManagedRejoinTests
         const string IsNeeded = "SELECT current_setting('server_version_num')::int < 160000";
         if (!await PeerEnvironment.ScalarAsync<bool>(repmgr.Ports[1], IsNeeded, Cancellation))
             return;
-        await shows("node-2 has completed its first checkpoint");
+        await shows("The rejoin waits until node-2 has completed its first checkpoint");
         await PeerEnvironment.ScalarAsync<object>(repmgr.Ports[1], "CHECKPOINT", Cancellation);
     }
 

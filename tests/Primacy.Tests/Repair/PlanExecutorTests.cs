@@ -270,6 +270,26 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         Assert.Contains("It was called.", run.Outcome, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false, "It was called.")]
+    [InlineData(true, "Not now. The rejoin has not begun: rejoin db1 by hand.")]
+    public async Task Rejoin_ThatWaits_IsGivenUpOnlyIfAnObjectionLasts(bool lasts, string outcome)
+    {
+        var waits = 0;
+        _rejoiners.Add(new FailingRejoiner { WaitReason = () => _fence.Fenced > 0 && ++waits < 4 ? "Later." : null });
+        var plan = (await _repairs.GetStatusAsync("orders", null, Cancellation))!.Plan!;
+        var approval = new PlanApproval("orders", "", null, "x", RepairRun.Automation)
+        {
+            Veto = () => waits == 2 || (lasts && waits > 2) ? "Not now." : null,
+        };
+
+        var started = _repairs.Start(plan, approval);
+        var run = await WaitForEndAsync(Assert.IsType<OperationResult<RepairRun>.Succeeded>(started).Value);
+
+        Assert.Contains(outcome, run.Outcome, StringComparison.Ordinal);
+        Assert.Equal(4, waits);
+    }
+
     RepairCoordinator RepairsWith(TimeSpan look)
     {
         var times = new RepairTimeouts
@@ -342,6 +362,11 @@ sealed class FailingRejoiner(int passingFailures = 0) : IRejoiner
         RepairTarget keep,
         CancellationToken cancellation
     ) => new(new ActionAvailability.Possible("Rejoins.", ""));
+
+    public Func<string?> WaitReason { get; init; } = () => null;
+
+    public Task<string?> FindWaitReasonAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation) =>
+        Task.FromResult(WaitReason());
 
     public Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
         Task.FromResult(

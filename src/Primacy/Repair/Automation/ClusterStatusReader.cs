@@ -89,12 +89,14 @@ internal sealed class ClusterStatusReader(
     {
         if (snapshot.Assessment.Headline.Code is VerdictCode.Healthy)
             return null;
-        if (
-            lookup.FindCluster(snapshot.Cluster) is { } cluster
-            && run is not { State: RepairRunState.Running }
-            && automation.GetStatus(cluster) is { State: AutomationState.Pending } pending
-        )
-            return new(pending.Summary, "", RepairPhase.Announced);
+        if (lookup.FindCluster(snapshot.Cluster) is { } cluster && run is not { State: RepairRunState.Running })
+        {
+            var status = automation.GetStatus(cluster);
+            if (status is { State: AutomationState.Pending })
+                return new(status.Summary, "", RepairPhase.Announced);
+            if (status is { Objections: [{ Code: ObjectionCodes.RejoinWaits }] })
+                return new(status.Summary, $"Wait. {status.Summary}", RepairPhase.Fenced);
+        }
         if (run is null || RepairDescription.Of(run) is not { } progress)
             return null;
         return progress with { Summary = run.FailedStep?.Outcome ?? progress.Summary };

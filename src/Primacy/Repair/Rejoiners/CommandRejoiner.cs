@@ -11,7 +11,7 @@ internal sealed class CommandRejoiner(ServerLookup lookup, TimeProvider time) : 
         RepairTarget loser,
         RepairTarget keep,
         CancellationToken cancellation
-    ) => new(CommandFor(loser, keep).Availability);
+    ) => new(AvailabilityOf(CommandFor(loser, keep)));
 
     public async Task<ActionAvailability.Impossible?> FindObstacleAsync(
         RepairTarget loser,
@@ -39,9 +39,17 @@ internal sealed class CommandRejoiner(ServerLookup lookup, TimeProvider time) : 
     public async Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation)
     {
         var command = CommandFor(request.Loser, request.Keep);
-        return request.FindRefusal(command.Availability)
+        return request.FindRefusal(AvailabilityOf(command))
             ?? await command.RunAsync(lookup.OptionsOf(request.Loser.Cluster).RejoinTimeout, time, cancellation);
     }
+
+    static ActionAvailability AvailabilityOf(RepairCommand command) =>
+        command is { OnlyRewinds: true, Availability: ActionAvailability.Possible run }
+            ? run with
+            {
+                Description = $"May wait minutes for the primary's first checkpoint. {run.Description}",
+            }
+            : command.Availability;
 
     RepairCommand CommandFor(RepairTarget loser, RepairTarget keep) =>
         lookup.GetCommand(options => options.RejoinCommand, loser.Cluster, loser.ToInstance(), keep.ToInstance());

@@ -42,10 +42,9 @@ internal sealed class RewindCheck(ServerLookup lookup)
         return await AskAsync(keep, lacksCheckpoint, cancellation) switch
         {
             false => null,
-            true => $"pg_rewind does nothing until {keep.Instance} has completed its first checkpoint as the primary, "
-                + "which may take minutes. The rejoin follows then.",
-            null => $"{keep.Instance} accepts no new session of Primacy, which checks that pg_rewind can work. "
-                + "The rejoin follows when it does.",
+            true => $"The rejoin waits until {keep.Instance} has completed its first checkpoint as the primary, "
+                + "which pg_rewind needs. That may take minutes.",
+            null => $"The rejoin waits until {keep.Instance} accepts a new session of Primacy.",
         };
     }
 
