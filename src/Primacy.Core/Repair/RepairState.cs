@@ -63,6 +63,9 @@ internal sealed record ServerRepair(RepairTarget Server)
 {
     public LoserPhase Phase { get; init; }
 
+    /// <summary>The split that its attempts belong to; null before its first one.</summary>
+    public string? Incident { get; init; }
+
     /// <summary>True once a plan has had it as its loser.</summary>
     public bool WasInPlan { get; init; }
 
@@ -77,6 +80,29 @@ internal sealed record ServerRepair(RepairTarget Server)
         Attempts.LastOrDefault(one => one.Action is RepairAction.UrgentFence or RepairAction.Fence);
 
     public Attempt? Last(RepairAction action) => Attempts.FirstOrDefault(one => one.Action == action);
+
+    /// <summary>
+    /// Forgets the attempts of an earlier split, which say nothing about this fence and these rows. A gap in sequences
+    /// belongs to the promotion.
+    /// </summary>
+    public ServerRepair During(string? incident) =>
+        incident is null || incident == Incident ? this
+        : Incident is null ? this with { Incident = incident }
+        : new(Server)
+        {
+            Incident = incident,
+            Attempts = [.. Attempts.Where(one => one.Action is RepairAction.LeaveGap)],
+        };
+
+    /// <summary>Without a fence, clients may write more than was saved, and a count need not show that.</summary>
+    public ServerRepair WithoutSavedRows() =>
+        this with
+        {
+            Attempts =
+            [
+                .. Attempts.Where(one => one.Action is not (RepairAction.Export or RepairAction.MoveSequences)),
+            ],
+        };
 
     public ServerRepair After(Attempt attempt) =>
         this with

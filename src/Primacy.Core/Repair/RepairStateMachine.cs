@@ -29,7 +29,7 @@ internal sealed class RepairStateMachine
     RepairStateMachine(RepairState state, RepairInputs inputs, DateTimeOffset now)
     {
         (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
-        (_servers, _pending) = ([.. state.Servers], [.. state.Pending]);
+        (_servers, _pending) = ([.. state.Servers.Select(one => one.During(Context.Incident))], [.. state.Pending]);
     }
 
     ClusterView View => _inputs.View;
@@ -69,6 +69,8 @@ internal sealed class RepairStateMachine
         foreach (var member in View.Members.Where(one => one.State is not null))
         {
             var server = Find(RepairCaseFinder.TargetOnAnyTimeline(View, member));
+            if (member.State is { IsFenced: false })
+                server = server.WithoutSavedRows();
             Advance(member, server.Server, PhaseOf(member, server));
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
@@ -393,13 +395,18 @@ internal sealed class RepairStateMachine
         if (FindSideWithRows(member) is not { } side)
             return null;
         var export = Find(RepairCaseFinder.TargetOnAnyTimeline(View, member)).Last(RepairAction.Export);
-        if (export is null || !(side.IsLeaking || Covers(export, side)))
+        if (export is null || !HasSameKeep(export.Result.Effect) || !(side.IsLeaking || Covers(export, side)))
             return Objection.Waiting(ObjectionCodes.RowsNotSaved, $"The rows of {member.Id} are being exported.");
         return export.Status is EffectStatus.Done ? null : new(ObjectionCodes.RowsNotSaved, export.Result.Text);
     }
 
-    static bool Covers(Attempt? attempt, SplitSide side) =>
-        attempt is not null && (attempt.Result.Effect.Commits ?? 0) >= (side.ClientCommits ?? 0);
+    bool Covers(Attempt? attempt, SplitSide side) =>
+        attempt?.Result.Effect is { } effect
+        && (effect.Commits ?? 0) >= (side.ClientCommits ?? 0)
+        && HasSameKeep(effect);
+
+    /// <summary>Another primary to keep may have another fork, and thus lack other rows.</summary>
+    bool HasSameKeep(RepairEffect effect) => FindOpenPrimary() is not { } keep || keep == effect.Keep;
 
     string? FindExport() =>
         _servers
@@ -430,7 +437,8 @@ internal sealed class RepairStateMachine
         View[known.Server.Instance] is not { } member
         || (member.State is not null && RepairCaseFinder.TargetOnAnyTimeline(View, member) != known.Server);
 
-    ServerRepair Find(RepairTarget server) => _servers.Find(one => one.Server == server) ?? new(server);
+    ServerRepair Find(RepairTarget server) =>
+        _servers.Find(one => one.Server == server) ?? new(server) { Incident = Context.Incident };
 
     void Save(ServerRepair server)
     {

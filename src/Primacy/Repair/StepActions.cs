@@ -178,9 +178,7 @@ internal sealed class StepActions(
     async Task<SavedRows?> ExportRowsAsync(long? lost, CancellationToken stop) =>
         tools.Rows is null || progress.StoppedAt is null || lost == 0
             ? null
-            : await tools
-                .Rows.SaveAsync(Plan.Case.Loser, Plan.Case.Keep, lost ?? long.MaxValue, isRepeated: true)
-                .WaitAsync(stop);
+            : await tools.Rows.SaveAsync(Plan.Case.Loser, Plan.Case.Keep, lost).WaitAsync(stop);
 
     async Task<StepResult> CompleteAsync(CancellationToken stop)
     {
@@ -219,8 +217,6 @@ internal sealed class StepActions(
     /// </summary>
     async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)
     {
-        if (await guard.AwaitRejoinAsync(step, reason => Log(new("repair.step", reason)), stop) is { } obstacle)
-            return StepResult.Failed($"{obstacle} The rejoin has not begun: rejoin {Run.Loser} by hand.");
         var result = await tools.RejoinerOf(step).RejoinAsync(request, stop);
         if (!result.IsPassing || (Run.IsAutomatic && !Plan.NeedsRows))
             return result;
@@ -229,7 +225,7 @@ internal sealed class StepActions(
             $"{Run.Loser} cannot connect to {Run.Keep}. Primacy repeats the rejoin until it can. {result.Outcome}",
             $"Check the network and the login from {Run.Loser} to {Run.Keep}."
         );
-        Log(entry);
+        log.Write(progress.Feed.Newest[Run.Cluster], entry, actor: Run.Actor);
         var started = time.GetTimestamp();
         var limit = Options.RejoinTimeout;
         while (result.IsPassing && time.GetElapsedTime(started) < limit)
@@ -240,8 +236,6 @@ internal sealed class StepActions(
                 : await tools.RejoinerOf(step).RejoinAsync(request, stop);
         }
         return result;
-
-        void Log(RepairLogEntry news) => log.Write(progress.Feed.Newest[Run.Cluster], news, actor: Run.Actor);
     }
 
     /// <summary>

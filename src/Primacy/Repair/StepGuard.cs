@@ -24,6 +24,8 @@ internal sealed class StepGuard(
     /// </summary>
     public async Task<string?> AwaitLastingResultAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
     {
+        if (step.Kind is PlanStepKind.Rejoin && IsGuarded(step))
+            return await AwaitRejoinAsync(step, logWait, stop);
         if (
             step.Kind is not PlanStepKind.Fence
             || tools.FindFence(step.Method) is not { Effect: FenceEffect.RestartsServer }
@@ -47,33 +49,32 @@ internal sealed class StepGuard(
         return null;
     }
 
-    /// <summary>
-    /// Waits until a rejoin by Primacy can work. Returns why it is given up instead; null to go on. The loser is
-    /// already stopped, and no later plan could rejoin it, so an objection has to last.
-    /// </summary>
-    public async Task<string?> AwaitRejoinAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
+    /// <summary>The loser may be stopped, and then no later plan can rejoin it. So an objection has to last.</summary>
+    async Task<string?> AwaitRejoinAsync(PlanStep step, Action<string> logWait, CancellationToken stop)
     {
-        var rejoiner = tools.RejoinerOf(step);
+        var byHand = $"If {Run.Loser} is stopped, rejoin it by hand.";
         var started = time.GetTimestamp();
         var lastAllowed = started;
         string? logged = null;
-        while (
-            !rejoiner.IsPassive
-            && await rejoiner.FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, stop) is { } reason
-        )
+        while (true)
         {
-            if ((approved.Veto() ?? FindCurrentObjection(step)) is not { } objection)
+            var reason = await tools.RejoinerOf(step).FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, stop);
+            var objection = approved.Veto() ?? FindCurrentObjection(step);
+            if (reason is null && (logged is null || objection is null))
+                return null;
+            if (objection is null)
                 lastAllowed = time.GetTimestamp();
             else if (time.GetElapsedTime(lastAllowed) > timeouts.Observation)
-                return objection;
+                return $"{objection} {byHand}";
             if (time.GetElapsedTime(started) > Options.RejoinTimeout)
-                return $"'rejoinTimeout' has passed. {reason}";
-            if (reason != logged)
+                return $"'rejoinTimeout' has passed. {reason ?? objection} {byHand}";
+            if (reason is not null && reason != logged)
+            {
                 logWait(reason);
-            logged = reason;
+                logged = reason;
+            }
             await Task.Delay(timeouts.Retry, time, stop);
         }
-        return logged is null ? null : approved.Veto();
     }
 
     bool IsWaitingHarmful => progress.Newest is { View: var view } && PartitionWait.IsHarmful(Plan.Case, view, Options);

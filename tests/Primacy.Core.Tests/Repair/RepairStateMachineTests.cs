@@ -90,6 +90,39 @@ public sealed class RepairStateMachineTests
     }
 
     [Fact]
+    public void Postmaster_ThatLosesASecondSplit_HasItsRowsSavedAgain()
+    {
+        var later = Protect with { Incident = "a later split" };
+        Step(Returned);
+        Step(Closed);
+        Step(Closed.With(Silent("b")), ending: (Hold, EffectStatus.Overridden));
+        _now += TimeSpan.FromMinutes(1);
+
+        Assert.Equal([UrgentFence], Step(Returned, later));
+        Assert.Equal([Hold, Export, MoveSequences], Step(Closed, later));
+        Assert.Equal(LoserPhase.Fenced, Phase);
+    }
+
+    [Fact]
+    public void Export_AgainstAFormerPostmasterOfTheKeptPrimary_IsRepeated()
+    {
+        var kept = Closed.Members[1];
+        Step(Closed);
+
+        Assert.Contains(Export, Step(Closed.With(Change(kept, state => state with { StartedAt = Noon }))));
+        Assert.Equal(LoserPhase.Fenced, Phase);
+    }
+
+    [Fact]
+    public void Export_BeforeTheFenceWasLifted_IsRepeated()
+    {
+        Step(Closed);
+        Step(Returned);
+
+        Assert.Contains(Export, Step(Closed));
+    }
+
+    [Fact]
     public void LoserThatStopsAnswering_IsNoLongerBeingFenced()
     {
         Step(Returned);
@@ -108,7 +141,7 @@ public sealed class RepairStateMachineTests
         (RepairAction Action, EffectStatus Status) ending = default
     )
     {
-        context = (context ?? Protect) with { Incident = Returned.Case().Incident };
+        context = (context ?? Protect) with { Incident = context?.Incident ?? Returned.Case().Incident };
         var inputs = new RepairInputs(cluster.View, cluster.Assessment, cluster.Incidents, context, _ => Actions)
         {
             Results =

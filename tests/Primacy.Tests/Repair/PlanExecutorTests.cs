@@ -272,7 +272,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
 
     [Theory]
     [InlineData(false, "It was called.")]
-    [InlineData(true, "Not now. The rejoin has not begun: rejoin db1 by hand.")]
+    [InlineData(true, "Not now. If db1 is stopped, rejoin it by hand.")]
     public async Task Rejoin_ThatWaits_IsGivenUpOnlyIfAnObjectionLasts(bool lasts, string outcome)
     {
         var waits = 0;
@@ -280,14 +280,35 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         var plan = (await _repairs.GetStatusAsync("orders", null, Cancellation))!.Plan!;
         var approval = new PlanApproval("orders", "", null, "x", RepairRun.Automation)
         {
-            Veto = () => waits == 2 || (lasts && waits > 2) ? "Not now." : null,
+            Veto = () => waits is 2 or 4 || (lasts && waits > 2) ? "Not now." : null,
         };
 
         var started = _repairs.Start(plan, approval);
         var run = await WaitForEndAsync(Assert.IsType<OperationResult<RepairRun>.Succeeded>(started).Value);
 
         Assert.Contains(outcome, run.Outcome, StringComparison.Ordinal);
-        Assert.Equal(4, waits);
+    }
+
+    [Fact]
+    public async Task Rejoin_FenceIsLiftedDuringItsWait_IsNotStarted()
+    {
+        _rejoiners.Add(new FailingRejoiner { WaitReason = WaitOnce });
+
+        var run = await WaitForEndAsync(await ApproveAsync());
+
+        Assert.Contains(
+            "Stopped before step 5, rejoin (scripted): shop is open.",
+            run.Outcome,
+            StringComparison.Ordinal
+        );
+
+        string? WaitOnce()
+        {
+            if (_fence.Fenced == 0 || _fence.Breach is not null)
+                return null;
+            _fence.Breach = "shop is open.";
+            return "Later.";
+        }
     }
 
     RepairCoordinator RepairsWith(TimeSpan look)

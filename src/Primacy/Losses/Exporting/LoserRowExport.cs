@@ -32,12 +32,11 @@ internal sealed class LoserRowExport(
     readonly Lock _gate = new();
 
     /// <summary>
-    /// Returns the export that has at least these client transactions, and starts it if there is none.
+    /// Returns the export that has at least these client transactions, and starts one if none is complete or running.
     /// </summary>
     /// <param name="keep">The primary that shows the fork.</param>
-    /// <param name="commits">Its client transactions as counted so far; null if they are not counted.</param>
-    /// <param name="isRepeated">True to try again if the last result is incomplete.</param>
-    public Task<SavedRows> SaveAsync(RepairTarget loser, RepairTarget keep, long? commits, bool isRepeated = false)
+    /// <param name="commits">Its client transactions as counted so far; null if unknown, which needs a new export.</param>
+    public Task<SavedRows> SaveAsync(RepairTarget loser, RepairTarget keep, long? commits)
     {
         lock (_gate)
         {
@@ -45,13 +44,8 @@ internal sealed class LoserRowExport(
                 _latest.GetValueOrDefault(loser.Cluster) is { } one && (one.Loser, one.Keep) == (loser, keep)
                     ? one
                     : null;
-            var isUseless = isRepeated && former?.Result is { IsCompletedSuccessfully: true, Result.IsComplete: false };
-            // Each export reads all rows, so a leaking fence does not queue one for every count.
-            if (
-                former is not null
-                && !isUseless
-                && ((commits ?? 0) <= (former.Commits ?? 0) || !(isRepeated || former.Result.IsCompleted))
-            )
+            var isUseless = former?.Result is { IsCompletedSuccessfully: true, Result.IsComplete: false };
+            if (former is not null && !isUseless && commits <= former.Commits)
                 return former.Result;
             var result = Task.Run(() => ExportAsync(loser, keep, former?.Result));
             _latest[loser.Cluster] = new(loser, keep, commits, result);

@@ -148,7 +148,7 @@ internal sealed partial class EffectExecutor(
     {
         if (tools.Rows is not { } rows)
             return StepResult.Failed("The rows were not exported: this service saves none.");
-        var saved = await rows.SaveAsync(effect.Server, keep, effect.Commits, isRepeated: true).WaitAsync(stop);
+        var saved = await rows.SaveAsync(effect.Server, keep, effect.Commits).WaitAsync(stop);
         log.Write(snapshot, effect.Server.Instance, saved);
         return new(saved.IsComplete, saved.Summary);
     }
