@@ -75,6 +75,27 @@ public sealed class LostMergeTests
         Assert.Equal("(40)", await ListOrdersAsync(lab, 2));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Recover_OntoTheServerThatTheLostMergeCameFrom_DoublesNoRow(bool isRestarted)
+    {
+        await using var lab = await StartAsync();
+        await lab.Servers.RunAsync(1, Order("other"));
+        Expect(await RecoverAsync(lab, 1, From(lab, 3)), 0, "1 transaction is back");
+        await lab.ExportAsync([1, 3], "rows");
+        if (isRestarted)
+        {
+            await lab.Servers.Lab.StopAsync(3, TestContext.Current.CancellationToken);
+            await lab.Servers.Lab.StartAsync(3, TestContext.Current.CancellationToken);
+        }
+
+        var run = await RecoverAsync(lab, 3, From(lab, 1));
+
+        Assert.Equal("(38) (first) (other)", await ListOrdersAsync(lab, 3));
+        Expect(run, isRestarted ? 3 : 0, isRestarted ? "--other-branch" : "1 transaction is back");
+    }
+
     [Fact]
     public async Task Recover_SeveralLostMergesAndAnUndo_BringsEachRowOnce()
     {
@@ -154,6 +175,8 @@ public sealed class LostMergeTests
         await lab.Servers.RunAsync(3, Order("first"));
         await lab.ExportAsync([3, 1], "first");
         await File.WriteAllTextAsync(DecisionsOf(lab), "add stock.n");
+        // This gives node-2 a later fork than node-3, as on a server with clients.
+        await lab.Servers.RunAsync(1, "CHECKPOINT");
         await lab.Servers.CatchUpAsync(1, 2);
         return lab;
     }

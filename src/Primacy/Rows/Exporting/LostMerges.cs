@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Wal;
@@ -28,6 +29,9 @@ internal sealed class LostMerges(ExportedSide side)
 
     /// <summary>The transactions that each merge has carried, and no undo has taken back, by the merge's ID.</summary>
     public Dictionary<uint, List<RecordedCommit>> Originals { get; } = [];
+
+    /// <summary>The fork and the postmaster from which each merge has taken them, by the merge's ID.</summary>
+    public Dictionary<uint, string> Origins { get; } = [];
 
     /// <summary>The ID of the merge and the transactions that each undo has taken back, by the undo's ID.</summary>
     public Dictionary<uint, (uint Merge, List<RecordedCommit> Commits)> Undos { get; } = [];
@@ -92,8 +96,15 @@ internal sealed class LostMerges(ExportedSide side)
         if (isUndo)
             Undos[run.Writer] = (run.Transaction, ListCommits(rows));
         else if (side.Log.Contains(run.Transaction))
-            Originals[run.Transaction] = ListCommits(rows);
+            (Originals[run.Transaction], Origins[run.Transaction]) = (ListCommits(rows), run.Origin);
     }
+
+    /// <summary>Reads the column "name" of the entry "run", without the header of its value.</summary>
+    static string ReadOrigin(StoredRow run) =>
+        StoredRow.TrySplit(run.Bytes, [.. JournalColumns, new("", -1, 4)]) is [.., var name]
+        && name.Span.IndexOf("fork="u8) is >= 0 and var start
+            ? Encoding.ASCII.GetString(name.Span[start..])
+            : "";
 
     static List<RecordedCommit> ListCommits(IEnumerable<HistoryRow> rows) =>
         [
@@ -127,11 +138,11 @@ internal sealed class LostMerges(ExportedSide side)
             if (BinaryPrimitives.TryReadInt64LittleEndian(committed.Span, out var at))
                 rows.Add(new(writer, transaction, at));
             else if (values[0].Span.EndsWith("run"u8))
-                rows.Add(new(writer, transaction, null));
+                rows.Add(new(writer, transaction, null, ReadOrigin(row)));
         }
     }
 
     /// <summary>A row of the history, with the ID of the transaction that has written it.</summary>
     /// <param name="Committed">Null in the entry "run" of a journal.</param>
-    sealed record HistoryRow(uint Writer, uint Transaction, long? Committed);
+    sealed record HistoryRow(uint Writer, uint Transaction, long? Committed, string Origin = "");
 }

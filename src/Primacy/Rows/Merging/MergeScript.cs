@@ -187,6 +187,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     void CopyLostMerges(LostMerges merges)
     {
         Copy("merge_originals", merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
+        Copy("merge_origins", merges.Origins.Select(merge => Line(merge.Key, merge.Value)));
         Copy("merge_undos", merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
 
         static IEnumerable<string> List(uint transaction, List<RecordedCommit> commits, params object[] more) =>

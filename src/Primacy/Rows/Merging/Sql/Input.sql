@@ -11,6 +11,8 @@ CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
 CREATE TEMP TABLE merge_originals (transaction int8, id int8, committed timestamptz);
+-- The server from which each of these merges has taken them, as origin_of describes it.
+CREATE TEMP TABLE merge_origins (transaction int8, origin text);
 -- The transactions that are undos, with those that each has taken back. "run" is the transaction of their merge.
 CREATE TEMP TABLE merge_undos (transaction int8, id int8, committed timestamptz, run int8);
 -- The loser's last values; null for a sequence that was never used.
@@ -44,6 +46,12 @@ CREATE TEMP TABLE merge_columns (
     staged text, root regclass, name name, number int, type regtype, staged_type text, declared_type text,
     is_opaque bool, is_domain bool, typed text, form text, is_generated bool, is_identity bool, is_required bool,
     has_default bool, PRIMARY KEY (staged, name));
+
+-- Names a postmaster on one side of the export's fork.
+CREATE FUNCTION origin_of(started timestamptz) RETURNS text LANGUAGE sql AS $$
+    SELECT format('fork=%s started=%s', fork, to_char(started AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US'))
+      FROM merge_branch
+$$;
 
 CREATE FUNCTION describe_columns(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
     SELECT t.staged, t.root, attname, array_position(t.columns, attname), y.oid::regtype,

@@ -4,7 +4,8 @@
 -- part of a publication FOR ALL TABLES, whose subscribers would stop at a table that they lack.
 
 -- The columns of a journal, and the one that was loaded last. Later releases must read these entries:
---   run          the "transaction" of the merge. "facts" has the branch, and the oldest transaction that was running
+--   run          the "transaction" of the merge. "facts" has the branch, and the oldest transaction that was running.
+--                "name" is the origin of the transactions
 --   table        "name" is the staged table, and "facts" has the columns of its rows
 --   decision     "facts" has a reference or a rule
 --   transaction  a carried transaction
@@ -99,8 +100,9 @@ END $$;
 CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     TRUNCATE merge_journal;
     INSERT INTO merge_journal (entry, name, facts)
-    SELECT 'run', NULL, jsonb_build_object('fork', (SELECT fork FROM merge_branch), 'timeline', timeline, 'side', side,
-                                           'oldest', without_epoch(txid_snapshot_xmin(txid_current_snapshot())))
+    SELECT 'run', origin_of(started),
+           jsonb_build_object('fork', (SELECT fork FROM merge_branch), 'timeline', timeline, 'side', side,
+                              'oldest', without_epoch(txid_snapshot_xmin(txid_current_snapshot())))
       FROM merge_source
     UNION ALL
     SELECT 'table', staged, jsonb_build_object(

@@ -1,6 +1,9 @@
 -- A failover can lose a merge. Its rows are then in two exports: in that of the "original" transactions, and in that of
 -- the server which ran the merge. Whichever is merged first carries them, and the other one leaves them out.
 --
+-- If the first loser is the primary again, it has the originals without any journal. Its postmaster proves that. After
+-- a restart, a third branch from the same fork would look the same, so a person decides.
+--
 -- A failover can also lose an undo. Its rows are not applied, because the journal of its merge has to go with them: it
 -- is held back until the undo was repeated here. If its merge is lost, too, the export has the net result of both.
 
@@ -71,13 +74,25 @@ CREATE FUNCTION repeated_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
 $$;
 
 -- The rows may have other keys here, so those that refer to them must be held back, too.
-CREATE PROCEDURE hold_repeated_merges() LANGUAGE sql AS $$
+CREATE PROCEDURE hold_repeated_merges() LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO merge_received
+    SELECT id, committed, false FROM merge_originals JOIN merge_origins USING (transaction)
+     WHERE origin = origin_of(pg_postmaster_start_time());
     INSERT INTO merge_held
     SELECT g, 'belongs to a lost undo, or changed its rows; take that merge back again with --undo, and repeat this'
       FROM merge_missing_undos JOIN merge_transactions USING (id) ON CONFLICT DO NOTHING;
     INSERT INTO merge_held SELECT g, repeated_reason() FROM merge_repeated JOIN merge_transactions USING (id)
-        ON CONFLICT DO NOTHING
-$$;
+        ON CONFLICT DO NOTHING;
+    INSERT INTO merge_held
+    SELECT g, 'belongs to a lost merge, or changed its rows, and they may have come from this server''s own branch; '
+              'if they are missing here, repeat with -v other_branch=1'
+      FROM merge_origins AS m JOIN merge_transactions ON id = transaction, merge_options
+     WHERE starts_with(origin, origin_of(NULL)) AND NOT other_branch
+       AND EXISTS (SELECT FROM merge_originals AS o WHERE o.transaction = m.transaction
+                      AND (NOT is_same_system() OR coalesce(status_of(o.id), 'committed') = 'committed'))
+        ON CONFLICT DO NOTHING;
+END $$;
 
 -- When the holds have spread, a group of which nothing is missing counts as carried earlier.
 CREATE PROCEDURE settle_repeated_merges() LANGUAGE sql AS $$
