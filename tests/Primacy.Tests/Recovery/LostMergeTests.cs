@@ -97,6 +97,22 @@ public sealed class LostMergeTests
     }
 
     [Fact]
+    public async Task Recover_MergeLostTwice_IsHeldOnTheServerThatItCameFrom()
+    {
+        await using var lab = await StartAsync();
+        await lab.Servers.SplitAsync(2);
+        Expect(await RecoverAsync(lab, 1, From(lab, 3)), 0, "1 transaction is back");
+        await lab.ExportAsync();
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 0, "1 transaction is back");
+        await lab.ExportAsync([2, 3], "again");
+
+        var run = await RecoverAsync(lab, 3, ["--from", lab.FindFile("", "", "again"), .. From(lab, 2)[2..]]);
+
+        Assert.Equal("(39) (first)", await ListOrdersAsync(lab, 3));
+        Expect(run, 3, "--other-branch");
+    }
+
+    [Fact]
     public async Task Recover_SeveralLostMergesAndAnUndo_BringsEachRowOnce()
     {
         await using var lab = await StartAsync();

@@ -2,7 +2,8 @@
 -- the server which ran the merge. Whichever is merged first carries them, and the other one leaves them out.
 --
 -- If the first loser is the primary again, it has the originals without any journal. Its postmaster proves that. After
--- a restart, a third branch from the same fork would look the same, so a person decides.
+-- a restart, or if the merge was lost twice, a third branch would look the same, so a person decides. Only a server
+-- that forked later than the origin certainly lacks them.
 --
 -- A failover can also lose an undo. Its rows are not applied, because the journal of its merge has to go with them: it
 -- is held back until the undo was repeated here. If its merge is lost, too, the export has the net result of both.
@@ -87,8 +88,8 @@ BEGIN
     INSERT INTO merge_held
     SELECT g, 'belongs to a lost merge, or changed its rows, and they may have come from this server''s own branch; '
               'if they are missing here, repeat with -v other_branch=1'
-      FROM merge_origins AS m JOIN merge_transactions ON id = transaction, merge_options
-     WHERE starts_with(origin, origin_of(NULL)) AND NOT other_branch
+      FROM merge_origins AS m JOIN merge_transactions ON id = transaction, merge_options, merge_branch
+     WHERE substring(origin FROM '^fork=([0-9A-F]+/[0-9A-F]+) ')::pg_lsn >= fork::pg_lsn AND NOT other_branch
        AND EXISTS (SELECT FROM merge_originals AS o WHERE o.transaction = m.transaction
                       AND (NOT is_same_system() OR coalesce(status_of(o.id), 'committed') = 'committed'))
         ON CONFLICT DO NOTHING;
