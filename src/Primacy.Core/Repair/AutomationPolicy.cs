@@ -172,10 +172,7 @@ internal sealed class AutomationPolicy(
             // Without a fence that leaves the server running, its rows cannot be saved first.
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
             && selected.Rejoin is not null;
-        // In the other modes, the fence is part of the plan, which then waits before it restarts the loser.
-        // So is a stop by command, which lasts and must not wait while clients can write.
-        var waitReason =
-            FencesFirst && (isFenced || selected.Rejoin is { ReplacesPods: true }) ? selected.Rejoin?.WaitReason : null;
+        var waitReason = FindWaitReason(selected, isFenced);
         if (canRejoin && copy is null)
             return waitReason is not null && !PartitionWait.IsHarmful(repairCase, view, context.Options)
                 ? Decline([Objection.Waiting(ObjectionCodes.RejoinWaits, waitReason)])
@@ -184,6 +181,13 @@ internal sealed class AutomationPolicy(
             ? Decline([copy ?? NoRejoin(repairCase, actions)])
             : Plan(repairCase, OnlyFence(actions));
     }
+
+    /// <summary>
+    /// In the other modes, the fence is part of the plan, which then waits before it restarts the loser. So is a stop
+    /// by command, which lasts and must not wait while clients can write.
+    /// </summary>
+    string? FindWaitReason(SelectedActions selected, bool isFenced) =>
+        FencesFirst && (isFenced || selected.Rejoin is { ReplacesPods: true }) ? selected.Rejoin?.WaitReason : null;
 
     AutomationDecision Plan(RepairCase repairCase, AvailableActions actions)
     {

@@ -35,7 +35,7 @@ internal sealed class LoserRowExport(
     /// Returns the export that has at least these client transactions, and starts one if none is complete or running.
     /// </summary>
     /// <param name="keep">The primary that shows the fork.</param>
-    /// <param name="commits">Its client transactions as counted so far; null if unknown, which needs a new export.</param>
+    /// <param name="commits">Its client transactions as counted so far; null always needs a new export.</param>
     public Task<SavedRows> SaveAsync(RepairTarget loser, RepairTarget keep, long? commits)
     {
         lock (_gate)
