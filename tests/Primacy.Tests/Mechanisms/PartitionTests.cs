@@ -49,7 +49,6 @@ public sealed class PartitionTests
             // Without client data on node-1, the majority's node-2 would correctly be recommended.
             await cluster.InsertOrdersAsync(1);
             await lab.PromoteAsync(2, MonitoredCluster.Cancellation);
-            await cluster.Service.WaitForFollowerAsync("west-2", "west-1");
         });
 
         await cluster.ExpectNotificationAsync(
