@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Primacy.Rows.Exporting;
 
 namespace Primacy.Recovery;
@@ -6,7 +7,7 @@ namespace Primacy.Recovery;
 /// The decisions for a cluster. Lines after a heading such as [shop] apply to that database, and lines before the first
 /// heading apply to all. The server parses the lines themselves.
 /// </summary>
-internal sealed record DecisionText(string Text)
+internal sealed partial record DecisionText(string Text)
 {
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>
@@ -16,11 +17,29 @@ internal sealed record DecisionText(string Text)
     public IReadOnlyList<string> List(string database) =>
         [.. Parse().Where(line => line.AppliesTo(database) && line.Text is [not '#', ..]).Select(line => line.Text)];
 
+    /// <summary>Corrects the capitals and quotes of headings, if that leaves only one of these databases.</summary>
+    public DecisionText SpelledAs(IReadOnlyList<string> databases)
+    {
+        return Join(Parse().Select(line => line is { IsHeading: true, Database: { } name } ? Spell(line, name) : line));
+
+        Line Spell(Line heading, string name)
+        {
+            var bare = name.Trim().Trim('"', '\'');
+            var similar = databases.Where(one => one.Equals(bare, StringComparison.OrdinalIgnoreCase)).ToArray();
+            var meant = similar is [var only] ? only : Array.Find(similar, one => one == bare);
+            return meant is null || databases.Contains(name) ? heading : Line.HeadingOf(meant);
+        }
+    }
+
+    /// <summary>Returns the headings that name none of these databases.</summary>
+    public IEnumerable<string> FindUnknownHeadings(IReadOnlyList<string> databases) =>
+        Parse().Select(line => line.Database).OfType<string>().Except(databases);
+
     public DecisionText Add(string database, string decision)
     {
         var lines = Parse().ToList();
         if (!lines.Exists(line => line.Database == database))
-            lines.Add(new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true));
+            lines.Add(Line.HeadingOf(database));
         lines.Insert(
             lines.FindLastIndex(line => line.Database == database) + 1,
             new(decision, database, IsHeading: false)
@@ -32,7 +51,10 @@ internal sealed record DecisionText(string Text)
     public DecisionText? Remove(string name)
     {
         var lines = Parse().ToList();
-        return lines.RemoveAll(line => line.IsAbout(name)) > 0 ? Join(lines) : null;
+        var removed = lines.RemoveAll(line => line.IsAbout(name, StringComparison.Ordinal));
+        if (removed == 0)
+            removed = lines.RemoveAll(line => line.IsAbout(name, StringComparison.OrdinalIgnoreCase));
+        return removed > 0 ? Join(lines) : null;
     }
 
     static DecisionText Join(IEnumerable<Line> lines) => new(string.Concat(lines.Select(line => $"{line.Text}\n")));
@@ -43,25 +65,33 @@ internal sealed record DecisionText(string Text)
         string? database = null;
         while (reader.ReadLine()?.Trim() is { } text)
         {
-            var isHeading = text is ['[', .., ']'];
-            if (isHeading)
-                database = Uri.UnescapeDataString(text[1..^1]);
-            yield return new(text, database, isHeading);
+            var heading = Heading().Match(text);
+            if (heading.Success)
+                database = Uri.UnescapeDataString(heading.Groups[1].Value);
+            yield return new(text, database, heading.Success);
         }
     }
 
+    [GeneratedRegex(@"^\[(.*?)\]\s*(?:#.*)?$")]
+    private static partial Regex Heading();
+
     sealed record Line(string Text, string? Database, bool IsHeading)
     {
+        public static Line HeadingOf(string database) =>
+            new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
+
         public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
 
         /// <summary>Compares the word after the verb, which is in quotes if it has spaces.</summary>
-        public bool IsAbout(string name)
+        public bool IsAbout(string name, StringComparison comparison)
         {
             var verbAndRest = Text.Split([' ', '\t'], 2, StringSplitOptions.TrimEntries);
             if (IsHeading || Text.StartsWith('#') || verbAndRest is not [_, var rest])
                 return false;
             var subject = rest.StartsWith('\'') ? rest.Split('\'')[1] : rest.Split(' ', '\t')[0];
-            return subject == name || subject.EndsWith($".{name}", StringComparison.Ordinal);
+            return $".{Bare(subject)}".EndsWith($".{Bare(name)}", comparison);
+
+            static string Bare(string typed) => typed.TrimEnd(',', ';').Replace("\"", "", StringComparison.Ordinal);
         }
     }
 }

@@ -21,18 +21,18 @@ BEGIN
         RETURN;
     END IF;
     result.place := place;
-    result.verb := words[1];
+    result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
                            'sequence') THEN
-        RAISE '%: % is not a decision', place, result.verb
+        RAISE '%: % is not a decision', place, words[1]
               USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations '
                            'or sequence.';
     END IF;
     LOOP
-        IF result.verb IN ('reference', 'plain') AND words[last - 1] = 'after' AND result.prefix IS NULL THEN
+        IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
             result.prefix := words[last];
             last := last - 2;
-        ELSIF result.verb IN ('reference', 'plain') AND (words[last - 3], words[last - 1]) = ('when', '=')
+        ELSIF result.verb IN ('reference', 'plain') AND (lower(words[last - 3]), words[last - 1]) = ('when', '=')
               AND result.kind IS NULL THEN
             result.kind := words[last - 2];
             result.kind_value := words[last];
@@ -53,6 +53,16 @@ BEGIN
         RETURN NEXT result;
     END LOOP;
 END $$;
+
+-- Returns a name as the catalog spells it. People type other capitals, the quotes of SQL, and commas between names.
+CREATE FUNCTION spelling_of(typed text) RETURNS text STRICT LANGUAGE sql AS $$
+    SELECT coalesce((SELECT min(name) FROM merge_names WHERE name = typed),
+                    (SELECT min(name) FROM merge_names WHERE name = bare),
+                    (SELECT min(name) FROM merge_names WHERE lower(name) = lower(bare) AND bare NOT LIKE '%*%'
+                     HAVING count(DISTINCT name) = 1),
+                    CASE WHEN lower(bare) = 'none' THEN 'none' ELSE rtrim(typed, ',;') END)
+      FROM replace(rtrim(typed, ',;'), '"', '') AS bare
+$$;
 
 CREATE FUNCTION find_names(wanted text) RETURNS SETOF merge_names LANGUAGE sql AS $$
     SELECT * FROM merge_names WHERE name = wanted
@@ -149,6 +159,7 @@ BEGIN
            SELECT attname, CASE typtype WHEN 'd' THEN (base_type(oid, -1)).type ELSE oid END
              FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
            UNION ALL SELECT NULL, NULL) AS c (name, type);
+    UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
     PERFORM resolve_line(l) FROM merge_lines AS l;
     CREATE INDEX ON merge_decisions (root, col);
     CALL check_contradictions();
