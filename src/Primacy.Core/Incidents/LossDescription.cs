@@ -31,6 +31,16 @@ internal static class LossDescription
         };
 
     public static string AmountOf(Loss loss) =>
+        loss is { RecoveryTarget: { } target, IsMerged: false }
+            ? $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}"
+            : LostAmountOf(loss);
+
+    static string RestoredAmountOf(Loss loss) =>
+        loss.Missing > 0
+            ? $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(loss.Missing, "transaction")}."
+            : $"That {(loss.IsCertain ? "left" : "may have left")} out later commits.";
+
+    static string LostAmountOf(Loss loss) =>
         loss switch
         {
             { HasOnlyUnknownRest: true } =>
@@ -127,8 +137,10 @@ internal static class LossDescription
         var recover = $"primacy recover {cluster}";
         // With the cluster's name, a command from an old alert could dismiss a later loss.
         var dismiss = $"primacy dismiss {key} --comment TEXT";
-        var action = loss.Merges.Sum(merge => merge.Held) is > 0 and var held
-            ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
+        var action =
+            loss.Merges.Sum(merge => merge.Held) is > 0 and var held
+                ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
+            : loss.RecoveryTarget is not null ? "Choose the transactions that stay out, and get the others back"
             : "Get the rows back";
         return loss.FindSource() switch
         {

@@ -188,7 +188,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             return Restore($"{primary.Id} is the primary again, and has its commits.");
         var fork = loss.Lineage?.FindFork(Lineage.Of(view, primary));
         if (!(fork > loss.Fork))
-            return this;
+            return Update(key, one => one.WithRestore(view.HistoryOf(primary)));
         var rest = new Loss(loss.Instance, primary.Id, loss.Timeline, fork)
         {
             System = loss.System,

@@ -21,6 +21,11 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The key of the split that has ended with the loss; null after a failover.</summary>
     public string? Split { get; init; }
 
+    /// <summary>
+    /// The place at which a restore has left the branch on purpose, as in the history file; null for an accident.
+    /// </summary>
+    public string? RecoveryTarget { get; init; }
+
     /// <summary>The last observed position of the branch; null if it was never observed.</summary>
     public Lsn? Reached { get; init; }
 
@@ -115,8 +120,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 
     public bool IsCounted => Commits > 0;
 
-    /// <summary>The counted transactions that no merge has applied.</summary>
-    public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried));
+    /// <summary>The counted transactions that no merge has applied, and no person has left out.</summary>
+    public long Missing => Math.Max(0, (Commits ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped));
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
     public bool IsCertain =>
@@ -245,13 +250,15 @@ internal sealed record LossRecording(string? Replica, string Path, string? Obsta
 /// <param name="Held">The transactions that are still held back, or were undone.</param>
 /// <param name="Exported">The commits of the branch that the script's export had, in all databases.</param>
 /// <param name="End">The position up to which that export has read the branch; null if unknown.</param>
+/// <param name="Skipped">The transactions that a person has left out for good.</param>
 internal sealed record LossMerge(
     string Database,
     DateTimeOffset At,
     long Carried,
     long Held,
     long Exported,
-    string? End = null
+    string? End = null,
+    long Skipped = 0
 )
 {
     /// <summary>The history of the primary that had it; null if unknown. Not part of the API.</summary>

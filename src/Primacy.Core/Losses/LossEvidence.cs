@@ -38,8 +38,20 @@ internal static class LossEvidence
                 $" More may be on {HumanReadable.List(loss.Holders)}: rescue its rows before a rewind.",
             _ => " Commits that the export lacks cannot be ruled out.",
         };
-        return new(LossEnding.Merged, $"The merge has brought back {applied} of {loss.Instance}.{rest}");
+        var skipped = loss.Merges.Sum(merge => merge.Skipped) is > 0 and var count
+            ? $", and left out {count} as the operator chose"
+            : "";
+        return new(LossEnding.Merged, $"The merge has brought back {applied} of {loss.Instance}{skipped}.{rest}");
     }
+
+    /// <summary>Adds the recovery target at which the history of the primary has left the branch, if any.</summary>
+    public static Loss WithRestore(this Loss loss, TimelineHistory? ofPrimary) =>
+        ofPrimary?.Switches?.FirstOrDefault(one => one.IsAtTarget && one.At == loss.Fork) is { } left
+            ? loss with
+            {
+                RecoveryTarget = left.Reason,
+            }
+            : loss;
 
     /// <summary>Combines two accounts of one branch.</summary>
     public static Loss With(this Loss loss, Loss other)

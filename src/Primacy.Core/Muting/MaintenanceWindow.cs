@@ -6,7 +6,7 @@ namespace Primacy.Muting;
 
 /// <summary>
 /// A time window of planned maintenance. It mutes the expected incidents of a cluster. Multiple primaries and commits
-/// that are known to be missing are never expected, and are notified anyway; use a silence to test them.
+/// that are known to be missing are notified anyway, unless a restore has left them out; use a silence to test them.
 /// </summary>
 internal sealed record MaintenanceWindow
 {
@@ -27,7 +27,7 @@ internal sealed record MaintenanceWindow
     public bool Covers(Incident incident) =>
         incident.Cluster == Cluster
         && incident.Code is not VerdictCode.MultiplePrimaries
-        && incident.Loss is not { IsCertain: true };
+        && incident.Loss is not { IsCertain: true, RecoveryTarget: null };
 
     /// <summary>Returns the window ended now, or never started if it has not begun.</summary>
     public MaintenanceWindow Ended(DateTimeOffset now) =>

@@ -24,7 +24,7 @@ internal sealed class CommandCall(ParseResult arguments, CliServices? services, 
 
     public ServiceClient Api => new(this);
 
-    public bool IsJson => GetValue(SharedOptions.Output) == "json";
+    public bool IsJson => GetValue(SharedOptions.Output) == "json" || GetValue(SharedOptions.OutputWithCsv) == "json";
 
     public T? GetValue<T>(Option<T> option) => Arguments.GetValue(option);
 

@@ -67,6 +67,8 @@ internal static class SharedOptions
 
     public static Option<string> Output { get; } = OutputOption("text", "json");
 
+    public static Option<string> OutputWithCsv { get; } = OutputOption("text", "json", "csv");
+
     public static Option<Uri> Url { get; } =
         new("--url", "--server")
         {

@@ -13,6 +13,19 @@ internal sealed record MergeResult(string Database)
     /// <summary>The transactions that an earlier merge has applied.</summary>
     public long Earlier { get; init; }
 
+    /// <summary>The transactions that a person has left out for good. They do not count as held back.</summary>
+    public long Skipped { get; init; }
+
+    /// <summary>The place at which a restore has left the transactions out; null if they were lost otherwise.</summary>
+    public string? Restore { get; init; }
+
+    /// <summary>True if all are held back, until a person has chosen those of a restore that stay out.</summary>
+    public bool NeedsChoice { get; init; }
+
+    /// <summary>True if the run changes which transactions stay out.</summary>
+    [JsonIgnore]
+    public bool ChangesChoice { get; init; }
+
     public bool Committed { get; init; }
 
     /// <summary>The reason why the run failed; null if it succeeded.</summary>
@@ -45,12 +58,19 @@ internal sealed record MergeResult(string Database)
     /// <summary>The first rows of each table, if they were requested.</summary>
     public IReadOnlyList<ChangedRow> Rows { get; init; } = [];
 
+    /// <summary>All transactions in the order of their commits, if a dry run has listed them.</summary>
+    public IReadOnlyList<LostTransaction> Transactions { get; init; } = [];
+
+    /// <summary>All rows with their full values, if they were requested.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<LostRow> LostRows { get; init; } = [];
+
     /// <summary>True if it failed because the transactions are those of the primary's own history.</summary>
     [JsonIgnore]
     public bool IsOwnBranch { get; init; }
 
     [JsonIgnore]
-    public long Total => Applied + Held + Earlier;
+    public long Total => Applied + Held + Earlier + Skipped;
 }
 
 internal sealed record MergedTable(string Table, long Inserted, long Updated, long Deleted, long Renumbered);
@@ -79,4 +99,34 @@ internal sealed record MergeChoice(string Label, string Line);
 /// <summary>A decision that follows from the primary's existing rows.</summary>
 internal sealed record MergeInference(string Line, string Reason);
 
-internal sealed record ChangedRow(string Table, string Change, bool Held, string Values);
+/// <param name="Transaction">The last transaction that changed the row.</param>
+internal sealed record ChangedRow(string Table, string Change, bool Held, string Values, long Transaction);
+
+/// <param name="State">ready, held, skipped or earlier.</param>
+/// <param name="Reason">The reason why it is held back; otherwise null.</param>
+internal sealed record LostTransaction(
+    long Id,
+    DateTimeOffset? Committed,
+    string State,
+    string? Reason,
+    bool ChangesDefinitions,
+    IReadOnlyList<ChangedTable> Tables
+)
+{
+    public const string Ready = "ready";
+    public const string Skipped = "skipped";
+    public const string Earlier = "earlier";
+}
+
+internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);
+
+/// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
+internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After);
+
+/// <summary>The lists that a dry run reads. Each includes the one before it.</summary>
+internal enum MergeListing
+{
+    None,
+    Transactions,
+    Rows,
+}

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
 
@@ -9,7 +10,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     public async Task<MergeResult> ReadCountsAsync()
     {
         var summaries = await session.ListAsync(
-            "SELECT carried, held, earlier, first_commit, last_commit, omitted FROM merge_summary",
+            "SELECT carried, held, earlier, first_commit, last_commit, omitted, skipped FROM merge_summary",
             row => new MergeResult(database)
             {
                 Applied = Number(row[0]),
@@ -18,6 +19,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 FirstCommit = Time(row[3]),
                 LastCommit = Time(row[4]),
                 Omitted = row[5] is "" ? null : row[5],
+                Skipped = Number(row[6]),
             }
         );
         var held = await session.ListAsync(
@@ -61,10 +63,64 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             Rows = rowsPerTable == 0 ? [] : await ReadRowsAsync(rowsPerTable),
         };
 
+    /// <summary>Adds what a real run has no time for, since it holds locks.</summary>
+    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing)
+    {
+        var result = await ReadMergeAsync(rowsPerTable);
+        var choice = await session.ListAsync(
+            "SELECT stopped, needs_choice, changes FROM changes_choice() AS changes LEFT JOIN merge_restore ON true",
+            row => row
+        );
+        result = result with
+        {
+            Restore = choice[0][0] is "" ? null : choice[0][0],
+            NeedsChoice = choice[0][1] is "t" && result.Held > 0,
+            ChangesChoice = choice[0][2] is "t",
+        };
+        // No answer gets a transaction back that stays out, or awaits the choice.
+        if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })
+            result = result with { Questions = [] };
+        if (listing is MergeListing.None && result.Restore is null)
+            return result;
+        await session.RunAsync(new MergeStatement(MergeSql.Read("Listing")));
+        return result with
+        {
+            Transactions = await ReadTransactionsAsync(),
+            LostRows = listing is MergeListing.Rows ? await ReadLostRowsAsync() : [],
+        };
+    }
+
+    async Task<IReadOnlyList<LostTransaction>> ReadTransactionsAsync()
+    {
+        var tables = await session.ListAsync(
+            "SELECT c.*, t.name FROM merge_tables AS t, count_by_transaction(t) AS c ORDER BY t.name",
+            row => (Id: row[0], Table: new ChangedTable(row[4], Number(row[1]), Number(row[2]), Number(row[3])))
+        );
+        var byId = tables.ToLookup(one => one.Id, one => one.Table);
+        return await session.ListAsync(
+            "SELECT id, committed, state, reason, changes_definitions FROM merge_transaction_list ORDER BY 2, 1",
+            row => new LostTransaction(
+                Number(row[0]),
+                Time(row[1]),
+                row[2],
+                row[3] is "" ? null : row[3],
+                row[4] is "t",
+                [.. byId[row[0]]]
+            )
+        );
+    }
+
+    Task<IReadOnlyList<LostRow>> ReadLostRowsAsync() =>
+        session.ListAsync(
+            "SELECT r.id, t.name, r.change, r.before, r.after FROM merge_tables AS t, list_lost_rows(t) AS r "
+                + "ORDER BY t.name, r.number",
+            row => new LostRow(Number(row[0]), row[1], row[2], row[3], row[4])
+        );
+
     Task<IReadOnlyList<ChangedRow>> ReadRowsAsync(int perTable) =>
         session.ListAsync(
-            $"""SELECT "table", change, is_held, "values" FROM show_rows({perTable})""",
-            row => new ChangedRow(row[0], row[1], row[2] is "t", row[3])
+            $"""SELECT "table", change, is_held, "values", transaction FROM show_rows({perTable})""",
+            row => new ChangedRow(row[0], row[1], row[2] is "t", row[3], Number(row[4]))
         );
 
     async Task<IReadOnlyList<MergeQuestion>> ReadQuestionsAsync()

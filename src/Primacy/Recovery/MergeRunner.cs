@@ -17,7 +17,12 @@ internal sealed class MergeRunner(
     /// <summary>The limit of -2 marks a database whose DROP was interrupted.</summary>
     const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";
 
-    public Task<MergeResult> DryRunAsync(SavedScript script, MergeOptions options, int rowsPerTable = 0) =>
+    public Task<MergeResult> DryRunAsync(
+        SavedScript script,
+        MergeOptions options,
+        int rowsPerTable = 0,
+        MergeListing listing = MergeListing.None
+    ) =>
         RunAsync(
             script.Database,
             options with
@@ -25,7 +30,7 @@ internal sealed class MergeRunner(
                 IsDryRun = true,
             },
             given => MergeStatements.ForMerge(script.Path, given),
-            reader => reader.ReadMergeAsync(rowsPerTable),
+            reader => reader.ReadDryRunAsync(rowsPerTable, listing),
             _ => false
         );
 
@@ -42,13 +47,18 @@ internal sealed class MergeRunner(
     public Task<MergeResult> UndoAsync(string database, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
         RunAsync(database, options, MergeStatements.ForUndo, reader => reader.ReadCountsAsync(), mayCommit);
 
+    public async Task<IReadOnlyList<string>> ListDatabasesAsync()
+    {
+        await using var server = await MergeSession.OpenAsync(primary, time, cancellation);
+        return await server.ListAsync(DatabasesSql, row => row[0]);
+    }
+
     /// <summary>Returns what each undo would take back in its databases, the last merge first.</summary>
     /// <param name="only">The database to consider; null for all.</param>
     public async Task<IReadOnlyList<SavedMerge[]>> ListMergesAsync(string? only)
     {
-        await using var server = await MergeSession.OpenAsync(primary, time, cancellation);
         List<SavedMerge> merges = [];
-        foreach (var database in only is null ? await server.ListAsync(DatabasesSql, row => row[0]) : [only])
+        foreach (var database in only is null ? await ListDatabasesAsync() : [only])
         {
             try
             {

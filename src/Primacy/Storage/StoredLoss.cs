@@ -36,6 +36,7 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] long CaughtUp = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? RecoveryTarget = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null
@@ -63,7 +64,8 @@ internal sealed record StoredLossMerge(
     long Exported,
     string? End = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Lineage = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? CommittedBefore = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? CommittedBefore = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Skipped = 0
 );
 
 internal sealed record StoredBranchTracker(

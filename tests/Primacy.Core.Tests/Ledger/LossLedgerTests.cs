@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses;
+using Primacy.Muting;
 using Primacy.Topology;
 using Xunit;
 
@@ -449,6 +450,33 @@ public sealed class LossLedgerTests
         FailOver(Ahead);
 
         Assert.Empty(_cluster.Ledger.Observe(before, branches).Changes);
+    }
+
+    [Theory]
+    [InlineData("", "At least 512 bytes")]
+    [InlineData("@before", "b was restored to an earlier point (before). That left out later commits.")]
+    public void Branch_LeftAtARecoveryTarget_IsNamedARestore_AndMutedByMaintenance(string reason, string expected)
+    {
+        var window = new RecurringMaintenance("orders", [], default, TimeSpan.FromDays(1), "").Newest(_cluster.Now)!;
+        Poll(Ahead, "b standby lsn=0/5000", "c standby lsn=0/5000");
+
+        Poll("a refused", Promoted, "c standby of=b", History + reason);
+        Wait(3);
+
+        Assert.StartsWith($"Fired: {expected}", Assert.Single(Notified), StringComparison.Ordinal);
+        Assert.Equal(reason is not "", window.Covers(Incidents[0]));
+    }
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, true)]
+    public void Merge_OfAllButOneTransaction_ClosesTheLossIfThatIsSkipped(int skipped, bool isClosed)
+    {
+        var loss = new Loss(new("a"), new("b"), new TimelineId(3), new Lsn(0x5000)).WithCount(7, isExact: true);
+
+        var merged = loss.WithMerges([new("shop", default, Carried: 6, Held: 0, Exported: 7, Skipped: skipped)]);
+
+        Assert.Equal(isClosed, merged.FindOutcome()?.Kind is LossEnding.Merged);
     }
 
     void FailOver(string last, string other = "c standby of=b")

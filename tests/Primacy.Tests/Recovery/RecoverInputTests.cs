@@ -1,3 +1,4 @@
+using Primacy.Cli.Recover;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
@@ -15,7 +16,8 @@ public sealed class RecoverInputTests
     [InlineData("recover", "a CLUSTER of 'primacy status' is required, or --from DIR")]
     [InlineData("recover --from lost --yes --dryrun", "Did you mean '--dry-run'?")]
     [InlineData("recover host=db2", "use --primary")]
-    [InlineData("recover orders --skip 7", "--skip requires --database")]
+    [InlineData("recover orders --skip 9-7", "--skip requires transaction IDs")]
+    [InlineData("recover orders --yes --output csv", "use it with --dry-run")]
     [InlineData("recover orders --undo --decisions file", "--undo cannot be combined with --decisions")]
     [InlineData("recover orders --forget t.x --dry-run", "--forget cannot be combined with --dry-run")]
     public async Task CommandLine_Mistaken_NamesTheRemedy(string arguments, string remedy) =>
@@ -40,6 +42,52 @@ public sealed class RecoverInputTests
 
         Assert.Equal("add s.at.x\nreference s.u.y s.t.x\n", decisions.Remove("t.x")?.Text);
         Assert.Null(decisions.Remove("t.z"));
+        Assert.Equal(decisions.Remove("t.x"), decisions.Remove("\"T\".X"));
+    }
+
+    [Theory]
+    [InlineData("[Ledger]", "ledger")]
+    [InlineData("[ \"ledger\" ]\t# billing [old]", "ledger")]
+    [InlineData("[Shop]", "Shop")]
+    [InlineData("[SHOP]", null)]
+    public void Heading_AsTyped_SelectsItsOnlyDatabase_OrIsReported(string heading, string? meant)
+    {
+        string[] databases = ["ledger", "shop", "Shop"];
+
+        var decisions = new DecisionText($"{heading}\nadd t.x").SpelledAs(databases);
+
+        Assert.Equal(meant, databases.SingleOrDefault(one => decisions.List(one) is ["add t.x"]));
+        Assert.Equal(meant is null, decisions.FindUnknownHeadings(databases).Any());
+    }
+
+    [Theory]
+    [InlineData("740", "740")]
+    [InlineData(" 740 742, 745 - 750;", "740 742 745 747 750")]
+    [InlineData("None", "")]
+    [InlineData("all", null)]
+    [InlineData("-740", null)]
+    [InlineData(",", null)]
+    public void Choice_AsTyped_SelectsTheseTransactions(string typed, string? selected)
+    {
+        var skips = TransactionChoice.Parse(typed)?.Select(new SortedSet<long> { 740, 741, 742, 745, 747, 750 });
+
+        Assert.Equal(selected, skips is null ? null : string.Join(' ', skips.Transactions));
+    }
+
+    [Fact]
+    public void Csv_WithHostileNamesAndHugeValues_BeginsNoCellWithAFormula()
+    {
+        using var csv = new StringWriter();
+        var result = new MergeResult("=db")
+        {
+            Transactions = [new(7, null, "held", "@a;\"+b\n-c", false, [])],
+            LostRows = [new(7, "\t=t", "insert", "", $$"""{ "a" : "; =1", "b" : "{{new string('=', 40_000)}}" }""")],
+        };
+
+        RecoveryCsv.Write(csv, [result]);
+
+        Assert.DoesNotMatch("""[,;\n][\s"]*[-=+@]""", $"{csv}");
+        Assert.InRange($"{csv}".Length, 32_000, 32_767);
     }
 
     [Theory]

@@ -18,16 +18,19 @@ internal sealed class CopyMerge(
     const int RowsShown = 20;
 
     readonly RecoveryOutput _output = new(call);
+    readonly TransactionOutput _transactions = new(call);
     readonly MergeOptions _options = RecoverOptions.ReadMergeOptions(call);
 
-    public async Task<CopyReport> RunAsync(ExportedCopy copy)
+    /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
+    MergeSkips? _skips;
+
+    public async Task<CopyReport> RunAsync(ExportedCopy copy, TransactionChoice? choice)
     {
         var scripts = SelectScripts(copy);
         if (copy.Staleness is { } reason)
             dialog.Warn($"{copy.Directory} is stale: {reason}");
-        List<MergeResult> results = [];
-        foreach (var script in scripts)
-            results.Add(await PrepareAsync(script));
+        _skips = choice is null ? null : SelectSkips(choice, TransactionChoice.ReadIds(scripts));
+        var results = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
             Gaps = ExportedCopy.ReadGaps(copy.Directory),
@@ -38,7 +41,7 @@ internal sealed class CopyMerge(
             Databases = results,
         };
         _output.WriteMissing(report);
-        if (call.GetValue(RecoverOptions.DryRun))
+        if (RecoverOptions.IsDryRun(call))
             return report;
         if (!await ConfirmAsync(results))
             return report with { Declined = true };
@@ -55,7 +58,35 @@ internal sealed class CopyMerge(
     }
 
     /// <summary>A merge without new transactions records that its copy is covered, which can close the loss.</summary>
-    static bool IsWorthApplying(MergeResult dryRun) => dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0);
+    static bool IsWorthApplying(MergeResult dryRun) =>
+        dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0 || dryRun.ChangesChoice);
+
+    static MergeSkips SelectSkips(TransactionChoice choice, HashSet<long> ids) =>
+        choice.FindUnknown(ids) is [_, ..] unknown
+            ? throw new RecoveryException(
+                $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
+            )
+            : choice.Select(ids);
+
+    /// <summary>After a restore, the choice of the transactions that stay out precedes all other questions.</summary>
+    async Task<List<MergeResult>> PrepareAllAsync(SavedScript[] scripts)
+    {
+        List<MergeResult> results = [];
+        foreach (var script in scripts)
+            results.Add(await PrepareAsync(script));
+        if (!results.Exists(one => one.NeedsChoice))
+            return results;
+        _transactions.WriteRestore(primary.Name, results);
+        // The list lacks the transactions of a database that has failed, and the mistake may be among them.
+        if (!dialog.MayAsk || results.Exists(one => one.Error is not null))
+            return results;
+        var missing = TransactionOutput.ListMissing(results);
+        var skipped = Array.FindAll(missing, one => one.State is LostTransaction.Skipped);
+        var proposal = string.Join(',', (skipped is [] ? missing[..1] : skipped).Select(one => one.Id));
+        HashSet<long> ids = [.. missing.Select(one => one.Id)];
+        _skips = (await dialog.AskSkippedAsync(proposal, ids)).Select(ids);
+        return await PrepareAllAsync(scripts);
+    }
 
     SavedScript[] SelectScripts(ExportedCopy copy)
     {
@@ -72,7 +103,7 @@ internal sealed class CopyMerge(
     async Task<MergeResult> PrepareAsync(SavedScript script)
     {
         var result = await DryRunAsync(script, answers.Current);
-        if (result.Error is not null)
+        if (result.Error is not null || (result.NeedsChoice && !call.GetValue(RecoverOptions.Show)))
             return result;
         _output.WriteHeading(result);
         if (answers.File is null)
@@ -90,6 +121,8 @@ internal sealed class CopyMerge(
             }
             asked.Add(question.Subject);
         }
+        if (Listing is MergeListing.Transactions && !result.NeedsChoice)
+            _transactions.WriteList(result);
         _output.WriteResult(result);
         if (!dialog.MayAsk)
             _output.WriteQuestions(result);
@@ -98,23 +131,29 @@ internal sealed class CopyMerge(
         return result;
     }
 
+    MergeListing Listing =>
+        RecoverOptions.IsCsv(call) ? MergeListing.Rows
+        : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
+        : MergeListing.None;
+
     Task<MergeResult> DryRunAsync(SavedScript script, DecisionText decisions)
     {
         var onRequest = dialog.MayAsk ? RowsShown : 0;
         var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
         return dialog.RunAsync(
             $"Dry run in {script.Database}",
-            () => runner.DryRunAsync(script, OptionsFor(script, decisions), rows)
+            () => runner.DryRunAsync(script, OptionsFor(script, decisions), rows, Listing)
         );
     }
 
     async Task<bool> ConfirmAsync(List<MergeResult> results)
     {
-        var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));
-        var changesNothing = ready == 0 && results.TrueForAll(one => one.Tables is []);
+        var (ready, skipped) = (results.Sum(one => one.Applied), results.Sum(one => one.Skipped));
+        var all = HumanReadable.Count(ready + skipped + results.Sum(one => one.Held), "transaction");
+        var changesNothing = ready == 0 && results.TrueForAll(one => one is { Tables: [], ChangesChoice: false });
         return changesNothing
             || await dialog.ConfirmAsync(
-                $"Apply {ready} of {HumanReadable.Count(ready + held, "transaction")} to {primary.Name}?",
+                $"Apply {ready} of {all} to {primary.Name}{(skipped > 0 ? $", and leave out {skipped}" : "")}?",
                 show: () =>
                 {
                     results.ForEach(_output.WriteRows);
@@ -158,6 +197,7 @@ internal sealed class CopyMerge(
     MergeOptions OptionsFor(SavedScript script, DecisionText decisions) =>
         _options with
         {
+            Skips = _skips,
             Decisions = decisions.For(script.Database),
             DecisionsName = answers.File ?? KeptAnswers.KeptName,
         };

@@ -35,7 +35,21 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         );
     }
 
-    public async Task LoadAsync() => Current = File is null ? await read() : ReadFile(File);
+    async Task LoadAsync() => Current = File is null ? await read() : ReadFile(File);
+
+    /// <summary>Loads the decisions for a merge, and warns of those that no database would get.</summary>
+    public async Task LoadAsync(IReadOnlyList<string> databases)
+    {
+        await LoadAsync();
+        Current = Current.SpelledAs(databases);
+        foreach (var heading in Current.FindUnknownHeadings(databases))
+            call.Report(
+                ConsoleOutput.Sanitize(
+                    $"warning: {File ?? KeptName}: the decisions under [{heading}] are not used, because the primary "
+                        + $"has no such database, only {string.Join(", ", databases)}"
+                )
+            );
+    }
 
     /// <summary>Adds an answer. It counts for this run even if it cannot be kept.</summary>
     public async Task AddAsync(string database, string line)

@@ -18,6 +18,8 @@ internal sealed class RecoverCommand(
     const string Examples = """
         primacy recover orders
             Show the lost transactions, ask the open questions, and apply them after a confirmation.
+        primacy recover orders --dry-run --output csv > lost.csv
+            Write the lost rows with their transactions to a file for a spreadsheet.
         primacy recover orders --undo
             Take the last merge back.
         primacy recover --from lost --primary 'host=db2 user=postgres' --yes
@@ -37,7 +39,7 @@ internal sealed class RecoverCommand(
     static readonly HelpSection Exits = new(
         "Exit codes",
         """
-        0  all known transactions are back or undone; with --dry-run, they would be
+        0  all known transactions are back, left out by --skip, or undone; with --dry-run, they would be
         1  a step failed, the merge was not confirmed, or the command line is invalid
         2  there is nothing to merge or to undo
         3  some transactions are held back, or something else is still missing
@@ -58,7 +60,7 @@ internal sealed class RecoverCommand(
         )
         {
             Arguments = { RecoverOptions.Cluster },
-            Options = { RecoverOptions.All, ServiceConnection.Options, SharedOptions.Output },
+            Options = { RecoverOptions.All, ServiceConnection.Options, SharedOptions.OutputWithCsv },
             Validators = { RecoverOptions.Validate },
             Action = new CommandAction(StartAsync, services),
         };
@@ -109,6 +111,8 @@ internal sealed class RecoverCommand(
         var report = call.GetValue(RecoverOptions.Undo) ? await UndoAsync() : await RecoverAsync(scratch);
         if (call.IsJson)
             call.Output.WriteLine(report.ToJson());
+        if (RecoverOptions.IsCsv(call))
+            RecoveryCsv.Write(call.Output, report.Databases);
         _output.WriteOutcome(report);
         return report.ExitCode;
     }
@@ -124,17 +128,23 @@ internal sealed class RecoverCommand(
         }
         var primary = await Primaries.FindAsync();
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
-        await answers.LoadAsync();
         var runner = CreateRunner(primary);
+        await answers.LoadAsync(await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
+        var choice = RecoverOptions.ReadChoice(call);
         if (from is not null)
-            copies.Add(await merge.RunAsync(await finder.FindAsync(from)));
+            copies.Add(await merge.RunAsync(await finder.FindAsync(from), choice));
         // A later loss may have changed the rows of an earlier one.
-        foreach (var loss in losses.Where(one => !one.Merged).OrderBy(one => one.Since))
+        LossReport[] open = [.. losses.Where(one => !one.Merged).OrderBy(one => one.Since)];
+        LossReport[] chosen =
+            choice is { Ranges.Count: > 0 } && open.Length > 1
+                ? [await FindLossAsync(choice, open, finder, scratch)]
+                : open;
+        foreach (var loss in open)
         {
-            copies.Add(await RecoverLossAsync(loss, finder, merge));
+            copies.Add(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
             scratch.Clear();
             if (copies[^1].Declined)
                 break;
@@ -142,13 +152,47 @@ internal sealed class RecoverCommand(
         return await ReportAsync(primary, copies);
     }
 
+    /// <summary>Branches use the same IDs, and a choice for one loss must not release another one's restore.</summary>
+    async Task<LossReport> FindLossAsync(
+        TransactionChoice choice,
+        LossReport[] open,
+        CopyFinder finder,
+        ScratchDirectory scratch
+    )
+    {
+        List<LossReport> matching = [];
+        foreach (var loss in open)
+        {
+            try
+            {
+                var copy = await finder.FetchAsync(service!, loss);
+                if (choice.FindUnknown(TransactionChoice.ReadIds(copy.ReadScripts())) is [])
+                    matching.Add(loss);
+            }
+            // The recovery of that loss reports the cause.
+            catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested) { }
+            scratch.Clear();
+        }
+        return matching is [var only]
+            ? only
+            : throw new RecoveryException(
+                $"--skip: {matching.Count} of the {open.Length} open losses have these transactions. Name those of one "
+                    + "loss, which --dry-run lists, or select its copy with --from DIR."
+            );
+    }
+
     /// <summary>A failure with one loss does not keep the others from being recovered and reported.</summary>
-    async Task<CopyReport> RecoverLossAsync(LossReport loss, CopyFinder finder, CopyMerge merge)
+    async Task<CopyReport> RecoverLossAsync(
+        LossReport loss,
+        CopyFinder finder,
+        CopyMerge merge,
+        TransactionChoice? choice
+    )
     {
         _output.WriteSentence(loss.State.Headline);
         try
         {
-            return await merge.RunAsync(await finder.FetchAsync(service!, loss)) with { Loss = loss.Key };
+            return await merge.RunAsync(await finder.FetchAsync(service!, loss), choice) with { Loss = loss.Key };
         }
         catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
@@ -176,7 +220,7 @@ internal sealed class RecoverCommand(
     {
         var report = new RecoveryReport(
             primary?.Name,
-            call.GetValue(RecoverOptions.DryRun),
+            RecoverOptions.IsDryRun(call),
             call.GetValue(RecoverOptions.Undo),
             copies
         );

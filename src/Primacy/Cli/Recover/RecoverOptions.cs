@@ -16,7 +16,10 @@ internal static partial class RecoverOptions
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    public static readonly Option<bool> DryRun = Flag("--dry-run", "Show the result, and change no database.");
+    public static readonly Option<bool> DryRun = Flag(
+        "--dry-run",
+        "List the transactions and the result, and change no database."
+    );
 
     public static readonly Option<bool> Yes = new("--yes", "-y")
     {
@@ -73,7 +76,11 @@ internal static partial class RecoverOptions
         "With --undo, take back the merge before the last N."
     );
 
-    static readonly Option<string?> Skip = Text("--skip", "ID,...", "Hold back these transactions of --database.");
+    static readonly Option<string?> Skip = Text(
+        "--skip",
+        "ID,...",
+        "Leave these transactions out for good, such as 740,745-748. With none, earlier choices are forgotten."
+    );
 
     static readonly Option<bool> DefinitionsApplied = Flag(
         "--definitions-applied",
@@ -136,10 +143,14 @@ internal static partial class RecoverOptions
             result.AddError($"{option.Name} must not be empty");
         Require(KeepLast, Undo);
         Require(Side, From);
-        Require(Skip, Database);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
         Exclude(Answers, DryRun);
         Exclude(Forget, DryRun, Decisions);
+        if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
+            result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
+        var isCsv = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [{ Value: "csv" }];
+        if (isCsv && (!needsRows || (Has(Yes) && !Has(DryRun))))
+            result.AddError("--output csv only lists the lost rows, so use it with --dry-run");
 
         bool Has(Option option) => result.GetResult(option) is { Implicit: false };
 
@@ -163,8 +174,22 @@ internal static partial class RecoverOptions
             TrustsFunctions = call.GetValue(TrustFunctions),
             IsOtherBranch = call.GetValue(OtherBranch),
             IsOtherCluster = call.GetValue(OtherCluster),
-            Skipped = [.. call.GetValue(Skip)?.Split(',').Select(ParseTransaction) ?? []],
         };
+
+    public static TransactionChoice? ReadChoice(CommandCall call) =>
+        call.GetValue(Skip) is { } text ? TransactionChoice.Parse(text) : null;
+
+    public static bool IsCsv(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "csv";
+
+    public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || IsCsv(call);
+
+    /// <summary>Returns the place of texts for people. Beside CSV, they still name what the copy lacks.</summary>
+    public static ConsoleOutput ScreenOf(CommandCall call) =>
+        new(
+            call.IsJson ? TextWriter.Null
+            : IsCsv(call) ? call.Error
+            : call.Output
+        );
 
     public static int ReadKeptMerges(CommandCall call) =>
         int.TryParse(call.GetValue(KeepLast) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out var count)
@@ -178,11 +203,6 @@ internal static partial class RecoverOptions
                 PsqlDecision().Replace(message, "as with the decision '$1 $2'"),
                 match => $"--{match.Groups[1].Value.Replace('_', '-')}"
             );
-
-    static long ParseTransaction(string text) =>
-        long.TryParse(text, CultureInfo.InvariantCulture, out var id)
-            ? id
-            : throw new RecoveryException($"--skip requires transaction IDs such as 741,745, got '{text}'");
 
     static Option<bool> Flag(string name, string description) => new(name) { Description = description };
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Recovery;
@@ -14,7 +15,10 @@ internal sealed class RecoveryDialog(CommandCall call)
     readonly Prompt _prompt = new(call);
     readonly HashSet<string> _warnings = [];
 
-    public bool MayAsk => call.Services.ReadLine is not null && !call.GetValue(RecoverOptions.Yes) && !call.IsJson;
+    public bool MayAsk =>
+        call.Services.ReadLine is not null
+        && !call.GetValue(RecoverOptions.Yes)
+        && call.GetValue(SharedOptions.OutputWithCsv) == "text";
 
     /// <summary>Returns the chosen decision; null to leave the question open. Enter alone accepts no guess.</summary>
     public async Task<string?> AskAsync(MergeQuestion question)
@@ -30,12 +34,12 @@ internal sealed class RecoveryDialog(CommandCall call)
         while (true)
         {
             var answer = await _prompt.AskAsync($"Your answer, for all such rows [1-{question.Choices.Count}/s]:");
-            if (answer is null or "q" or "quit")
-                throw new OperationCanceledException("stopped at a question; earlier answers are kept");
+            if (IsQuit(answer))
+                throw Stopped();
             if (answer.ToLowerInvariant() is "s" or "skip")
                 return null;
             if (
-                int.TryParse(answer, CultureInfo.InvariantCulture, out var number)
+                int.TryParse(answer.TrimEnd(')', '.'), CultureInfo.InvariantCulture, out var number)
                 && question.Choices.ElementAtOrDefault(number - 1) is { } choice
             )
                 return choice.Line;
@@ -46,8 +50,27 @@ internal sealed class RecoveryDialog(CommandCall call)
                 screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }
 
-        static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.Ordinal);
+        static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.OrdinalIgnoreCase);
     }
+
+    /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal.</summary>
+    public async Task<TransactionChoice> AskSkippedAsync(string proposal, IReadOnlySet<long> ids)
+    {
+        while (true)
+        {
+            var answer = await _prompt.AskAsync($"Which transactions stay out? [{proposal}]");
+            if (IsQuit(answer))
+                throw Stopped();
+            var choice = TransactionChoice.Parse(answer is "" ? proposal : answer);
+            if (choice?.FindUnknown(ids) is [])
+                return choice;
+            call.Screen.Line("Type IDs of the list, such as 740,745-748, or none to apply all, or q to quit.");
+        }
+    }
+
+    static bool IsQuit([NotNullWhen(false)] string? answer) => answer?.ToLowerInvariant() is null or "q" or "quit";
+
+    static OperationCanceledException Stopped() => new("stopped at a question; earlier answers are kept");
 
     /// <param name="show">Prints the rows; null if there are none to show.</param>
     public async Task<bool> ConfirmAsync(string question, Action? show = null)

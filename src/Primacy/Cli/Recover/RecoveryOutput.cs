@@ -11,7 +11,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     const int LinesShown = 5;
     const int TransactionsShown = 3;
 
-    readonly ConsoleOutput _screen = new(call.IsJson ? TextWriter.Null : call.Output);
+    readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
 
     bool ShowsAll => call.GetValue(RecoverOptions.Show);
 
@@ -89,7 +89,11 @@ internal sealed class RecoveryOutput(CommandCall call)
         foreach (var table in result.Rows.GroupBy(row => row.Table))
             _screen.Commands(
                 $"{table.Key} in {result.Database}:",
-                [.. table.Select(row => $"{row.Change}{(row.Held ? " (held back)" : "")}: {row.Values}")]
+                [
+                    .. table.Select(row =>
+                        $"{row.Transaction} {row.Change}{(row.Held ? " (held back)" : "")}: {row.Values}"
+                    ),
+                ]
             );
     }
 
@@ -156,6 +160,8 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"An earlier merge has applied {Transactions(report.Earlier)}.";
         if (report.Held > 0)
             yield return $"{TransactionsAre(report.Held)} {(report.Undo ? "not undone" : "held back")}.";
+        if (report.Skipped > 0)
+            yield return $"{TransactionsAre(report.Skipped)} left out for good.";
         foreach (var database in failed)
             yield return $"The run in the database {database} failed.";
         if (report is { Undo: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
@@ -164,14 +170,19 @@ internal sealed class RecoveryOutput(CommandCall call)
 
     void WriteNextSteps(RecoveryReport report)
     {
-        if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
+        if (report.Databases.Any(one => one.NeedsChoice))
+            _screen.Paragraph(
+                "To get the others back, name the transactions that stay out with --skip ID,... "
+                    + "or repeat this in a terminal without --yes."
+            );
+        else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
             _screen.Paragraph(
                 "To answer the open questions, repeat this in a terminal without --yes, or use --decisions FILE."
             );
         else if (report.Held > 0)
             _screen.Paragraph(
-                "To see the rows that are held back, add --dry-run --show. "
-                    + "Remove the cause and repeat this, or enter them yourself."
+                "To see the rows that are held back, add --dry-run --show, or --output csv. Remove the cause and "
+                    + "repeat this, or leave their transactions out for good with --skip ID,..."
             );
         if (report is { Committed: true, Applied: > 0 })
             _screen.Line($"To undo: {string.Join(' ', UndoCommand())}");

@@ -22,6 +22,8 @@ internal sealed record RecoveryReport(
 
     public long Held => Databases.Sum(one => one.Held);
 
+    public long Skipped => Databases.Sum(one => one.Skipped);
+
     public long Earlier => Databases.Sum(one => one.Earlier);
 
     /// <summary>The cluster's open losses after the commit; null if the service was not asked.</summary>

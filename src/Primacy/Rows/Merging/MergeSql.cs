@@ -21,6 +21,7 @@ internal static class MergeSql
         "Continuation",
         "LostMerges",
         "Holds",
+        "Skips",
         "Values",
         "Definitions",
         "Rows",

@@ -50,13 +50,17 @@ internal static class MergeStatements
     {
         foreach (var sql in MergeSql.Begin(options.IsDryRun ? "REPEATABLE READ" : "READ COMMITTED"))
             yield return new(sql);
-        var skipped = options.Skipped.Select(id => id.ToString(CultureInfo.InvariantCulture));
+        if (options.Skips is { } skips)
+        {
+            var ids = skips.Transactions.Select(id => id.ToString(CultureInfo.InvariantCulture));
+            yield return new($"INSERT INTO merge_choice VALUES ({SqlText.ArrayOf(ids, "int8")}, {skips.Replaces})");
+        }
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       skipped, file, decided, kept_merges)
+                                       file, decided, kept_merges)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
-                    {options.IsOtherBranch}, {options.IsOtherCluster}, {SqlText.ArrayOf(skipped, "int8")},
+                    {options.IsOtherBranch}, {options.IsOtherCluster},
                     {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
                     {options.KeptMerges})
             """
@@ -90,6 +94,10 @@ internal sealed record MergeOptions
     /// <summary>The number of the database's last merges that an undo passes over.</summary>
     public int KeptMerges { get; init; }
 
-    /// <summary>The IDs of transactions to hold back.</summary>
-    public IReadOnlyList<long> Skipped { get; init; } = [];
+    /// <summary>The transactions that stay out for good; null if no choice was stated.</summary>
+    public MergeSkips? Skips { get; init; }
 }
+
+/// <param name="Transactions">The IDs in all databases.</param>
+/// <param name="Replaces">True to forget the earlier choices, false to add to them.</param>
+internal sealed record MergeSkips(IReadOnlyList<long> Transactions, bool Replaces);

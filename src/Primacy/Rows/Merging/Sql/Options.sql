@@ -38,8 +38,10 @@ EXCEPTION WHEN character_not_in_repertoire THEN
 END $$;
 
 CALL check_variables(:'given');
+INSERT INTO merge_choice SELECT '{}', true WHERE :'skip' = 'none';
 INSERT INTO merge_options
 VALUES (:'dry_run', :'definitions_applied', :'trust_functions', :'other_branch', :'other_cluster',
-        string_to_array(:'skip', ',')::int8[], :'decisions_file', decode_decisions(:'decisions_file', :'decided'),
+        string_to_array(nullif(:'skip', 'none'), ',')::int8[],
+        :'decisions_file', decode_decisions(:'decisions_file', :'decided'),
         jsonb_build_object('add', :'add', 'greatest', :'greatest', 'kept', :'kept', 'loser', :'loser',
                            'plain', :'plain', 'omit', :'omit'));

@@ -1,5 +1,6 @@
 -- Prints the result and writes the lists. That precedes the commit, so that no merge lacks its list of new keys.
-SELECT carried, held, earlier, omitted, held > 0 AS has_held, EXISTS (SELECT FROM merge_table_report) AS has_rows,
+SELECT carried, held, earlier, omitted, nullif(merge_summary.skipped, 0) AS left_out,
+       held > 0 AS has_held, EXISTS (SELECT FROM merge_table_report) AS has_rows,
        EXISTS (SELECT FROM merge_rule_report) AS has_rules, keys, keys > 0 AND NOT dry_run AS has_keys,
        contested, contested > 0 AS has_overlaps, EXISTS (SELECT FROM merge_unapplied) AS has_unapplied,
        EXISTS (SELECT FROM merge_inferences) AS has_inferences,
@@ -25,6 +26,9 @@ SELECT count(*) AS "held back", reason, min(committed) AS "first commit", max(co
 \endif
 \if :has_unapplied
 SELECT change AS "not applied, repeat by hand" FROM merge_unapplied;
+\endif
+\if :{?left_out}
+\echo Transactions that stay out by an earlier choice: :left_out
 \endif
 \if :{?omitted}
 \echo Omitted: :omitted

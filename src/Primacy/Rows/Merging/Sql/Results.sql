@@ -1,11 +1,12 @@
 -- The results of a merge or an undo. Report.sql and "primacy recover" read them before the transaction ends.
 
 CREATE TEMP VIEW merge_summary AS
-SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(reason) AS held, count(h.g) - count(reason) AS earlier,
+SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(reason) - count(s.id) AS held,
+       count(h.g) - count(reason) AS earlier, count(s.id) AS skipped,
        min(committed) AS first_commit, max(committed) AS last_commit,
        (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE why = 'is omitted') AS omitted,
        (SELECT fork FROM merge_branch), (SELECT timeline FROM merge_source)
-  FROM merge_transactions LEFT JOIN merge_held AS h USING (g);
+  FROM merge_transactions LEFT JOIN merge_held AS h USING (g) LEFT JOIN merge_skipped AS s USING (id);
 
 CREATE TEMP VIEW merge_table_report AS
 SELECT name AS table, inserted, updated, deleted, renumbered, merged FROM merge_tables
@@ -13,7 +14,7 @@ SELECT name AS table, inserted, updated, deleted, renumbered, merged FROM merge_
 
 CREATE TEMP VIEW merge_held_report AS
 SELECT id AS transaction, committed, regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') AS reason
-  FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NOT NULL;
+  FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NOT NULL AND id NOT IN (TABLE merge_skipped);
 
 -- Quoted names cannot be formulas of a spreadsheet.
 CREATE TEMP VIEW merge_key_report AS
@@ -31,13 +32,14 @@ SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged' ELSE
 
 -- Returns the first changes of each table with the values that they write, except those of earlier runs.
 CREATE FUNCTION show_rows(limit_per_table int)
-RETURNS TABLE ("table" text, change text, is_held bool, "values" text) LANGUAGE plpgsql AS $$
+RETURNS TABLE ("table" text, change text, is_held bool, "values" text, transaction int8) LANGUAGE plpgsql AS $$
 DECLARE
     t merge_tables;
 BEGIN
     FOR t IN SELECT * FROM merge_tables ORDER BY name LOOP
         RETURN QUERY EXECUTE format($query$
-            SELECT $1, CASE "#change" WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, "#is_held", %s
+            SELECT $1, CASE "#change" WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, "#is_held", %s,
+                   "#transaction"
               FROM %I AS b
              WHERE "#change" IN ('i', 'u', 'd', 'm')
                AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.reason IS NULL)

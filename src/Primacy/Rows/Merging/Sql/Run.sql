@@ -12,6 +12,7 @@ BEGIN
     CALL open_gates();
     CALL hold_repeated_merges();
     CALL hold_transactions();
+    CALL hold_skipped();
     CALL hold_definitions();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
@@ -51,6 +52,7 @@ BEGIN
         CALL write_rows();
         CALL drop_stand_ins();
         CALL record_run();
+        CALL record_skipped();
     END IF;
 END $$;
 

@@ -4,7 +4,7 @@
 --   -v dry_run=1              print the result and draft a file of decisions; change nothing and block no writer
 --   -v decisions=FILE         use these decisions about references, conflicts and tables
 --   -v add=TABLE.COLUMN,...   like a line of that file; so are greatest, kept, loser, plain and omit
---   -v skip=ID,...            hold back these transactions
+--   -v skip=ID,...            hold back these transactions; none also applies those that were left out
 --   -v definitions_applied=1  carry transactions that changed definitions, after you have repeated those changes
 --   -v trust_functions=1      run the functions of constraints and indexes with your rights, not the table owner's
 --   -v other_branch=1         run although this server seems to have the transactions already

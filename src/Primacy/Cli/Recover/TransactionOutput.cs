@@ -1,0 +1,80 @@
+using System.Globalization;
+using Primacy.Analysis;
+using Primacy.Recovery;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Prints the lost transactions in the order of their commits.</summary>
+internal sealed class TransactionOutput(CommandCall call)
+{
+    const int TransactionsShown = 50;
+
+    readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
+
+    /// <summary>Returns the transactions that no merge has applied, the oldest first.</summary>
+    public static LostTransaction[] ListMissing(IEnumerable<MergeResult> results) =>
+        [
+            .. results
+                .SelectMany(result => result.Transactions)
+                .Where(one => one.State is not LostTransaction.Earlier)
+                .OrderBy(one => one.Committed),
+        ];
+
+    public void WriteList(MergeResult result) =>
+        Write(ListMissing([result]), one => DescribeChanges(one, database: null), hasResults: true);
+
+    /// <summary>The mistake that led to a restore may be in any database, so they share one list.</summary>
+    public void WriteRestore(string primary, IReadOnlyList<MergeResult> results)
+    {
+        var missing = ListMissing(results);
+        var stopped = results.Select(one => one.Restore).OfType<string>().First();
+        var hint = missing.Length > 1 ? ", of which the first is probably the reason" : "";
+        _screen.Line();
+        _screen.Paragraph(
+            $"{primary} was restored to an earlier point ({stopped}). "
+                + $"That left out {HumanReadable.Count(missing.Length, "transaction")}{hint}:"
+        );
+        var databases = results
+            .SelectMany(result => result.Transactions.Select(one => (one.Id, result.Database)))
+            .ToLookup(one => one.Id, one => one.Database);
+        Write(missing, one => DescribeChanges(one, results.Count > 1 ? databases[one.Id].First() : null), false);
+    }
+
+    void Write(LostTransaction[] all, Func<LostTransaction, string> describe, bool hasResults)
+    {
+        if (all is [])
+            return;
+        var shown = call.GetValue(RecoverOptions.Show) ? all : [.. all.Take(TransactionsShown)];
+        string[] titles = ["ID", "TIME (UTC)", "ROWS (+ inserted, ~ updated, - deleted)", "RESULT"];
+        var columns = hasResults ? titles.Length : titles.Length - 1;
+        _screen.Line();
+        _screen.Table(titles[..columns], shown.Select(one => CellsOf(one)[..columns]));
+        if (all.Length > shown.Length)
+            _screen.Line($"and {all.Length - shown.Length} more, which --show or --output csv prints");
+
+        string[] CellsOf(LostTransaction one) =>
+            [$"{one.Id}", FormatTime(one), ConsoleOutput.Sanitize(describe(one)), DescribeResult(one)];
+    }
+
+    public static string FormatTime(LostTransaction transaction) =>
+        transaction.Committed?.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture) ?? "";
+
+    static string DescribeResult(LostTransaction transaction) =>
+        transaction.State switch
+        {
+            LostTransaction.Ready => "ready",
+            LostTransaction.Skipped => "stays out",
+            _ => ConsoleOutput.Sanitize($"held back: {transaction.Reason}"),
+        };
+
+    static string DescribeChanges(LostTransaction transaction, string? database)
+    {
+        var tables = transaction.Tables.Select(one =>
+            $"{one.Table}{Count('+', one.Inserted)}{Count('~', one.Updated)}{Count('-', one.Deleted)}"
+        );
+        var all = string.Join(", ", transaction.ChangesDefinitions ? tables.Prepend("DDL or TRUNCATE") : tables);
+        return (database is null ? "" : $"{database}: ") + (all is "" ? "no rows of its own" : all);
+
+        static string Count(char sign, long rows) => rows > 0 ? $" {sign}{rows}" : "";
+    }
+}

@@ -1,0 +1,84 @@
+-- Keeps out what a person has left out on purpose: skipped transactions, and the branch that a restore has left.
+
+-- The choice of this run, if one was stated. "replaces" forgets the earlier choices for this export.
+CREATE TEMP TABLE merge_choice (skipped int8[], replaces bool);
+-- The transactions that stay out for good. They do not count as held back.
+CREATE TEMP TABLE merge_skipped (id int8 PRIMARY KEY);
+-- One row if a restore has left the branch, with the place at which its recovery stopped.
+CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
+
+-- Each skipped transaction has a line in the schema's comment, where the service counts them. This is how it ends.
+CREATE FUNCTION skip_mark(id int8, committed timestamptz) RETURNS text LANGUAGE sql AS $$
+    SELECT format('skipped=%s committed=%s', id, to_char(committed AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US'))
+$$;
+
+-- The lines of that comment, and the transaction of the export that each one skips.
+CREATE TEMP VIEW merge_comment_lines AS
+SELECT line, number, id
+  FROM unnest(string_to_array(obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'), E'\n'))
+       WITH ORDINALITY AS n (line, number)
+  LEFT JOIN merge_transactions ON skip_mark(id, committed) = substring(line FROM 'skipped=.*');
+
+-- Returns the reason in this server's history file, if a recovery target has ended the common history. PostgreSQL does
+-- not translate these reasons.
+CREATE FUNCTION find_restore() RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    file text := format('pg_wal/%s.history', left(pg_walfile_name(pg_current_wal_lsn()), 8));
+    fork pg_lsn := (SELECT b.fork FROM merge_branch AS b);
+BEGIN
+    RETURN (SELECT field[3]
+              FROM regexp_matches(encode(pg_read_binary_file(file, 0, 1000000, true), 'escape'),
+                                  '^(\d+)\t([0-9A-F]+/[0-9A-F]+)\t((?:before|after|at|reached) .*)$', 'gn') AS field,
+                   merge_source
+             WHERE is_same_system()
+               AND (field[2]::pg_lsn = fork OR upper(lpad(to_hex(field[1]::int8), 8, '0')) = timeline
+                                               AND (field[2]::pg_lsn > fork) IS NOT TRUE)
+             LIMIT 1);
+EXCEPTION WHEN insufficient_privilege THEN
+    RAISE WARNING 'this role cannot read the history file, so it cannot check whether a restore left these rows out';
+    RETURN NULL;
+END $$;
+
+CREATE PROCEDURE hold_skipped() LANGUAGE plpgsql AS $$
+DECLARE
+    applied text;
+BEGIN
+    INSERT INTO merge_skipped
+    SELECT id FROM merge_choice, unnest(skipped) AS s (id) JOIN merge_transactions USING (id)
+    UNION SELECT id FROM merge_comment_lines WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
+    WITH earlier AS (
+        DELETE FROM merge_skipped
+         WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NULL) RETURNING id)
+    SELECT string_agg(id::text, ', ') INTO applied FROM earlier, merge_choice WHERE id = ANY (skipped);
+    IF applied IS NOT NULL THEN
+        RAISE 'skip: an earlier merge has applied transaction %', applied USING HINT = 'Undo that merge first.';
+    END IF;
+    -- Only the last value of a row is exported, so the other transactions of a group cannot be applied alone.
+    INSERT INTO merge_held
+    SELECT g, format('changed the same rows as transaction %s, which stays out', min(id))
+      FROM merge_transactions JOIN merge_skipped USING (id) GROUP BY g ON CONFLICT DO NOTHING;
+
+    INSERT INTO merge_restore
+    SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) OR (skipped <> '{}') IS TRUE)
+      FROM find_restore() AS stopped, merge_options WHERE stopped IS NOT NULL;
+    INSERT INTO merge_held
+    SELECT DISTINCT g, 'left out by a restore; name the transactions that stay out with -v skip=ID,... or -v skip=none'
+      FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
+END $$;
+
+-- True if this run adds a transaction to the stored choice, or removes one.
+CREATE FUNCTION changes_choice() RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (TABLE merge_choice)
+       AND ARRAY(SELECT id FROM merge_skipped ORDER BY 1)
+           <> ARRAY(SELECT DISTINCT id FROM merge_comment_lines WHERE id IS NOT NULL ORDER BY 1)
+$$;
+
+CREATE PROCEDURE record_skipped() LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) THEN
+        EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
+            (SELECT string_agg(concat_ws(' ', (SELECT describe_branch()), skip_mark(id, committed)), E'\n' ORDER BY id)
+               FROM merge_skipped JOIN merge_transactions USING (id)),
+            (SELECT string_agg(line, E'\n' ORDER BY number) FROM merge_comment_lines WHERE id IS NULL)));
+    END IF;
+END $$;
