@@ -23,6 +23,9 @@ internal sealed record RecordingNeed(Lsn From)
     /// <summary>True while a standby seems to have caught up, so that earlier WAL is not worth fetching.</summary>
     public bool IsEnding { get; init; }
 
+    /// <summary>True while no WAL is overdue, so that only the newest segments are kept.</summary>
+    public bool IsRolling { get; init; }
+
     /// <summary>The bytes after <see cref="From"/> that some members have, while others lack them.</summary>
     public ulong SharedBytes { get; init; }
 
@@ -33,22 +36,24 @@ internal sealed record RecordingNeed(Lsn From)
     /// <param name="current">The need of its recording; null if it has none.</param>
     /// <param name="split">The firing incident of multiple primaries; null if there is none.</param>
     /// <param name="wal">Null where rows may not be exported.</param>
+    /// <param name="isContinuous">True to record WAL before it is overdue, as a catch-up needs.</param>
     public static RecordingNeed? Decide(
         RecordingNeed? current,
         ClusterView view,
         InstanceId primary,
         Incident? split,
-        UnreplicatedWal? wal
+        UnreplicatedWal? wal,
+        bool isContinuous = false
     )
     {
         // The recording of a kept primary ends with the split. If it lacks a standby, the next decision starts another.
         if (current is { IsSplit: true })
             return split is null ? null : current;
         if (split is null || view.Primaries.Count < 2)
-            return ForUnreplicated(wal);
+            return ForUnreplicated(wal, isContinuous);
         var pairs = split.Verdict.Divergences;
         if (split.IsBeingCompared(view.At) || (pairs.Any(pair => !pair.IsExact) && view.At - split.Since < ForkTimeout))
-            return current ?? ForUnreplicated(wal);
+            return current ?? ForUnreplicated(wal, isContinuous);
         var fork = pairs.Where(pair => pair.Older == primary || pair.Newer == primary).Min(pair => pair.Fork);
         return (fork ?? current?.From ?? view[primary]?.State?.Lsn) is { } from
             ? new(from) { IsSplit = true, IsFork = fork is not null }
@@ -64,8 +69,13 @@ internal sealed record RecordingNeed(Lsn From)
         SpareSenders
         + view.Members.Except(view.Primaries).Count(one => one.State is not { Upstream.IsStreaming: true });
 
-    static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal) =>
-        wal is { IsEndangered: true }
-            ? new(wal.From) { IsEnding = !wal.IsLate, SharedBytes = wal.SharedTo?.BytesSince(wal.From) ?? 0 }
+    static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal, bool isContinuous) =>
+        wal is not null && (wal.IsEndangered || isContinuous)
+            ? new(wal.From)
+            {
+                IsEnding = !wal.IsLate,
+                IsRolling = !wal.IsEndangered,
+                SharedBytes = wal.SharedTo?.BytesSince(wal.From) ?? 0,
+            }
             : null;
 }

@@ -12,7 +12,11 @@ internal sealed class RecordingWindow(RecordingNeed need, ulong segmentBytes, lo
     public Lsn Start => Lsn.Max(need.From, GoBack(need.UrgentFrom, SegmentsBeforeFork));
 
     /// <summary>WAL that all members have may take half of the share before its compression.</summary>
-    public Lsn EarliestKept => GoBack(need.From, (ulong)bytesMax / segmentBytes / 2);
+    public Lsn EarliestKept =>
+        GoBack(
+            need.From,
+            Math.Min((ulong)bytesMax / segmentBytes / 2, need.IsRolling ? SegmentsBeforeFork : ulong.MaxValue)
+        );
 
     /// <param name="images">The position since which the images of pages are wanted.</param>
     public Lsn FindEarliestNeeded(Lsn images) =>

@@ -89,13 +89,14 @@ internal sealed partial class SplitRecorder(
     {
         var (view, split) = (snapshot.View, snapshot.FindSplit());
         _latest = split ?? _latest;
+        var isContinuous = IsContinuous(snapshot.Cluster);
         foreach (var primary in view.Primaries)
         {
             var wal = exportsRows ? unreplicated.Update(snapshot, primary) : null;
             if (!IsActive || RepairCaseFinder.Target(view, primary) is not { } target)
                 continue;
             var run = _recordings.GetValueOrDefault(target);
-            var need = RecordingNeed.Decide(run?.Recording.Need, view, primary.Id, split, wal);
+            var need = RecordingNeed.Decide(run?.Recording.Need, view, primary.Id, split, wal, isContinuous);
             // A split gives a recording that has failed another attempt.
             if (need is null || (need.IsSplit && run is { HasEnded: true, Recording.Need.IsSplit: false }))
                 await StopAsync(target);
@@ -121,13 +122,16 @@ internal sealed partial class SplitRecorder(
                 () => FindView(target) is { } view ? RecordingNeed.CountSpareSenders(view) : RecordingNeed.SpareSenders
             ),
         };
-        if (need.IsSplit)
+        if (need.IsSplit || IsContinuous(target.Cluster))
             LogStarted(target.Cluster, target.Instance, store.Root);
         else
             LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
         var run = _recordings[target] = new RecordingRun(recording, feed, lookup, time, logger);
         run.Start(() => ended.Add(target.Cluster));
     }
+
+    /// <summary>A sudden crash loses commits that were never overdue, and a catch-up needs those.</summary>
+    bool IsContinuous(string cluster) => lookup.FindCluster(cluster)?.RepairOptions.AllowsCatchUp is true;
 
     ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
 

@@ -255,7 +255,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     {
         if (_started is not var (source, archive))
             return;
-        if (start == _first)
+        if (start == _first || (Need.IsRolling && start > _first))
             _first = new Lsn(start.Value + source.Server.SegmentBytes);
         UpdateManifest();
         archive.DeleteSegment(start);
