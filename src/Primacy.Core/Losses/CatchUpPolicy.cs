@@ -6,6 +6,10 @@ namespace Primacy.Losses;
 /// <summary>Decides whether a standby may get WAL before its promotion, and how much it is known to lack.</summary>
 internal static class CatchUpPolicy
 {
+    const string SetAside =
+        "it has not streamed since its start, and may have been stopped as a way back. "
+        + "Otherwise, run 'primacy hooks catch-up' with --restarted";
+
     /// <param name="others">The other members that have answered just now.</param>
     public static CatchUpDecision Decide(
         WalHolder standby,
@@ -23,13 +27,26 @@ internal static class CatchUpPolicy
         var peers = others.Where(one => standby.IsOn(one.System, one.Lineage.Timeline, one.Lineage)).ToArray();
         // The overlap cannot tell two continuations apart, and the rows of an abandoned one may have been merged.
         var isForked = own.Length > 1 || peers.Count(one => !one.IsStandby) > 1 || losses.Any(ForksAhead);
-        var obstacle = standby.ReplayLimit ?? (isForked ? "its timeline has more than one continuation" : null);
+        var obstacle =
+            standby.ReplayLimit
+            ?? (
+                isForked ? "its timeline has more than one continuation"
+                : standby.MayBeSetAside ? SetAside
+                : null
+            );
+        var silent =
+            from known in view.Members.Select(one => one.LastKnown).OfType<LastKnownState>()
+            where known.Role is ServerRole.Standby && known.Instance != standby.Id
+            where standby.IsOn(known.System, known.Timeline ?? standby.Lineage.Timeline, null)
+            where others.All(one => one.Id != known.Instance)
+            select (known.Instance, known.Lsn);
         var observed = own.Where(IsUnconfirmed).Select(one => one.Refresh(view).Reached);
         return new(obstacle)
         {
             KnownEnd = peers.Select(one => (Lsn?)one.End).Concat(observed).Max(),
             // A primary that is being replaced may be struggling, so it supplies only the rest.
             Sources = [.. peers.Where(one => one.End > standby.End).OrderByDescending(one => (one.IsStandby, one.End))],
+            Followers = [.. peers.Where(one => one.IsStandby).Select(one => (one.Id, one.End)), .. silent],
         };
 
         bool ForksAhead(Loss loss) =>
@@ -59,6 +76,9 @@ internal sealed record WalHolder(InstanceId Id, SystemIdentifier System, Lineage
     /// <summary>The reason why it stays in the past on purpose; null if it does not.</summary>
     public string? ReplayLimit { get; init; }
 
+    /// <summary>True if it has not streamed since its start, and the operator has not asked for a catch-up.</summary>
+    public bool MayBeSetAside { get; init; }
+
     /// <summary>Checks for the same history, as far as the other one is known.</summary>
     public bool IsOn(SystemIdentifier? system, TimelineId? timeline, Lineage? lineage) =>
         (system ?? System) == System && timeline == Lineage.Timeline && (lineage ?? Lineage) == Lineage;
@@ -76,6 +96,9 @@ internal sealed record CatchUpDecision(string? Obstacle)
 
     /// <summary>The members that are ahead of it, in the order of use.</summary>
     public IReadOnlyList<WalHolder> Sources { get; init; } = [];
+
+    /// <summary>The other standbys with its history, each with the end of its WAL as far as it is known.</summary>
+    public IReadOnlyList<(InstanceId Id, Lsn End)> Followers { get; init; } = [];
 }
 
 /// <summary>The transactions that a standby has received from Primacy.</summary>

@@ -60,6 +60,9 @@ internal sealed class WalExtension(WalTail tail)
     Lsn _checkedPages = tail.OverlapEnd.SegmentStart(WalReader.PageBytes);
     long _commonTransactions;
 
+    /// <summary>The position that no released record reaches, with the reason; null if there is none.</summary>
+    public (Lsn End, string Reason)? Limit { get; init; }
+
     /// <summary>The position of the next byte to add.</summary>
     public Lsn Position => _reader.Position;
 
@@ -125,7 +128,9 @@ internal sealed class WalExtension(WalTail tail)
         Objection =
             WalRecord.PreviousOf(record.Bytes) != Tail.LastRecord
                 ? $"its record at {record.Lsn} does not follow the standby's last one"
-                : FindForeignPage(record) ?? FindReplayRisk(record);
+                : FindForeignPage(record)
+                    ?? FindReplayRisk(record)
+                    ?? (record.End >= Limit?.End ? Limit?.Reason : null);
         if (Objection is not null)
             return;
         _counter.Add(record);

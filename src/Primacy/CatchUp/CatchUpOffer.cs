@@ -1,10 +1,17 @@
+using System.Text.Json.Serialization;
+
 namespace Primacy.CatchUp;
 
 /// <summary>The request of a member that is about to be promoted.</summary>
 /// <param name="System">Its system identifier.</param>
 /// <param name="Marker">The name of a file that it has just created in pg_wal, by which the service finds it.</param>
 /// <param name="WaitMilliseconds">The time for which the service may wait for the members.</param>
-internal sealed record CatchUpRequest(string? System, string? Marker, int WaitMilliseconds);
+internal sealed record CatchUpRequest(string? System, string? Marker, int WaitMilliseconds)
+{
+    /// <summary>True to catch up a standby that has not streamed since its start. Version 0.4 rejects it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public bool? Restarted { get; init; }
+}
 
 /// <summary>The state of that member, and the sources of WAL that continues its history.</summary>
 /// <param name="History">Its timeline after each ancestor: "1@0/5000 2".</param>
@@ -24,7 +31,27 @@ internal sealed record CatchUpOffer(
     string? Obstacle,
     bool Outdated,
     IReadOnlyList<CatchUpSource> Sources
-);
+)
+{
+    /// <summary>The position that its WAL must not reach; null if there is none.</summary>
+    public string? Limit { get; init; }
+
+    public string? LimitReason { get; init; }
+
+    /// <summary>True if its archive_command may fail for a file that is already archived.</summary>
+    public bool StrictArchive { get; init; }
+
+    /// <summary>False for a service of version 0.4, which does not report the replay.</summary>
+    public bool ReportsReplay { get; init; }
+}
+
+/// <summary>The request to wait until the standby has replayed the record that starts at a position.</summary>
+internal sealed record CatchUpReplayRequest(string? Record, int WaitMilliseconds);
+
+/// <summary>The state of that replay.</summary>
+/// <param name="Sleeping">The startup process, if it sleeps until its next attempt to read pg_wal.</param>
+/// <param name="Blockers">The processes for which the replay waits: the WAL receiver, or sessions.</param>
+internal sealed record CatchUpReplay(bool Done, int? Sleeping, IReadOnlyList<int> Blockers);
 
 /// <summary>A recording or a member that has WAL for a standby.</summary>
 /// <param name="End">The end of its WAL; null for a recording, which may still grow.</param>

@@ -19,7 +19,13 @@ internal sealed class CatchUpService(
     TimeProvider time
 )
 {
-    const string StateSql = """
+    /// <summary>Commands that succeed for a file which the archive has with the same content.</summary>
+    const string RepeatableArchiving =
+        "pgbackrest.*archive-push|wal-g.*wal-push|pg_probackup.*archive-push|barman-cloud-wal-archive"
+        + "|[[:<:]]cmp[[:>:]]|^((/usr)?/bin/)?true$|^(:|cd [.])$";
+
+    /// <summary>The archive_command may contain a secret, and so stays on the server.</summary>
+    const string StateSql = $"""
         SELECT pg_is_in_recovery()::text,
                CASE WHEN NOT pg_is_in_recovery() THEN NULL
                     WHEN current_setting('recovery_min_apply_delay') <> '0' THEN 'it is delayed'
@@ -28,11 +34,19 @@ internal sealed class CatchUpService(
                                 current_setting('recovery_target_xid')) <> '' THEN 'it has a recovery target'
                     WHEN pg_is_wal_replay_paused() THEN 'its replay is paused' END,
                current_setting('archive_mode'),
-               (SELECT string_agg(name, '/') FROM pg_ls_waldir() WHERE name LIKE 'xlogtemp.%')
+               (SELECT string_agg(name, '/') FROM pg_ls_waldir() WHERE name LIKE 'xlogtemp.%'),
+               coalesce(nullif(current_setting('archive_library', true), '') = 'basic_archive',
+                        current_setting('archive_command') ~ '{RepeatableArchiving}')::text,
+               ((pg_last_wal_receive_lsn() - '0/0') % pg_size_bytes(current_setting('wal_segment_size')) <> 0
+                OR pg_last_xact_replay_timestamp() > pg_postmaster_start_time())::text,
+               pg_size_bytes(current_setting('wal_keep_size'))::text,
+               pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size'), '-1'))::text
         """;
 
     /// <summary>The newest catch-up of each member.</summary>
     readonly ConcurrentDictionary<(string, InstanceId), CatchUpSession> _sessions = [];
+
+    readonly ConcurrentDictionary<(string, InstanceId), WalReservation> _reservations = [];
 
     public CatchUpSession? Find(string id) => _sessions.Values.FirstOrDefault(one => one.Offer.Id == id);
 
@@ -64,7 +78,10 @@ internal sealed class CatchUpService(
                 "This server was not found in a cluster that has 'repair.catchUp' and this credential."
                     + string.Concat(faults)
             );
-        var session = Offer(caller, Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot));
+        var others = Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot);
+        if (request.Restarted is true)
+            caller = caller with { Holder = caller.Holder with { MayBeSetAside = false } };
+        var session = await OfferAsync(caller, others, wait / 2);
         return _sessions[(session.Cluster, caller.Holder.Id)] = session;
 
         async Task<Answer?> TryAskAsync(ClusterSnapshot snapshot, InstanceOptions instance)
@@ -102,11 +119,23 @@ internal sealed class CatchUpService(
         var holder = new WalHolder(instance.Instance.Id, system, lineage, server.FlushedLsn, row[0] is "true")
         {
             ReplayLimit = row[1],
+            // Until a WAL receiver gets data, its position is the start of a segment.
+            MayBeSetAside = row[5] is not "true",
         };
-        return new(snapshot, holder, new(instance, server), ArchiveMode: row[2], Markers: row[3]?.Split('/') ?? []);
+        return new(
+            snapshot,
+            holder,
+            new(instance, server),
+            ArchiveMode: row[2],
+            IsArchiveStrict: row[2] is "on" && row[4] is not "true",
+            new(server.SegmentBytes, ParseBytes(row[6]) ?? 0, ParseBytes(row[7])),
+            Markers: row[3]?.Split('/') ?? []
+        );
+
+        static ulong? ParseBytes(string? text) => text is null ? null : ulong.Parse(text, CultureInfo.InvariantCulture);
     }
 
-    CatchUpSession Offer(Answer caller, Answer[] others)
+    async Task<CatchUpSession> OfferAsync(Answer caller, Answer[] others, TimeSpan wait)
     {
         var (standby, cluster, view) = (caller.Holder, caller.Snapshot.Cluster, caller.Snapshot.View);
         var decision = CatchUpPolicy.Decide(
@@ -126,6 +155,14 @@ internal sealed class CatchUpService(
             "always" => default,
             _ => new Lsn(ulong.MaxValue),
         };
+        var reservation = sources is [] ? null : await ReserveAsync(caller, decision, wait);
+        var retention = caller.Retention with { ReservedFrom = reservation?.From };
+        CatchUpLimit?[] limits =
+        [
+            caller.IsArchiveStrict ? CatchUpLimit.OfArchive(standby, retention.SegmentBytes, archivedTo) : null,
+            CatchUpLimit.OfFollowers(standby, retention, decision.Followers),
+        ];
+        var limit = limits.OfType<CatchUpLimit>().MinBy(one => one.End);
         var offer = new CatchUpOffer(
             RandomNumberGenerator.GetHexString(32, lowercase: true),
             standby.Id.Name,
@@ -137,8 +174,35 @@ internal sealed class CatchUpService(
             decision.Obstacle,
             decision.IsOutdated,
             [.. sources.Select(one => one.Description)]
-        );
-        return new(cluster, standby, offer, sources);
+        )
+        {
+            Limit = limit?.End.ToString(),
+            LimitReason = limit?.Reason,
+            StrictArchive = caller.IsArchiveStrict,
+            ReportsReplay = true,
+        };
+        return new(cluster, standby, offer, sources, caller.Wal.Member.Connection, reservation);
+    }
+
+    /// <summary>A repeated catch-up uses the slot of the first, which reaches further back.</summary>
+    async Task<WalReservation?> ReserveAsync(Answer caller, CatchUpDecision decision, TimeSpan wait)
+    {
+        if (decision.Followers.Count == 0)
+            return null;
+        var (cluster, standby, settings) = (caller.Snapshot.Cluster, caller.Holder, caller.Wal.Member.Connection);
+        if (_reservations.GetValueOrDefault((cluster, standby.Id)) is { IsHeld: true } held)
+        {
+            held.Renew(isUsed: false);
+            return held;
+        }
+        var spareSlots = caller.Snapshot.View.Members.Count;
+        return await WalReservation.CreateAsync(settings, spareSlots, IsNeeded, wait, time) is { } created
+            ? _reservations[(cluster, standby.Id)] = created
+            : null;
+
+        bool IsNeeded() =>
+            feed.Newest.GetValueOrDefault(cluster)?.View is { } view
+            && !decision.Followers.All(one => view[one.Id]?.State?.Timeline > standby.Lineage.Timeline);
     }
 
     /// <summary>The answer of a member, with the temporary files in its pg_wal.</summary>
@@ -147,6 +211,8 @@ internal sealed class CatchUpService(
         WalHolder Holder,
         MemberSource Wal,
         string? ArchiveMode,
+        bool IsArchiveStrict,
+        WalRetention Retention,
         string[] Markers
     );
 }
@@ -156,5 +222,7 @@ internal sealed record CatchUpSession(
     string Cluster,
     WalHolder Standby,
     CatchUpOffer Offer,
-    IReadOnlyList<IWalSource> Sources
+    IReadOnlyList<IWalSource> Sources,
+    ConnectionSettings Connection,
+    WalReservation? Reservation
 );

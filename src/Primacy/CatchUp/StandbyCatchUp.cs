@@ -9,9 +9,10 @@ namespace Primacy.CatchUp;
 internal delegate IAsyncEnumerable<ReadOnlyMemory<byte>> WalDownload(int source, Lsn from);
 
 /// <summary>Extends the WAL of the standby on this host from the sources of an offer.</summary>
-internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDownload download)
+/// <param name="replay">Null if the service does not report the replay.</param>
+internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDownload download, StandbyReplay? replay)
 {
-    const int BatchBytes = 1 << 20;
+    const ulong BatchBytes = 1 << 20;
 
     /// <summary>The position up to which the standby lacks no complete record.</summary>
     Lsn _reach = Lsn.Parse(offer.End);
@@ -19,6 +20,7 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
     Lsn _knownEnd = Lsn.Parse(offer.KnownEnd);
     ulong _bytes;
     string? _fault;
+    bool _hasReplayFailed;
 
     public Lsn End { get; private set; } = Lsn.Parse(offer.End);
 
@@ -51,6 +53,15 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
         {
             _fault = fault.Message;
         }
+        try
+        {
+            if (replay is { IsPending: true } && !_hasReplayFailed)
+                await replay.WaitAsync();
+        }
+        catch (CatchUpException fault)
+        {
+            _fault ??= fault.Message;
+        }
     }
 
     /// <summary>Returns the result, as a sentence.</summary>
@@ -63,15 +74,20 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
                 ? $"{offer.Member} received no WAL"
                 : $"{offer.Member} received {HumanReadable.Count(Transactions, "transaction")} "
                     + $"({HumanReadable.Bytes(_bytes)} of WAL, up to {End})";
-        return IsIncomplete
+        var result = IsIncomplete
             ? $"{done}, and lacks at least {HumanReadable.Bytes(_knownEnd.BytesSince(_reach))}: "
                 + $"{_fault?.TrimEnd('.') ?? "Primacy has no valid copy of it"}."
             : $"{done}, and is not known to lack any.";
+        return replay is { IsPending: true } ? $"{result} Its replay may not have finished." : result;
     }
 
     async Task<WalTail> ExtendAsync(WalTail tail, int source)
     {
-        var (extension, before) = (new WalExtension(tail), Transactions);
+        var extension = new WalExtension(tail)
+        {
+            Limit = offer is { Limit: { } limit, LimitReason: { } why } ? (Lsn.Parse(limit), why) : null,
+        };
+        var before = Transactions;
         string? fault = null;
         try
         {
@@ -80,8 +96,11 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
                 extension.Add(data.Span, wal.Read(tail, extension.Position, extension.CountOverlap(data.Length)));
                 if (extension.HasEnded)
                     break;
-                if (extension.ReleasedBytes >= BatchBytes)
-                    Append();
+                if ((ulong)extension.ReleasedBytes < Math.Min(BatchBytes, replay?.Room ?? BatchBytes))
+                    continue;
+                Append();
+                if (replay is { Room: 0 })
+                    await MakeRoomAsync(replay);
             }
         }
         catch (HttpRequestException broken)
@@ -101,6 +120,17 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
             wal.Append(tail, at, bytes, Lsn.Parse(offer.ArchivedTo));
             (End, Transactions) = (extension.Tail.End, before + extension.Transactions);
             (_reach, _bytes) = (Lsn.Max(_reach, End), _bytes + (ulong)bytes.Length);
+            replay?.Add((ulong)bytes.Length, extension.Tail.LastRecord);
         }
+    }
+
+    /// <exception cref="CatchUpException">No more WAL could be replayed in time.</exception>
+    async Task MakeRoomAsync(StandbyReplay pending)
+    {
+        _hasReplayFailed = true;
+        await pending.WaitAsync();
+        _hasReplayFailed = false;
+        if (pending.Room == 0)
+            throw new CatchUpException("there is no time left to replay more");
     }
 }

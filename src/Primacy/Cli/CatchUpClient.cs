@@ -41,12 +41,24 @@ internal sealed class CatchUpClient : IDisposable
     }
 
     /// <summary>The service has to answer in time even if a member does not.</summary>
-    public Task<CatchUpOffer> BeginAsync(StandbyWal wal) =>
+    int WaitMilliseconds => (int)(_silenceMax.TotalMilliseconds / 2);
+
+    public Task<CatchUpOffer> BeginAsync(StandbyWal wal, bool isRestarted) =>
         PostAsync(
             CatchUpRoutes.Path,
-            new($"{wal.System}", wal.Marker, (int)(_silenceMax.TotalMilliseconds / 2)),
+            new($"{wal.System}", wal.Marker, WaitMilliseconds) { Restarted = isRestarted ? true : null },
             ApiJson.Compact.CatchUpRequest,
-            ApiJson.Compact.CatchUpOffer
+            ApiJson.Compact.CatchUpOffer,
+            _call.Cancellation
+        );
+
+    public Task<CatchUpReplay> AwaitReplayAsync(CatchUpOffer offer, Lsn record, CancellationToken cancellation) =>
+        PostAsync(
+            $"{CatchUpRoutes.Path}/{offer.Id}/replay",
+            new($"{record}", WaitMilliseconds),
+            ApiJson.Compact.CatchUpReplayRequest,
+            ApiJson.Compact.CatchUpReplay,
+            cancellation
         );
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> DownloadAsync(
@@ -69,7 +81,8 @@ internal sealed class CatchUpClient : IDisposable
             $"{CatchUpRoutes.Path}/{offer.Id}/result",
             result,
             ApiJson.Compact.CatchUpResult,
-            ApiJson.Compact.CatchUpResult
+            ApiJson.Compact.CatchUpResult,
+            _call.Cancellation
         );
 
     public void Dispose() => _http.Dispose();
@@ -96,14 +109,20 @@ internal sealed class CatchUpClient : IDisposable
         return new(handler) { DefaultRequestHeaders = { Authorization = new("Bearer", credential.Secret) } };
     }
 
-    Task<T> PostAsync<TBody, T>(string path, TBody body, JsonTypeInfo<TBody> bodyType, JsonTypeInfo<T> type) =>
+    Task<T> PostAsync<TBody, T>(
+        string path,
+        TBody body,
+        JsonTypeInfo<TBody> bodyType,
+        JsonTypeInfo<T> type,
+        CancellationToken cancellation
+    ) =>
         WaitAsync(
             async stop =>
             {
                 using var response = await SendAsync(ServiceRequest.Send(HttpMethod.Post, path, body, bodyType), stop);
                 return await response.Content.ReadFromJsonAsync(type, stop) ?? throw new JsonException("null");
             },
-            _call.Cancellation
+            cancellation
         );
 
     async Task<HttpResponseMessage> SendAsync(ServiceRequest request, CancellationToken stop)

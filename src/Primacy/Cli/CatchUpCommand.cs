@@ -13,6 +13,10 @@ internal static class CatchUpCommand
     /// <summary>The service may be silent for this part of the timeout.</summary>
     const int SilencesPerTimeout = 10;
 
+    const string StrictArchive =
+        "Its archive_command may fail for a file that is already archived, so a catch-up ends in the first segment "
+        + "that is not known to be archived. A command that compares the files with cmp has no such limit.";
+
     static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(15);
 
     static readonly Option<bool> RefuseIncomplete = new("--refuse-incomplete")
@@ -22,9 +26,14 @@ internal static class CatchUpCommand
 
     static readonly Option<string?> Timeout = new("--timeout")
     {
-        Description = "End a catch-up after this time, or a tenth of it without an answer. Default: 15s.",
+        Description = "Limit a catch-up and its replay to this time, and a silence to a tenth. Default: 15s.",
         HelpName = "TIME",
         Validators = { ValidateTimeout },
+    };
+
+    static readonly Option<bool> Restarted = new("--restarted")
+    {
+        Description = "Also catch up a standby that has not streamed since its start.",
     };
 
     static readonly Option<bool> DryRun = new("--dry-run")
@@ -61,7 +70,15 @@ internal static class CatchUpCommand
     public static Command Create(CliServices services) =>
         new CliCommand("catch-up", "Give a standby the commits that it lacks, before its promotion.", Examples, Exits)
         {
-            Options = { RejoinCommand.DataDirectory, RefuseIncomplete, Timeout, DryRun, ServiceConnection.Options },
+            Options =
+            {
+                RejoinCommand.DataDirectory,
+                RefuseIncomplete,
+                Restarted,
+                Timeout,
+                DryRun,
+                ServiceConnection.Options,
+            },
             Action = new CommandAction(RunAsync, services),
         };
 
@@ -124,19 +141,31 @@ internal static class CatchUpCommand
             call.GetRequiredValue(RejoinCommand.DataDirectory),
             timeout / SilencesPerTimeout
         );
-        // The rest of the time is for the last write and the report.
-        using var transfers = new Deadline(timeout - (2 * silenceMax), call.Time, call.Cancellation);
+        // The rest of the time is for the last replay and the report.
+        using var transfers = new Deadline(timeout - (3 * silenceMax), call.Time, call.Cancellation);
+        var started = call.Time.GetTimestamp();
         using var client = new CatchUpClient(call, silenceMax);
         LocalServer.RefuseRoot();
         _ = LocalServer.ReadVersion(directory);
         using var wal = new StandbyWal(Path.GetFullPath(directory));
-        var offer = await client.BeginAsync(wal);
+        var offer = await client.BeginAsync(wal, call.GetValue(Restarted));
         if (call.GetValue(DryRun))
-            return ($"The service answers, and knows this server as {offer.Member}.", ExitCodes.Success);
+            return (
+                $"The service answers, and knows this server as {offer.Member}."
+                    + (offer.StrictArchive ? $" {StrictArchive}" : ""),
+                ExitCodes.Success
+            );
+        var replay = new StandbyReplay(
+            (record, stop) => client.AwaitReplayAsync(offer, record, stop),
+            new LocalServer(RejoinDirectories.ResolveLinks(Path.GetFullPath(directory)), "", []).IsOwnProcess,
+            timeout - (1.5 * silenceMax) - call.Time.GetElapsedTime(started),
+            call.Time
+        );
         var catchUp = new StandbyCatchUp(
             wal,
             offer,
-            (source, from) => client.DownloadAsync(offer, source, from, transfers)
+            (source, from) => client.DownloadAsync(offer, source, from, transfers),
+            offer.ReportsReplay ? replay : null
         );
         await catchUp.RunAsync();
         var isRefused = catchUp.IsIncomplete && call.GetValue(RefuseIncomplete);

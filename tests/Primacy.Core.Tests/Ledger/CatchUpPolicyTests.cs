@@ -63,6 +63,46 @@ public sealed class CatchUpPolicyTests
         Assert.Null(Decide([Branch(History)], [_loss with { Fork = new(90) }]).Obstacle);
     }
 
+    [Theory]
+    [InlineData(0, 112)]
+    [InlineData(160, 176)]
+    public void Limit_OfAStrictArchive_IsTheEndOfTheFirstSegmentThatMayBeArchived(ulong archivedTo, ulong limit) =>
+        Assert.Equal(new Lsn(limit), CatchUpLimit.OfArchive(_standby, 16, new(archivedTo)).End);
+
+    [Theory]
+    [InlineData(97, 0, null, null, 112)]
+    [InlineData(70, 64, null, null, 112)]
+    [InlineData(70, 0, null, null, null)]
+    [InlineData(70, 0, 79, null, null)]
+    [InlineData(70, 64, 80, null, 112)]
+    [InlineData(70, 64, 79, 320, 240)]
+    public void Limit_OfAFollower_IsWhatTheStandbyKeepsForIt(
+        int follower,
+        int kept,
+        int? reservedFrom,
+        int? reservedMax,
+        int? limit
+    )
+    {
+        var retention = new WalRetention(16, (ulong)kept, (ulong?)reservedMax)
+        {
+            ReservedFrom = reservedFrom is { } from ? new((ulong)from) : null,
+        };
+
+        var found = CatchUpLimit.OfFollowers(_standby, retention, [(new("db3"), new((ulong)follower))]);
+
+        Assert.Equal((ulong?)limit, found?.End.Value);
+    }
+
+    [Theory]
+    [InlineData(2, 0.01, 10, 8)]
+    [InlineData(8, 0.01, 10, 16)]
+    [InlineData(8, 4, 3, 3)]
+    [InlineData(2, 9, 1, 0)]
+    [InlineData(2, 0, -1, 0)]
+    public void Pace_AfterAReplay_AllowsWhatTakesHalfOfTheTimeLeft(ulong last, double took, double left, ulong next) =>
+        Assert.Equal(next << 20, ReplayPace.Next(last << 20, TimeSpan.FromSeconds(took), TimeSpan.FromSeconds(left)));
+
     [Fact]
     public void Receipts_CountOnlyWhatTheNewPrimaryHasReplayed()
     {

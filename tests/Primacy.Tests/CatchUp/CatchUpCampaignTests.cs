@@ -162,7 +162,8 @@ sealed class CatchUpAttempt(CatchUpLab lab, CatchUpFault fault, Random random, u
             default:
                 await PrepareAsync();
                 var received = fault is CatchUpFault.AheadOfRecording ? "" : @"received \d+ transactions.*";
-                await lab.AssertHookAsync(0, $"{received}is not known to lack any", Refusing);
+                var restarted = fault is CatchUpFault.RestoreCommand ? " --restarted" : "";
+                await lab.AssertHookAsync(0, $"{received}is not known to lack any", Refusing + restarted);
                 break;
         }
         _least = lab.Orders;

@@ -118,6 +118,12 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
     /// <summary>Kills the primary when the service has observed and recorded all of its WAL.</summary>
     public async Task CrashAsync()
     {
+        await UntilRecordedAsync();
+        await lab.KillAsync(Primary, Cancellation);
+    }
+
+    public async Task UntilRecordedAsync()
+    {
         var end = await ReadEndAsync();
         await UntilAsync(
             Primary,
@@ -129,7 +135,6 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
                 && Lsn.Parse($"{seen}") >= end,
             "the service has observed the end"
         );
-        await lab.KillAsync(Primary, Cancellation);
     }
 
     /// <summary>The timeout is long, because a tenth of it has to suffice on a busy machine.</summary>

@@ -11,10 +11,10 @@ namespace Primacy.Tests.CatchUp;
 
 public sealed class CatchUpTests
 {
-    /// <summary>Like the example in PostgreSQL's manual, the command fails for a file that is archived.</summary>
+    /// <summary>The command claims to accept a file that is archived, but fails, so that a test notices one.</summary>
     const string Archiving = """
         archive_mode = on
-        archive_command = 'test ! -f cut-off && test ! -f ../archive/%f && cp %p ../archive/%f'
+        archive_command = 'test ! -f cut-off && test ! -f ../archive/%f && cp %p ../archive/%f # cmp'
         """;
 
     const string IsArchived = "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
@@ -31,6 +31,7 @@ public sealed class CatchUpTests
         await lab.Servers.StopAsync(3, Cancellation);
         await lab.ConfigureAsync(1, Archiving);
         await lab.ConfigureAsync(2, Archiving);
+        await lab.Host.SqlAsync(1, "CREATE TABLE streamed ()");
         // As with archive_timeout, the standby's last record is in the segment before its position.
         var last = await lab.Servers.QueryScalarAsync<string>(
             1,
@@ -102,10 +103,11 @@ public sealed class CatchUpTests
         await lab.ConfigureAsync(2, "recovery_min_apply_delay = 0\nrecovery_target_name = 'never'");
         await lab.AssertHookAsync(0, "left alone, because it has a recovery target");
         await lab.ConfigureAsync(2, "recovery_target_name = ''");
+        await lab.AssertHookAsync(0, "left alone, because it has not streamed since its start");
         Assert.Equal(1, await lab.CountAsync(2));
 
         lab.WriteToken("token", AdminToken);
-        await lab.AssertHookAsync(0, @"received \d+ transactions", $"--token-file token --url {lab.Url}");
+        await lab.AssertHookAsync(0, @"received \d+ transactions", $"--restarted --token-file token --url {lab.Url}");
         Assert.Equal(6, await lab.PromoteAsync());
     }
 

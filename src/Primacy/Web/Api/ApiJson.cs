@@ -26,6 +26,8 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(CatchUpRequest))]
 [JsonSerializable(typeof(CatchUpOffer))]
 [JsonSerializable(typeof(CatchUpResult))]
+[JsonSerializable(typeof(CatchUpReplayRequest))]
+[JsonSerializable(typeof(CatchUpReplay))]
 [JsonSerializable(typeof(IncidentTimelineReport))]
 [JsonSerializable(typeof(IReadOnlyList<DeliveryReport>))]
 [JsonSerializable(typeof(IReadOnlyList<ReceiverTestReport>))]

@@ -45,6 +45,13 @@ internal sealed partial class CatchUpRoutes(
             .Requires(Permission.Approve)
             .Fails(400, 409)
             .Responds((CatchUpRoutes routes, ApiRequest request) => routes.SendAsync(request)),
+        new ApiOperation("POST", $"{Path}/{{id}}/replay", "awaitCatchUpReplay", "Wait for the standby's replay.")
+            .Requires(Permission.Approve)
+            .Fails(409)
+            .Returns(
+                (CatchUpRoutes routes, ApiRequest request, CatchUpReplayRequest body) =>
+                    routes.AwaitReplayAsync(request, body)
+            ),
         new ApiOperation("POST", $"{Path}/{{id}}/result", "endCatchUp", "Report what the standby has appended.")
             .Requires(Permission.Approve)
             .Returns((CatchUpRoutes routes, ApiRequest request, CatchUpResult body) => routes.End(request, body)),
@@ -78,6 +85,7 @@ internal sealed partial class CatchUpRoutes(
             throw new RequestException(400, "'source' must be an index of the offer, and 'from' a WAL position.");
         var name = source.Description.Name;
         Audit(request, session, "catch-up.transfer", $"reads the WAL after {from} from {name}");
+        session.Reservation?.Renew(isUsed: true);
         response.ContentType = ContentType;
         try
         {
@@ -95,6 +103,26 @@ internal sealed partial class CatchUpRoutes(
                 throw new RequestException(409, fault.Message);
         }
         return TypedResults.Empty;
+    }
+
+    async Task<CatchUpReplay> AwaitReplayAsync(ApiRequest request, CatchUpReplayRequest body)
+    {
+        var session = Find(request);
+        if (!Lsn.TryParse(body.Record, out var record) || body.WaitMilliseconds is <= 0 or > WaitMillisecondsMax)
+            throw new RequestException(
+                422,
+                $"'record' must be a WAL position, and 'waitMilliseconds' between 1 and {WaitMillisecondsMax}."
+            );
+        session.Reservation?.Renew(isUsed: true);
+        try
+        {
+            var wait = TimeSpan.FromMilliseconds(body.WaitMilliseconds);
+            return await ReplayWatch.WaitAsync(session.Connection, record, wait, time, request.Aborted);
+        }
+        catch (Exception fault) when (!request.Aborted.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+        {
+            throw new RequestException(409, $"The replay cannot be checked: {ConnectionErrors.Describe(fault)}.");
+        }
     }
 
     CatchUpResult End(ApiRequest request, CatchUpResult body)
