@@ -124,6 +124,7 @@ public sealed class PartitionTests
             // Without client data in the east, the west would correctly be recommended.
             await cluster.InsertOrdersAsync(1);
             await lab.PromoteAsync(2, MonitoredCluster.Cancellation);
+            await cluster.Service.WaitForFollowerAsync("west-2", "west-1");
             await cluster.InsertOrdersAsync(2);
         });
 
