@@ -16,7 +16,11 @@ public sealed class PostgresVersions : IAsyncLifetime
     /// <summary>True to test every supported version, not only the oldest and the newest.</summary>
     public static bool AreAllWanted { get; } = Environment.GetEnvironmentVariable("PRIMACY_TEST_VERSIONS") == "all";
 
+    /// <summary>For tests of formats, catalogs and privileges, which differ between versions.</summary>
     public static TheoryData<int?> Tested { get; } = UpTo(PostgresSource.MajorMax);
+
+    /// <summary>For scenarios whose parts have such tests: only the newest, unless all are wanted.</summary>
+    public static TheoryData<int?> Newest { get; } = AreAllWanted ? Tested : [PostgresSource.MajorMax];
 
     /// <summary>The only build of the newest version has no pg_rewind.</summary>
     public static TheoryData<int?> WithRewind { get; } = UpTo(PostgresSource.DownloadedMajor);

@@ -6,7 +6,7 @@ namespace Primacy.Tests.Mechanisms;
 public static class MechanismVersions
 {
     public static TheoryData<int?> Tested { get; } =
-        NotificationTimes.IsReported ? [13, 15, 17, 19] : PostgresVersions.Tested;
+        NotificationTimes.IsReported ? [13, 15, 17, 19] : PostgresVersions.Newest;
 
     /// <summary>Versions that Debian's Patroni 3.0.2 supports: up to 15, like its pg_basebackup.</summary>
     public static TheoryData<int> UnderPatroni { get; } =
