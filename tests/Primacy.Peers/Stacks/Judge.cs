@@ -23,6 +23,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             .. Incumbent(),
             .. Loser(),
             .. Preserved(),
+            .. SavedByHook(),
             .. FenceHolds(),
             .. StatedLoss(),
             .. result.FollowUp is { } followUp ? new StoryJudge(result, followUp).Violations() : [],
@@ -86,6 +87,14 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
         if (result.Commits.Count(one => one.Fate is CommitFate.Lost) is > 0 and var count)
             yield return $"preserved: Primacy has rejoined a server, and {count} commits are in no export";
     }
+
+    /// <summary>A member that the operator rebuilds loses its data without a rewind, and so without its hook.</summary>
+    IEnumerable<string> SavedByHook() =>
+        from commit in result.Commits
+        where options.HasHooks && commit.Fate is CommitFate.Lost
+        where !result.OperatorActions.Contains(ScriptedOperator.RebuildOf(commit.Server))
+        group commit by commit.Server into lost
+        select $"hook: {lost.Count()} commits of {lost.Key} are in no export, although it has a hook";
 
     IEnumerable<string> FenceHolds() =>
         from interval in Intervals

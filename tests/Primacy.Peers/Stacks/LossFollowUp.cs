@@ -24,7 +24,9 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
         if (acknowledged.Except(before).Any())
             await WithinReactionTimeAsync(async () => await primacy.OpenLossesAsync() is not []);
         await run.Hosts.WithinAsync(run.Hosts.DeadlineSeconds, AreLossesNotifiedAsync);
-        while (await WaitForAdviceAsync() is { } command)
+        var command = await WaitForAdviceAsync();
+        var stated = await primacy.StatedLossAsync();
+        for (; command is not null; command = await WaitForAdviceAsync())
         {
             _followed.UnionWith(Firing);
             _exitCodes.Add(await primacy.RunCommandAsync([.. command.Split(' '), "--yes"]));
@@ -41,6 +43,10 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
         {
             Returned = after.Except(before).Where(mark => !run.WasSentAfter(mark, run.CurrentEvent.End)).ToHashSet(),
             Doubled = CountDoubled(after) - CountDoubled(before),
+            Stated = stated,
+            SentButAbsent = run
+                .Attempts.Keys.Except(before)
+                .Count(mark => !run.WasSentAfter(mark, run.CurrentEvent.End)),
             FailedCommands = _exitCodes.Count(code => code != 0),
             StaysOpen = staysOpen,
             LaterWarnings = warned,
@@ -86,6 +92,12 @@ internal sealed record FollowUpResult
     /// <summary>The number of rows that were inserted although the primary had them.</summary>
     public int Doubled { get; init; }
 
+    /// <summary>The count of the API before the first command; null if it had no open loss.</summary>
+    public StatedLoss? Stated { get; init; }
+
+    /// <summary>The number of rows that clients had sent and the primary lacked then, acknowledged or not.</summary>
+    public int SentButAbsent { get; init; }
+
     public int FailedCommands { get; init; }
 
     /// <summary>True if an alert about a loss that is not merged was still firing after the commands.</summary>
@@ -94,6 +106,10 @@ internal sealed record FollowUpResult
     /// <summary>The keys of the alerts that were firing after a merge, because the end of its WAL is unknown.</summary>
     public IReadOnlyList<string> LaterWarnings { get; init; } = [];
 }
+
+/// <summary>The sum of the open losses.</summary>
+/// <param name="IsExact">False if it is a lower bound.</param>
+internal sealed record StatedLoss(long Commits, bool IsExact);
 
 /// <summary>An entry in the receiver's log.</summary>
 /// <param name="Incident">The key of the incident.</param>

@@ -131,6 +131,12 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public async Task<string[]> OpenLossesAsync() =>
         [.. Items(await GetJsonAsync("api/v1/losses")).Select(one => $"{one["key"]}")];
 
+    /// <summary>Returns the number of transactions of all open losses; null if there is no such loss.</summary>
+    public async Task<StatedLoss?> StatedLossAsync() =>
+        Items(await GetJsonAsync("api/v1/losses")).ToArray() is [_, ..] losses
+            ? new(losses.Sum(one => (long?)one["commits"] ?? 0), losses.All(one => (bool?)one["exact"] is true))
+            : null;
+
     /// <summary>Returns the keys of the open losses whose known commits are all back.</summary>
     public async Task<string[]> MergedLossesAsync() =>
         [
@@ -163,6 +169,10 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         timeline.Add("OPERATOR", $"the command exits with {command.ExitCode}");
         return command.ExitCode;
     }
+
+    /// <summary>Installs the hook that saves a member's commits before its manager rewinds it.</summary>
+    public Task InstallHookAsync(string node) =>
+        Hosts.RunAsync(node, $"{executable} hooks install --yes >hooks.log 2>&1");
 
     /// <summary>Sets up catching up for a member, as the manual does.</summary>
     public async Task InstallCatchUpAsync(string node, string options)

@@ -11,12 +11,17 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     /// <summary>From this seed on, scenarios follow up on losses. Lower seeds keep their measured scenarios.</summary>
     public const int FirstSeedWithLosses = 100_000;
 
+    /// <summary>From this seed on, the members of most managed clusters have hooks.</summary>
+    public const int FirstSeedWithHooks = 200_000;
+
     public static Scenario Draw(int seed)
     {
         // Neighbouring seeds of Random give similar sequences.
         var hash = SHA256.HashData(Encoding.ASCII.GetBytes($"{seed}"));
         var random = new Random(BinaryPrimitives.ReadInt32LittleEndian(hash));
         var options = DrawOptions(random) with { FollowsUpLosses = seed >= FirstSeedWithLosses };
+        if (seed >= FirstSeedWithHooks)
+            options = options with { HasHooks = options.Manager is not PeerKind.ByHand && random.Next(4) > 0 };
         var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options)).ToArray();
         var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
         var fault = options.FollowsUpLosses && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);

@@ -14,6 +14,8 @@ internal sealed class ScriptedOperator(StackRun run)
 
     ManagedStack Stack => run.Stack;
 
+    public static string RebuildOf(string node) => $"rebuild {node}";
+
     /// <summary>
     /// Waits until the cluster has settled, intervenes if it does not, and throws if that does not help.
     /// </summary>
@@ -62,7 +64,7 @@ internal sealed class ScriptedOperator(StackRun run)
         strays.ForEach(run.Hosts.PowerOn);
         foreach (var node in strays)
         {
-            Record($"rebuild {node}");
+            Record(RebuildOf(node));
             await run.Hosts.RunAsync(node, "rm -rf data .s.PGSQL.*");
             await Stack.CloneAsync(node, primary);
         }

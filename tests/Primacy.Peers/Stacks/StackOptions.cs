@@ -22,6 +22,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True sets <c>archive_mode</c>, with a command that stores nothing.</summary>
     public bool Archives { get; init; }
 
+    /// <summary>True runs <c>primacy hooks install</c> on each member, in the arm with Primacy.</summary>
+    public bool HasHooks { get; init; }
+
     public int MaxLostTransactions { get; init; } = 100_000;
 
     public RejoinSetup Rejoin { get; init; }
@@ -37,6 +40,7 @@ internal sealed record StackOptions(PeerKind Manager)
 
     public override string ToString() =>
         $"{Manager}, {Nodes} members{(IsSynchronous ? ", synchronous" : "")}{(KeepsWal ? ", keeps WAL" : "")}, "
+        + (HasHooks ? "with hooks, " : "")
         + $"database {Database}, rejoin {Rejoin} up to {MaxLostTransactions}; {RoutedClient}; {DirectClient}";
 }
 

@@ -160,6 +160,8 @@ internal sealed class StackRun : IAsyncDisposable
         if (Primacy is not null)
         {
             await Primacy.StartAsync();
+            if (Stack.Options.HasHooks)
+                await Task.WhenAll(Stack.Nodes.Select(Primacy.InstallHookAsync));
             _background.Add(SampleAsync(Primacy));
         }
         _background.Add(new StackClient(Stack.Options.RoutedClient, this).RunAsync());

@@ -10,7 +10,7 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
     const int LossyCrashMax = 5;
     const int SplitMax = 6;
 
-    /// <summary>A warning that begins when the rows are back has its start and its end.</summary>
+    /// <summary>After a crash, a warning that begins when the rows are back has its start and its end.</summary>
     const int LaterWarningMax = 2;
 
     /// <summary>The missing commits that were on a disk.</summary>
@@ -25,7 +25,8 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
 
     int CrashMax => IsLossy ? LossyCrashMax : HarmlessCrashMax;
 
-    public IEnumerable<string> Violations() => [.. SilentLoss(), .. Recovery(), .. FalseAlarm(), .. Counts()];
+    public IEnumerable<string> Violations() =>
+        [.. SilentLoss(), .. StatedLoss(), .. Recovery(), .. FalseAlarm(), .. Counts()];
 
     IEnumerable<string> SilentLoss()
     {
@@ -33,6 +34,18 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
             yield return $"silent-loss: {NotBack.Length} commits are missing, and no alert is firing";
         else if (Missing.Any(one => one.Fate is CommitFate.Exported) && !HasCriticalLoss)
             yield return "silent-loss: missing commits were saved, but no alert was critical";
+    }
+
+    IEnumerable<string> StatedLoss()
+    {
+        if (followUp.Stated is not { } stated)
+            yield break;
+        if (stated.IsExact && stated.Commits < Missing.Length)
+            yield return $"stated-loss: the API counts exactly {stated.Commits}, but {Missing.Length} are missing";
+        // A drill has its test row. A new primary that fails takes along the transactions that recycled its WAL.
+        var most = followUp.SentButAbsent + (result.Event.Kind is EventKind.Drill ? 1 : 0);
+        if (stated.Commits > most && result.Event is not (EventKind.LateReturn, EventVariant.OthersFail))
+            yield return $"stated-loss: the API counts {stated.Commits}, but at most {most} can be missing";
     }
 
     IEnumerable<string> Recovery()
@@ -67,17 +80,19 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
 
     bool IsLaterWarning(ReceivedAlert alert) => followUp.LaterWarnings.Contains(alert.Incident);
 
-    /// <summary>Divides the notifications up to the return of the rows among the faults of the event.</summary>
+    /// <summary>Divides the notifications among the faults of the event.</summary>
     (string Name, int Count, int Max)[] Parts()
     {
-        var all = result.Alerts.Where(one => !IsLaterWarning(one)).ToList();
+        // The limit of a split includes the warning after its merge.
+        var hasSplit = result.Alerts.Any(one => one.IsSplit);
+        var all = result.Alerts.Where(one => hasSplit || !IsLaterWarning(one)).ToList();
         if (result.Event is { IsHarmless: true, Kind: not EventKind.StandbyCrash })
             return [("planned work", all.Count, 0)];
         if (result.Event.Kind is EventKind.LossyChain)
             return [("the crashes", all.Count, EventScript.ChainLength * CrashMax)];
         if (result.Event.Variant is EventVariant.OthersFail)
             return [("the split and the crash of the others", all.Count, SplitMax + CrashMax)];
-        if (!all.Any(one => one.IsSplit))
+        if (!hasSplit)
             return [("the crash", all.Count, CrashMax)];
         if (result.Event.Kind is not (EventKind.Return or EventKind.LateReturn or EventKind.FrozenHost))
             return [("the split", all.Count, SplitMax)];

@@ -146,6 +146,65 @@ public sealed class CampaignTests
         Assert.Equal(holds, !new Judge(Options, result).Violations(alone: null).Any());
     }
 
+    [Theory]
+    [InlineData(2, true, true)]
+    [InlineData(3, true, true)]
+    [InlineData(1, false, true)]
+    [InlineData(1, true, false)]
+    [InlineData(4, true, false)]
+    [InlineData(4, false, false)]
+    public void Judge_CountOfTheApi_MustAgreeWithTheClients(int commits, bool isExact, bool holds)
+    {
+        var result = Followed(EventKind.LossyFailover, Loss) with
+        {
+            Commits = [Commit(1, CommitFate.Lost), Commit(2, CommitFate.Lost)],
+            FollowUp = new()
+            {
+                Stated = new(commits, isExact),
+                SentButAbsent = 3,
+                StaysOpen = true,
+            },
+        };
+
+        if (holds)
+            AssertHolds(result);
+        else
+            AssertBreaks("stated-loss", result);
+    }
+
+    [Fact]
+    public void Judge_UnsavedCommitOfAMemberWithAHook_FailsUnlessItWasRebuilt()
+    {
+        var options = Options with { HasHooks = true };
+        var lossy = Result(EventKind.LossyFailover) with { Commits = [Commit(1, CommitFate.Lost)] };
+        var rebuilt = lossy with { OperatorActions = [ScriptedOperator.RebuildOf("db1")] };
+
+        Assert.StartsWith("hook:", Assert.Single(new Judge(options, lossy).Violations(null)), StringComparison.Ordinal);
+        Assert.Empty(new Judge(options, rebuilt).Violations(null));
+    }
+
+    [Fact]
+    public void Judge_WarningAfterTheMergeOfASplit_CountsTowardItsLimit()
+    {
+        var split = Enumerable.Repeat(Loss with { Name = "MultiplePrimaries" }, 6);
+        var warning = Loss with { Incident = "rest", IsCritical = false };
+        var result = Followed(EventKind.Partition, [.. split, warning]);
+
+        AssertBreaks("notifications", result with { FollowUp = new() { LaterWarnings = ["rest"] } });
+    }
+
+    [Fact]
+    public void Draw_Hooks_OnlyForLaterSeedsAndManagers()
+    {
+        var later = Enumerable.Range(Scenario.FirstSeedWithHooks, 40).Select(seed => Scenario.Draw(seed).Options);
+
+        Assert.DoesNotContain(Drawn, one => one.Options.HasHooks);
+        Assert.Equal(
+            [PeerKind.Patroni, PeerKind.Repmgr],
+            later.Where(one => one.HasHooks).Select(one => one.Manager).Distinct().OrderBy(one => $"{one}")
+        );
+    }
+
     [Fact]
     public void Judge_WorseThanWithoutPrimacy_Fails()
     {
