@@ -14,12 +14,10 @@ sealed class ReleaseSample(string release)
         [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
 
     /// <summary>The second samples of releases, which have an open loss.</summary>
-    public static TheoryData<string> Losses =>
-        [
-            .. Directory
-                .GetDirectories(Folder, "loss", SearchOption.AllDirectories)
-                .Select(path => Path.GetRelativePath(Folder, path)),
-        ];
+    public static TheoryData<string> Losses => Named("loss");
+
+    /// <summary>The third samples, which have a primary with the journal of a merge.</summary>
+    public static TheoryData<string> Merges => Named("merge");
 
     public string this[string file] => Path.Combine(Folder, release, file);
 
@@ -38,21 +36,23 @@ sealed class ReleaseSample(string release)
     public static JsonElement Read(string file) => JsonElement.Parse(File.ReadAllText(file));
 
     /// <summary>Unpacks the state directory.</summary>
-    public void ExtractState(TemporaryDirectory directory)
+    public void ExtractState(TemporaryDirectory directory) => Extract("state.tar.xz", directory);
+
+    /// <summary>Unpacks the content of the only directory in an archive.</summary>
+    public void Extract(string archive, TemporaryDirectory directory)
     {
-        string[] arguments =
-        [
-            "-xJf",
-            this["state.tar.xz"],
-            "-C",
-            directory.Path,
-            "--strip-components=1",
-            "--no-same-owner",
-        ];
+        string[] arguments = ["-xJf", this[archive], "-C", directory.Path, "--strip-components=1", "--no-same-owner"];
         using var tar = Process.Start("tar", arguments);
         tar.WaitForExit();
         Assert.Equal(0, tar.ExitCode);
     }
+
+    static TheoryData<string> Named(string name) =>
+        [
+            .. Directory
+                .GetDirectories(Folder, name, SearchOption.AllDirectories)
+                .Select(path => Path.GetRelativePath(Folder, path)),
+        ];
 
     string PathOf(string name) =>
         name switch

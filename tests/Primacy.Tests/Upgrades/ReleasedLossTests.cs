@@ -67,7 +67,8 @@ public sealed class ReleasedLossTests
         await lab.RunAsync(1, "postgres", "CREATE DATABASE shop");
         await LabPsql.RunAsync(lab.Servers.Lab, 1, "shop", sample["new-primary.sql"], [], Cancellation);
 
-        string[] options = [$"--set=decisions={sample["decisions.txt"]}"];
+        // The database is restored from a dump, into a cluster with another system identifier.
+        string[] options = [$"--set=decisions={sample["decisions.txt"]}", "--set=other_cluster=1"];
         var merge = await LabPsql.RunAsync(lab.Servers.Lab, 1, "shop", script, options, Cancellation);
 
         Assert.True(merge.IsSuccess, merge.StandardError);
