@@ -97,7 +97,7 @@ internal sealed class ProbeConnection(
 
     ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
 
-    ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, time);
+    ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 
     /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
     public bool ShouldReconnect => connection.IsWalSender && _usage is { Connections.Free: > 0 };

@@ -11,6 +11,7 @@ internal sealed class ShutdownWatch(
     ConnectionSettings settings,
     PostgresConnection connection,
     Func<string, ValueTask<string?>> read,
+    ShutdownFlag flag,
     TimeProvider time
 )
 {
@@ -34,6 +35,12 @@ internal sealed class ShutdownWatch(
         var isShuttingDown = await _isShuttingDown;
         if (!isShuttingDown && time.GetElapsedTime(_checkedAt) < Interval)
             return;
+        if (!isShuttingDown && await flag.IsSetAsync() is { } isSet)
+        {
+            // The next probe acts on it. A fast shutdown has ended this session until then, and is not disturbed.
+            (_checkedAt, _isShuttingDown) = (time.GetTimestamp(), Task.FromResult(isSet));
+            return;
+        }
         var isAlone = await read(HasClientsSql) is not "true";
         // A client that connects for a moment must not postpone the check by a whole interval.
         if (!isAlone && _wasAlone && time.GetElapsedTime(_checkedAt) < 2 * Interval)

@@ -1,3 +1,4 @@
+using Primacy.Monitoring;
 using Primacy.Postgres;
 
 namespace Primacy.Losses.Fetching;
@@ -73,7 +74,7 @@ internal static class WalFunctions
     /// <param name="role">The role for monitoring as a quoted identifier.</param>
     public static IEnumerable<string> Create(string role)
     {
-        WalFunction[] all = [List, Read, Hook];
+        WalFunction[] all = [List, Read, Hook, new(ShutdownFlag.FunctionName, [], ShutdownFlag.Query)];
         var signatures = string.Join(", ", all.Select(one => one.Signature));
         yield return $"CREATE SCHEMA IF NOT EXISTS {Schema};";
         foreach (var one in all)

@@ -92,7 +92,14 @@ public sealed class SmartShutdownTests
             Cancellation
         );
         var (time, reads) = (new FakeTimeProvider(), 0);
-        var watch = new ShutdownWatch(fixture.Settings, session, _ => new(++reads == 1 ? "false" : "true"), time);
+        var unreadable = new ShutdownFlag(_ => default);
+        var watch = new ShutdownWatch(
+            fixture.Settings,
+            session,
+            _ => new(++reads == 1 ? "false" : "true"),
+            unreadable,
+            time
+        );
         Assert.Equal(1, await CheckAfterAsync(1.4));
         await CheckAfterAsync(1.4);
         await Eventually.Holds(async () => reads == 2 || await CheckAfterAsync(0) == 2, "the client is seen");
@@ -107,6 +114,28 @@ public sealed class SmartShutdownTests
             await watch.CheckAsync();
             return reads;
         }
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Flag_WithTheRoleOfInit_ShowsTheShutdown_UntilItsFunctionIsDropped(int? major)
+    {
+        await using var server = await InitializedServer.StartAsync(major);
+        var fixture = server.Fixture;
+        await using var superuser = await fixture.Servers.ConnectAsync(1, "postgres");
+        await using var session = await PostgresConnection.OpenAsync(
+            fixture.Settings,
+            ProbeExtensions.GenerousTimeout,
+            Cancellation
+        );
+        var flag = new ShutdownFlag(async sql => (await session.QueryRowAsync(sql))[0]);
+        Assert.False(await flag.IsSetAsync());
+
+        fixture.Servers.Lab.BeginSmartShutdown(1);
+
+        await Eventually.Holds(async () => await flag.IsSetAsync() is true, "the flag is set");
+        await WalEvidenceLab.RunAsync(superuser, "DROP SCHEMA primacy_wal CASCADE");
+        Assert.Null(await flag.IsSetAsync());
     }
 
     [Fact]
