@@ -17,6 +17,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// row_security makes a query fail that would otherwise hide rows. Views cannot be read, so that a table that was
     /// replaced by one does not run functions with Primacy's rights. Settings that the version lacks are skipped.
     /// The session is idle while the other side is read, but must not hold back VACUUM forever if Primacy is cut off.
+    /// With thousands of tables, compiling a query of the catalog would take far longer than running it.
     /// </summary>
     const string Begin = """
         BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
@@ -27,6 +28,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         SET LOCAL bytea_output = 'hex';
         SET LOCAL extra_float_digits = 1;
         SET LOCAL constraint_exclusion = off;
+        SET LOCAL jit = off;
         SET LOCAL lock_timeout = '1s';
         SET LOCAL max_parallel_workers_per_gather = 0;
         SET LOCAL idle_in_transaction_session_timeout = '10min';

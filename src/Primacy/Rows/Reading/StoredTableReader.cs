@@ -46,7 +46,7 @@ internal static class StoredTableReader
             await using var connection = await TryOpenAsync(name);
             if (connection is null)
                 continue;
-            await connection.QueryAsync("BEGIN READ ONLY");
+            await connection.QueryAsync("BEGIN READ ONLY; SET LOCAL jit = off");
             var values = await TypeReader.ReadAsync(new RowReader(connection).ReadAllAsync, cancellation);
             var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
             var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
