@@ -209,7 +209,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Export_TablesWithSimilarNames_KeepsThemApart()
     {
         const string Database = "similar_names";
-        await Lab.MergeAsync(Database);
+        Assert.Contains("which public.log may have replaced", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        await Lab.MergeAsync(Database, Lab.Decide(Database, "into log_old"));
 
         Assert.Equal(
             ["b.c", "c", "log", "log_old"],

@@ -35,6 +35,12 @@ internal sealed class RecordedDatabase(
     )
     {
         var tables = await OpenTablesAsync(relations);
+        if ((survey.NewestBeforeFork ?? survey.FirstCommits.Min(id => (uint?)id) - 1) is { } newest)
+            script.Successors = await SwappedTables.ReadAsync(
+                side.Session,
+                tables.Select(table => table.Changes.Relation!.Oid),
+                newest
+            );
         await HoldOmittedAsync();
         await decoder.WriteAsync(side, script, tables, printer, cancellation);
         var sequences =

@@ -38,6 +38,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     bool _isStarted;
     bool _isFinished;
 
+    /// <summary>The table that may have replaced a changed one, by its OID. The merge asks about it.</summary>
+    public Dictionary<uint, string> Successors { get; set; } = [];
+
     /// <summary>Returns the scripts below a directory. The files of a schema "merge" have similar names.</summary>
     public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
         directory

@@ -34,6 +34,7 @@ internal static class MergeSql
         "Evidence",
         "Inference",
         "Questions",
+        "Swaps",
         "Draft",
         "Constraints",
         "Writes",

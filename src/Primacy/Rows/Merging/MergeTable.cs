@@ -33,8 +33,9 @@ internal sealed class MergeTable : IDisposable
         var names = source.Columns.Select(column => column.Name).ToArray();
         // The other side may have given the OID of a new table to another one.
         var oid = from.Changes.Kind is TableChangeKind.Kept ? table.Oid : 0;
+        var name = script.Successors.GetValueOrDefault(oid, source.Name);
         script.WriteLine(
-            $"CALL stage('{_staged}', {SqlText.QuoteLiteral(source.Name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
+            $"CALL stage('{_staged}', {SqlText.QuoteLiteral(name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
                 + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"
         );
         string[] all = ["#row", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];

@@ -23,9 +23,9 @@ BEGIN
     result.place := place;
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
-                           'sequence') THEN
+                           'sequence', 'into') THEN
         RAISE '%: % is not a decision', place, words[1]
-              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations '
+              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into '
                            'or sequence.';
     END IF;
     LOOP
@@ -96,6 +96,7 @@ END $$;
 CREATE FUNCTION resolve_line(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     wanted text := CASE l.verb WHEN 'omit' THEN 'table' WHEN 'migrations' THEN 'table' WHEN 'add' THEN 'numeric column'
+                               WHEN 'into' THEN 'table'
                                WHEN 'greatest' THEN 'column of numbers, times or texts'
                                WHEN 'reference' THEN 'non-binary column' ELSE 'column' END;
 BEGIN

@@ -83,9 +83,7 @@ $$;
 -- Only the tables of applications are found. A forged export must not write to catalogs, or to the merge's own tables.
 CREATE PROCEDURE stage(staged text, name text, at_fork oid, columns name[], matched name[]) LANGUAGE plpgsql AS $$
 DECLARE
-    target regclass := coalesce(
-        (SELECT rel FROM catalog_tables WHERE rel = at_fork AND NOT is_partitioned AND is_same_system()),
-        (SELECT rel FROM catalog_tables WHERE rel = to_regclass(stage.name) AND NOT is_partitioned));
+    target regclass := find_target(staged, name, at_fork);
     t merge_tables;
 BEGIN
     INSERT INTO merge_tables

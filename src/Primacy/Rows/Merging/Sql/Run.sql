@@ -14,6 +14,7 @@ BEGIN
     CALL hold_transactions();
     CALL hold_skipped();
     CALL hold_definitions();
+    CALL hold_swapped_tables();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
     IF is_real THEN

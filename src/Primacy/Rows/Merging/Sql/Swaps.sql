@@ -1,0 +1,49 @@
+-- Asks about a table whose name has gone to another one, as in a migration that copies a table and retires the former.
+
+CREATE TEMP TABLE merge_swaps (staged text, former regclass, named regclass);
+
+CREATE FUNCTION is_chosen(candidate regclass) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (
+        SELECT FROM merge_options, unnest(string_to_array(decided, E'\n')) WITH ORDINALITY AS n (line, i),
+                    parse_line(format('%s, line %s', file, i), line) AS l, catalog_tables AS t,
+                    replace(rtrim(l.name, ',;'), '"', '') AS bare
+         WHERE l.verb = 'into' AND t.rel = candidate AND NOT is_partitioned
+           AND ARRAY[l.name, bare, lower(bare)] && ARRAY[t.name::text, t.schema || '.' || t.name])
+$$;
+
+-- Returns the table that gets the rows: the one with the OID of the fork, or else the one with the name.
+CREATE FUNCTION find_target(staged text, name text, at_fork oid) RETURNS regclass LANGUAGE plpgsql AS $$
+DECLARE
+    former regclass := (SELECT rel FROM catalog_tables WHERE rel = at_fork AND NOT is_partitioned AND is_same_system());
+    named regclass := (SELECT rel FROM catalog_tables WHERE rel = to_regclass(find_target.name));
+BEGIN
+    IF former <> named THEN
+        IF is_chosen(former) = is_chosen(named) THEN
+            INSERT INTO merge_swaps VALUES (staged, former, named);
+        ELSIF is_chosen(named) THEN
+            RETURN named;
+        END IF;
+    END IF;
+    RETURN coalesce(former, (SELECT rel FROM catalog_tables WHERE rel = named AND NOT is_partitioned));
+END $$;
+
+CREATE PROCEDURE hold_swapped_tables() LANGUAGE plpgsql AS $$
+DECLARE
+    s merge_swaps;
+    groups int[];
+BEGIN
+    FOR s IN SELECT * FROM merge_swaps WHERE staged IN (SELECT staged FROM merge_tables) LOOP
+        EXECUTE format('SELECT array_agg(DISTINCT "#group") FROM %I WHERE "#group" NOT IN '
+                       '(SELECT g FROM merge_held WHERE reason IS NULL)', s.staged) INTO groups;
+        CONTINUE WHEN groups IS NULL;
+        PERFORM hold(format('SELECT unnest(%L::int[])', groups),
+                     format('changed %s, which %s may have replaced', s.former, s.named));
+        INSERT INTO merge_doubts
+        SELECT 'into ' || name_of(s.former, NULL),
+               format('The table of the lost rows is now %s, and %s may have replaced it. Which one gets them?',
+                      s.former, s.named),
+               example_of(s.staged, NULL, ''), groups, true, array_agg(rel::text ORDER BY rel = s.former),
+               array_agg('into ' || quote_word(schema || '.' || name) ORDER BY rel = s.former)
+          FROM catalog_tables WHERE rel IN (s.former, s.named) AND NOT is_partitioned;
+    END LOOP;
+END $$;
