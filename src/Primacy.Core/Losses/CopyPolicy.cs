@@ -11,11 +11,19 @@ internal static class CopyPolicy
     /// </summary>
     public static LossExport? FindBest(IEnumerable<LossExport> exports) => exports.MaxBy(RankOf);
 
-    /// <summary>Returns the best export among copies of one branch; null if there is none.</summary>
+    /// <summary>Returns the export with the most commits, and among those the one that can apply most.</summary>
     public static SavedCopy? FindBest(IEnumerable<SavedCopy> copies) =>
         copies
             .Where(one => one is { Kind: CopyKind.Export, Commits: > 0 })
-            .MaxBy(one => (RankOf(one.ToExport()), !one.IsShared, one.At));
+            .MaxBy(one =>
+                (
+                    one.Commits,
+                    one.Applicable ?? (one.Gaps is [] ? one.Commits : 0),
+                    RankOf(one.ToExport()),
+                    !one.IsShared,
+                    one.At
+                )
+            );
 
     /// <summary>Returns the place of the best copy that has something to merge.</summary>
     public static LossSource FindSource(this Loss loss)

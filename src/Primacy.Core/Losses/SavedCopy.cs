@@ -35,6 +35,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 
+    /// <summary>The transactions that its scripts do not hold back themselves; null if unknown.</summary>
+    public long? Applicable { get; init; }
+
     /// <summary>The changed tables, without bookkeeping.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 

@@ -27,7 +27,15 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         await CheckStoppedAsync(cancellation);
         var read = await ExportDirectory.WriteAsync(
             path,
-            files => new StoppedServerExport(local, primary, fork, report, time).WriteAsync(files, cancellation)
+            async files =>
+            {
+                var export = await new StoppedServerExport(local, primary, fork, report, time).WriteAsync(
+                    files,
+                    cancellation
+                );
+                ExportSummary.Of(export).WithApplicable(files.Path).Write(files.Path);
+                return export;
+            }
         );
         var saved = ExportSummary.Of(read).Sides[0];
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)

@@ -219,6 +219,26 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Hook_AfterThePrimaryHasRewrittenTheTable_ItsRowsAreFetchedAndWin()
+    {
+        await InitAsync();
+        await CrashAsync(Update, Insert);
+        await _server.SqlAsync(2, "VACUUM FULL orders", "CHECKPOINT");
+        File.Copy($"{Repository.Root}/deploy/rescue/pg_rewind", $"{_lab.Directory}/wrapper");
+        await _server.ShellAsync(
+            $"""
+            mkdir -p {Data}.rescue/hooks/bin && cd {Data}.rescue && touch hooks/rewind
+            ln -s {TestedProgram.Path} hooks/bin/primacy
+            """
+        );
+
+        await RewindAsync("sh wrapper");
+
+        await AssertRecoversAsync();
+        Assert.Equal("[]", await Service.GetAsync(Losses));
+    }
+
+    [Fact]
     public async Task KeptWal_WithDamageOrAMissingSegment_HasNoEnd()
     {
         await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");

@@ -36,7 +36,16 @@ public sealed class WalFunctionsTests
             var path in (string[])["/PG_VERSION", "/pg_wal/../PG_VERSION", ".rescue/patroni.yml", $"/base/..{segment}"]
         )
             Assert.Empty(await files.ReadAsync(path, 0));
-        await host.ShellAsync($"rmdir {host.DirectoryOf(1)}.rescue/rescue-closed");
+        await host.ShellAsync(
+            $"""
+            cd {host.DirectoryOf(1)}.rescue && rmdir rescue-closed && mkdir -p rescue-1/rows/shop && cd rescue-1
+            echo text | tee log merge.loser.sql rows/shop/merge.loser.sql rows/shop/public.t.loser.jsonl
+            """
+        );
+        Assert.Equal("shop", Assert.Single(await files.ListAsync(".rescue/rescue-1/rows")).Key);
+        Assert.NotEmpty(await files.ReadAsync(".rescue/rescue-1/rows/shop/merge.loser.sql", 0));
+        foreach (var path in (string[])["log", "rows/../merge.loser.sql", "rows/shop/public.t.loser.jsonl"])
+            Assert.Empty(await files.ReadAsync($".rescue/rescue-1/{path}", 0));
 
         await servers.RunAsync(1, "ALTER ROLE primacy NOREPLICATION");
         Assert.Empty(await files.ReadAsync(segment, 0));

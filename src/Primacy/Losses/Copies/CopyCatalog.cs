@@ -80,11 +80,10 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
     public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";
 
-    public static IEnumerable<string> ListScripts(SavedCopy export) =>
-        SplitStore
-            .List(export.Path)
-            .Select(database => Path.Combine(database, ScriptNameOf(export.Instance.Name)))
-            .Where(File.Exists);
+    public static IEnumerable<string> ListScripts(SavedCopy export) => ListScripts(export.Path, export.Instance.Name);
+
+    public static IEnumerable<string> ListScripts(string export, string side) =>
+        SplitStore.List(export).Select(database => Path.Combine(database, ScriptNameOf(side))).Where(File.Exists);
 
     public static SavedCopy ReadWal(string entry, BranchManifest manifest) =>
         new(CopyKind.Wal, new(manifest.Instance), entry, Lsn.Parse(manifest.From))

@@ -1,6 +1,8 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Primacy.Files;
 using Primacy.RowComparison;
+using Primacy.Rows.Merging;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -11,7 +13,7 @@ namespace Primacy.Losses.Copies;
 /// <param name="Gaps">What it lacks, one sentence each.</param>
 internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, string[] Gaps)
 {
-    const string FileName = "saved.json";
+    public const string FileName = "saved.json";
 
     /// <summary>True once the kept primary has its transactions.</summary>
     public bool Merged { get; init; }
@@ -43,6 +45,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             IsOfStandby = side.Standby,
             To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
             Commits = side.Commits,
+            Applicable = side.Applicable,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
             Gaps = [.. Gaps],
@@ -56,17 +59,44 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     {
         try
         {
-            var content = File.ReadAllBytes(Path.Combine(directory, FileName));
+            return Parse(File.ReadAllBytes(Path.Combine(directory, FileName)));
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns null if the content is not a summary.</summary>
+    public static ExportSummary? Parse(byte[] content)
+    {
+        try
+        {
             var summary = JsonSerializer.Deserialize(content, BranchJson.Default.ExportSummary);
             return summary is { Sides: not null, Gaps: not null } && summary.Sides.All(SavedSide.IsValid)
                 ? summary
                 : null;
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or JsonException)
+        catch (JsonException)
         {
             return null;
         }
     }
+
+    /// <summary>Counts what the scripts in a directory can apply.</summary>
+    public ExportSummary WithApplicable(string directory) =>
+        this with
+        {
+            Sides =
+            [
+                .. from side in Sides
+                let scripts = CopyCatalog.ListScripts(directory, side.Instance)
+                select side with
+                {
+                    Applicable = scripts.Sum(MergeScriptReader.CountApplicable),
+                },
+            ],
+        };
 
     public void Write(string directory) =>
         DurableFile.Write(
@@ -89,6 +119,10 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
 
     /// <summary>The timeline of its branch; null if unknown.</summary>
     public uint? Timeline { get; init; }
+
+    /// <inheritdoc cref="SavedCopy.Applicable"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Applicable { get; init; }
 
     /// <summary>True if the server was a standby.</summary>
     public bool Standby { get; init; }

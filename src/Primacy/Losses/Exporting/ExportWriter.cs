@@ -100,7 +100,9 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
         var result = CutOff is null ? read : read with { Gaps = [.. read.Gaps, CutOff] };
         // A rewind may follow at once.
         DurableFile.SyncTree(directory.Path);
-        (ExportSummary.Of(read, View) with { Gaps = [.. result.Gaps] }).Write(directory.Path);
+        (ExportSummary.Of(read, View) with { Gaps = [.. result.Gaps] })
+            .WithApplicable(directory.Path)
+            .Write(directory.Path);
         return result;
     }
 

@@ -9,9 +9,6 @@ namespace Primacy.Losses.Fetching;
 /// <summary>Copies the segments of a branch from a member to a directory of the store, as far as they fit.</summary>
 internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore store, string directory)
 {
-    /// <summary>The decoder looks no further back.</summary>
-    const ulong BytesBeforeForkMax = 1 << 30;
-
     readonly ulong _size = source.Files.SegmentBytes;
 
     Lsn? _checkpoint;
@@ -38,11 +35,7 @@ internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore s
     public async Task CopyEarlierAsync()
     {
         var running = source with { Place = MemberFiles.OwnWal };
-        while (
-            From.Value > _size
-            && !(From < _checkpoint?.SegmentStart(_size))
-            && fork.BytesSince(From) < BytesBeforeForkMax
-        )
+        while (From.Value > _size && !(From < _checkpoint?.SegmentStart(_size)))
         {
             var start = new Lsn(From.Value - _size);
             if (

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Primacy.Files;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
@@ -11,8 +12,8 @@ using Primacy.Wal;
 namespace Primacy.Losses.Fetching;
 
 /// <summary>
-/// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording. Each member is asked
-/// about a loss once after each of its starts.
+/// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording, beside the rows that
+/// their hooks have exported. Each member is asked about a loss once after each of its starts.
 /// </summary>
 internal sealed partial class WalFetcher(
     LossRegistry losses,
@@ -21,6 +22,7 @@ internal sealed partial class WalFetcher(
     SplitStore store,
     CopyCatalog catalog,
     EndedRecordings recordings,
+    SplitRowExport rows,
     TimeProvider time,
     ILogger<WalFetcher> logger
 )
@@ -151,7 +153,8 @@ internal sealed partial class WalFetcher(
             if (files is null)
                 return request.Loss.Outcome is null ? MemberFiles.NoAccess : null;
             var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
-            var longest = await FindLongestAsync(files, request);
+            var (all, longest) = await FindLongestAsync(files, request);
+            var lackOfRows = await SaveRowsAsync(request, all);
             if (longest is var (_, wal))
                 losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, wal));
             if (
@@ -168,7 +171,7 @@ internal sealed partial class WalFetcher(
                 return obstacle;
             }
             _unsaved.TryRemove(key, out _);
-            return null;
+            return lackOfRows;
         }
         // Whatever has failed, the WAL is still on the member.
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
@@ -179,7 +182,41 @@ internal sealed partial class WalFetcher(
 
     bool Adds(Request request, FoundWal found) => FetchPolicy.Adds(found, request.Loss, catalog.List(request.Cluster));
 
-    static async Task<(RemoteBranch, FoundWal)?> FindLongestAsync(MemberFiles files, Request request)
+    /// <summary>Saves the fullest export beside that WAL. Returns why that has failed; null if it has not.</summary>
+    async Task<string?> SaveRowsAsync(Request request, List<(RemoteBranch Branch, FoundWal Wal)> all)
+    {
+        if (!rows.IsEnabled(request.Cluster))
+            return null;
+        List<(RowDownload Rows, Lsn End)> exports = [];
+        foreach (var (branch, wal) in all.Where(one => request.Loss.Outcome is null || Adds(request, one.Wal)))
+        {
+            if (!wal.IsLeftover && await RowDownload.OpenAsync(branch, request.Fork) is { } download)
+                exports.Add((download, wal.End));
+        }
+        if (exports is [])
+            return null;
+        var (best, end) = exports.MaxBy(one => (one.Rows.Saved.Commits, one.Rows.Saved.Applicable));
+        var name = BranchDirectory.Sanitize($"{request.Member}-{best.Name}");
+        var directory = Path.Combine(store.GetDirectory(request.Cluster), name);
+        try
+        {
+            if (Directory.Exists(directory))
+                return null;
+            await best.SaveAsync(request.Loss, end, store, directory);
+            LogFetchedRows(request.Cluster, request.Member, directory);
+            return null;
+        }
+        catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)
+        {
+            return fault.Message;
+        }
+    }
+
+    /// <summary>Returns the directories that have the branch, and the one that reaches furthest.</summary>
+    static async Task<(List<(RemoteBranch, FoundWal)> All, (RemoteBranch, FoundWal)? Longest)> FindLongestAsync(
+        MemberFiles files,
+        Request request
+    )
     {
         var (loss, all) = (request.Loss, new List<(RemoteBranch, FoundWal Wal)>());
         var places = new List<RemoteBranch>();
@@ -195,15 +232,15 @@ internal sealed partial class WalFetcher(
                 all.Add((branch, found));
         }
         if (all.Count == 0)
-            return null;
+            return (all, null);
         var (longest, wal) = all.MaxBy(one => (one.Wal.End, FetchPolicy.IsComplete(one.Wal, loss)));
         // The server may have run again after this copy, until it had recycled the segment of the fork.
         foreach (var kept in places.Where(one => one.Place is not MemberFiles.OwnWal))
         {
             if (await kept.HasWalAfterAsync(wal.End))
-                return (longest, wal with { Ending = BranchEnding.Damage, HasLaterSegment = true });
+                return (all, (longest, wal with { Ending = BranchEnding.Damage, HasLaterSegment = true }));
         }
-        return (longest, wal);
+        return (all, (longest, wal));
     }
 
     /// <summary>Returns why not all of the branch is saved; null if it is.</summary>
@@ -277,6 +314,12 @@ internal sealed partial class WalFetcher(
         Message = "{Cluster}: fetched the WAL of {Member} from {Fork} to {End} out of PGDATA{Place}, into {Directory}"
     )]
     partial void LogFetched(string cluster, InstanceId member, Lsn fork, Lsn end, string place, string directory);
+
+    [LoggerMessage(
+        Level = LogLevel.Information,
+        Message = "{Cluster}: fetched the rows that the hook of {Member} has exported, into {Directory}"
+    )]
+    partial void LogFetchedRows(string cluster, InstanceId member, string directory);
 
     [LoggerMessage(
         Level = LogLevel.Warning,

@@ -4,8 +4,8 @@ using Primacy.Postgres;
 namespace Primacy.Losses.Fetching;
 
 /// <summary>
-/// Functions of a superuser that read a member's WAL, and nothing else. A path is what follows the name of the data
-/// directory: "/pg_wal" or ".rescue/rescue-1/pg_wal". A superuser runs their queries without them.
+/// Functions of a superuser that read a member's WAL and the scripts from it, and nothing else. A path follows the name
+/// of the data directory: "/pg_wal" or ".rescue/rescue-1/pg_wal". A superuser runs their queries without them.
 /// </summary>
 internal static class WalFunctions
 {
@@ -24,10 +24,15 @@ internal static class WalFunctions
     /// <summary>Default privileges may grant a new function to applications. These roles can read WAL anyway.</summary>
     const string MayReplicate = "(SELECT rolreplication OR rolsuper FROM pg_roles WHERE rolname = session_user)";
 
+    /// <summary>The name of a database's directory in an export. It never begins with a dot.</summary>
+    public const string DatabaseName = "[A-Za-z0-9_%-][A-Za-z0-9_%.-]*";
+
     const string Data = "current_setting('data_directory')";
     const string Rescue = "rescue-[A-Za-z0-9-]+";
     const string Rejoin = "[.]rejoin-[0-9-]+";
     const string WalDirectory = $"([.]rescue/{Rescue}|{Rejoin}|/base/pgsql_tmp{Rejoin}/old)?/pg_wal";
+    const string Export = $"[.]rescue/{Rescue}/rows";
+    const string ExportFile = $"saved[.]json|not-(covered|applied)[.]txt|{DatabaseName}/merge[.]loser[.]sql";
     const string WalFile = "[0-9A-F]{24}|[0-9A-F]{24}[.]partial|[0-9A-F]{8}[.]history";
 
     /// <summary>Returns a line for each entry: its name, and its age in seconds when the server started.</summary>
@@ -38,8 +43,9 @@ internal static class WalFunctions
             $"""
             SELECT string_agg(shown || ' ' || extract(epoch FROM pg_postmaster_start_time()
                        - (pg_stat_file({Data} || path || '/' || name, true)).modification)::int8, chr(10))
-              FROM pg_ls_dir({Only($"[.]rescue|/base|/[.][.]|{WalDirectory}")}, true, false) AS name,
-                   substring(name FROM '(^(?:{WalFile}|{Rescue})|{Rejoin})$') AS shown
+              FROM pg_ls_dir({Only($"[.]rescue|/base|/[.][.]|{WalDirectory}|{Export}")}, true, false) AS name,
+                   substring(name FROM CASE WHEN path ~ '/rows$' THEN '^({DatabaseName})$'
+                                            ELSE '(^(?:{WalFile}|{Rescue})|{Rejoin})$' END) AS shown
              WHERE shown IS NOT NULL
             """
         );
@@ -49,7 +55,10 @@ internal static class WalFunctions
         new(
             "read",
             ["path text", "start int8", "bytes int8"],
-            $"SELECT encode(pg_read_binary_file({Only($"{WalDirectory}/({WalFile})")}, start, bytes, true), 'base64')"
+            $"""
+            SELECT encode(pg_read_binary_file({Only($"{WalDirectory}/({WalFile})|{Export}/({ExportFile})")},
+                                              start, bytes, true), 'base64')
+            """
         );
 
     /// <summary>Returns the state of a hook. Its marker is empty, or names a file and a text in that.</summary>

@@ -47,6 +47,32 @@ internal static partial class MergeScriptReader
         where hasCommits
         select line.Split('\t') is [_, var id, var committed, ..] ? $"{id} {committed}" : throw Incomplete(path);
 
+    /// <summary>Counts the transactions that the export itself does not hold back; 0 in an unreadable script.</summary>
+    public static long CountApplicable(string path)
+    {
+        var groups = new Dictionary<string, long>();
+        try
+        {
+            foreach (var statement in Read(path))
+            {
+                var hasCommits = statement.Sql.StartsWith("COPY merge_transactions ", StringComparison.Ordinal);
+                var hasHolds = statement.Sql.StartsWith("COPY merge_held ", StringComparison.Ordinal);
+                foreach (var line in statement.Data ?? [])
+                {
+                    if (hasCommits && line.Split('\t')[0] is var group)
+                        groups[group] = groups.GetValueOrDefault(group) + 1;
+                    else if (hasHolds)
+                        groups.Remove(line.Split('\t')[0]);
+                }
+            }
+            return groups.Values.Sum();
+        }
+        catch (InvalidDataException)
+        {
+            return 0;
+        }
+    }
+
     static bool IsComment(string line) => line.StartsWith("--", StringComparison.Ordinal);
 
     static string Upgrade(string sql)

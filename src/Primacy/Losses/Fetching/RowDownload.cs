@@ -1,0 +1,88 @@
+using System.Text.RegularExpressions;
+using Primacy.Files;
+using Primacy.Losses.Copies;
+using Primacy.Rows.Exporting;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Fetching;
+
+/// <summary>
+/// Copies the scripts that a hook has exported beside its WAL. They were read by queries before the rewind, so they
+/// depend neither on the WAL before the fork nor on what has become of the primary's tables.
+/// </summary>
+/// <param name="place">The directory of the export on the member.</param>
+internal sealed partial class RowDownload(MemberFiles files, string place, ExportSummary summary)
+{
+    /// <summary>The name of the member in the export of a rescue.</summary>
+    const string Side = "loser";
+
+    public SavedSide Saved => summary.Sides[0];
+
+    /// <summary>The name of the rescue's directory.</summary>
+    public string Name => Path.GetFileName(Path.GetDirectoryName(place))!;
+
+    /// <summary>Returns null unless there is a finished export with commits after this fork.</summary>
+    public static async Task<RowDownload?> OpenAsync(RemoteBranch wal, Lsn fork)
+    {
+        var place = $"{Path.GetDirectoryName(wal.Place)}/rows";
+        using var content = new MemoryStream();
+        await CopyAsync(wal.Files, $"{place}/{ExportSummary.FileName}", content, () => { });
+        return
+            ExportSummary.Parse(content.ToArray()) is { Sides: [{ Instance: Side, Commits: > 0 } side] } summary
+            && Lsn.Parse(side.Fork) == fork
+            ? new(wal.Files, place, summary)
+            : null;
+    }
+
+    /// <summary>Stores it as an export of the former primary, completely or not at all.</summary>
+    /// <param name="end">The end of the branch. The rescue has written further WAL, without commits.</param>
+    /// <exception cref="BranchStorageException">It does not fit.</exception>
+    public async Task SaveAsync(Loss loss, Lsn end, SplitStore store, string directory)
+    {
+        var partial = directory + WalSegmentWriter.PartialSuffix;
+        try
+        {
+            PrivateDirectory.Create(partial);
+            // The member chooses these names.
+            foreach (var database in (await files.ListAsync(place)).Keys.Where(name => DatabaseName().IsMatch(name)))
+                await SaveFileAsync(
+                    $"{database}/{CopyCatalog.ScriptNameOf(Side)}",
+                    $"{database}/{CopyCatalog.ScriptNameOf(loss.Instance.Name)}"
+                );
+            foreach (var list in (string[])[ExportDirectory.GapsFile, ExportDirectory.UnappliedFile])
+                await SaveFileAsync(list, list);
+            var to = Lsn.Min(end, Saved.To is { } read ? Lsn.Parse(read) : end);
+            var side = Saved with { Instance = loss.Instance.Name, Timeline = loss.Timeline?.Value, To = $"{to}" };
+            DurableFile.SyncTree(partial);
+            (summary with { Sides = [side], Merged = false }).WithApplicable(partial).Write(partial);
+            Directory.Move(partial, directory);
+            DurableFile.SyncDirectory($"{directory}/..");
+        }
+        finally
+        {
+            SplitStore.TryDelete(partial);
+        }
+
+        async Task SaveFileAsync(string source, string name)
+        {
+            if (await files.ReadAsync($"{place}/{source}", 0) is [])
+                return;
+            var path = Path.Combine(partial, name);
+            PrivateDirectory.Create(Path.GetDirectoryName(path)!);
+            await using var file = PrivateFile.Create(path);
+            await CopyAsync(files, $"{place}/{source}", file, () => store.EnsureSpace(MemberFiles.PieceBytes));
+        }
+    }
+
+    static async Task CopyAsync(MemberFiles files, string path, Stream target, Action ensureSpace)
+    {
+        while (await files.ReadAsync(path, (ulong)target.Position) is [_, ..] piece)
+        {
+            ensureSpace();
+            await target.WriteAsync(piece);
+        }
+    }
+
+    [GeneratedRegex($@"\A{WalFunctions.DatabaseName}\z")]
+    private static partial Regex DatabaseName();
+}
