@@ -152,12 +152,13 @@ internal sealed class WalBench(LabCluster lab)
         await lab.KillAsync(1);
         var (rows, used) = (Path.Combine(lab.Directory, "rows"), Environment.CpuUsage.TotalTime);
         var wal = new WalDirectory(Path.Combine(lab.Instances[0].DataDirectory, "pg_wal"));
-        var result = await wal.ExportAsync(
+        var timelines = await wal.ExportAsync(
             Connect(lab.Instances[1]).Item2,
-            rows,
+            () => rows,
             TimeProvider.System,
             CancellationToken.None
         );
+        var result = timelines.Single().Export!;
         using var process = Process.GetCurrentProcess();
         Console.WriteLine(
             $"{result.Sides[0].Commits} transactions in "

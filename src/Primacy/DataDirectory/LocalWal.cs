@@ -12,7 +12,7 @@ namespace Primacy.DataDirectory;
 /// <summary>Reads the WAL files of the server on this host, without starting or changing it.</summary>
 internal sealed class LocalWal(LocalServer local, ControlData control)
 {
-    /// <summary>How far before a fork the decoder searches for the images of pages.</summary>
+    /// <summary>The WAL before a fork that is read even beyond a checkpoint, for long transactions.</summary>
     const ulong BytesBeforeForkMax = 1 << 30;
 
     static readonly Lsn NoEnd = new(ulong.MaxValue);
@@ -49,8 +49,13 @@ internal sealed class LocalWal(LocalServer local, ControlData control)
     )
     {
         var start = SegmentOf(control.Checkpoint);
-        while (fork.Value < start.Value + BytesBeforeForkMax && Exists(new(start.Value - control.SegmentBytes)))
+        while (Exists(new(start.Value - control.SegmentBytes)))
             start = new(start.Value - control.SegmentBytes);
+        if (fork.BytesSince(start) > BytesBeforeForkMax)
+            start = Lsn.Min(
+                ListFrom(start, archived).FindDecodingStart(fork, cancellation),
+                SegmentOf(new(fork.Value - BytesBeforeForkMax))
+            );
         var info = new WalServerInfo
         {
             StartedAt = DateTimeOffset.UnixEpoch,

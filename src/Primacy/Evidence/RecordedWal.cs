@@ -12,10 +12,33 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
 {
     const int PieceBytes = 256 << 10;
 
-    (string Path, SegmentFile File)? _last;
+    (string Path, Func<Stream> Open)? _last;
 
     /// <summary>The parts that readers skip, in their order.</summary>
     public IReadOnlyList<WalHole> Holes { get; init; } = [];
+
+    /// <summary>Returns the way to open a file. It is used for all pieces of that file.</summary>
+    public Func<string, Func<Stream>> Prepare { get; init; } = path => new SegmentFile(path).Open;
+
+    /// <summary>
+    /// Returns the segment before that of the last checkpoint before a fork, as far as there is no gap. It is after
+    /// the fork if the fork's own segment is missing.
+    /// </summary>
+    public Lsn FindDecodingStart(Lsn fork, CancellationToken cancellation)
+    {
+        var start = fork.SegmentStart(segmentBytes);
+        start = segments.Keys.Where(one => one >= start).DefaultIfEmpty(start).Min();
+        for (Lsn? checkpoint = null; start <= fork; start = new(start.Value - segmentBytes))
+        {
+            checkpoint ??= FindCheckpoint(start, fork, cancellation);
+            if (
+                start < checkpoint?.SegmentStart(segmentBytes)
+                || !segments.ContainsKey(new(start.Value - segmentBytes))
+            )
+                break;
+        }
+        return start;
+    }
 
     /// <summary>Reads all records. Before a known end, an error is damage, and reading continues behind it.</summary>
     public WalSurvey Survey(Lsn start, Lsn end, CancellationToken cancellation)
@@ -68,8 +91,8 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
         try
         {
             if (_last is not { } last || last.Path != path)
-                _last = last = (path, new(path));
-            using var file = last.File.Open();
+                _last = last = (path, Prepare(path));
+            using var file = last.Open();
             file.Position = (long)offset;
             var count = file.Read(reader.GetMemory(wanted).Span[..wanted]);
             reader.Advance(count);
@@ -81,5 +104,19 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
             segments.Remove(start);
             return false;
         }
+    }
+
+    /// <summary>Returns the start of the last checkpoint whose record begins in a segment, before a fork.</summary>
+    Lsn? FindCheckpoint(Lsn segment, Lsn fork, CancellationToken cancellation)
+    {
+        var (reader, found) = (new WalReader(segment), (Lsn?)null);
+        var end = Lsn.Min(fork, new(segment.Value + segmentBytes + WalReader.PageBytes));
+        while (reader.Error is null && reader.Position < end && TryReadInto(reader, end))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            while (reader.Read() is WalReadResult.Record)
+                found = TransactionBaseline.FindCheckpoint(reader.Current) ?? found;
+        }
+        return found;
     }
 }

@@ -14,6 +14,9 @@ internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList
     /// <summary>The directory of WAL from which this recovery has decoded it; null for a saved export.</summary>
     public string? Wal { get; init; }
 
+    /// <summary>The value of --side that selects it among the timelines of <see cref="Wal"/>.</summary>
+    public string? Branch { get; init; }
+
     /// <summary>The reason why a download advises against this export; null if it does not.</summary>
     public string? Staleness =>
         ReadLines(Directory, SavedData.StaleFile).FirstOrDefault()
@@ -30,14 +33,15 @@ internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList
             orderby script.FullName
             group script by (Export: export, Side: SideOf(script)) into files
             select new ExportedCopy(files.Key.Export, files.Key.Side, [.. files]);
-        // Without a summary, two copies are not known to be of the same branch.
+        // Without a summary, or from two rescues, two copies are not known to be of the same branch.
         return
         [
             .. copies
                 .OrderBy(copy => copy.Staleness is not null)
                 .ThenByDescending(copy => copy.Summary?.Commits)
+                .ThenByDescending(copy => copy.Summary?.Applicable)
                 .ThenBy(copy => ReadGaps(copy.Directory).Length)
-                .DistinctBy(copy => (copy.Side, copy.Summary?.Fork ?? copy.Directory)),
+                .DistinctBy(copy => (copy.Side, (copy.Side is "loser" ? null : copy.Summary?.Fork) ?? copy.Directory)),
         ];
     }
 

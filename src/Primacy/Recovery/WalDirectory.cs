@@ -1,6 +1,7 @@
-using System.Buffers.Binary;
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Primacy.Evidence;
+using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Postgres;
@@ -12,105 +13,221 @@ using Primacy.Wal;
 
 namespace Primacy.Recovery;
 
-/// <summary>Saved WAL: a recording of the service, or a copy of pg_wal as the wrapper for pg_rewind keeps.</summary>
-internal sealed record WalDirectory(string Path)
+/// <summary>Saved WAL: a recording of the service, a copy of pg_wal, or an archive with several timelines.</summary>
+internal sealed partial record WalDirectory(string Path)
 {
-    const int NameLength = 24;
     const string UnknownEnd = "What the server committed after the end of these WAL files is missing.";
+
+    static readonly InstanceId Primary = new("the primary");
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Returns the directories with WAL in and below a directory.</summary>
     public static WalDirectory[] FindAll(string path) =>
         [
             .. new DirectoryInfo(path)
                 .EnumerateFiles("*", SearchOption.AllDirectories)
-                .Where(file => file.Name == BranchManifest.FileName || IsSegment(file))
-                .Select(file => new WalDirectory(file.DirectoryName ?? path))
+                .Where(file => file.Name == BranchManifest.FileName || SegmentName().IsMatch(file.Name))
+                .Select(file => file.Directory is { Parent: { } all } part && IsPart(part) ? all : file.Directory)
+                .Select(directory => new WalDirectory(directory?.FullName ?? path))
                 .Distinct()
                 .OrderBy(directory => directory.Path, StringComparer.Ordinal),
         ];
 
-    /// <summary>Writes the transactions that the primary lacks to a new directory.</summary>
-    public Task<DataDivergence> ExportAsync(
+    /// <summary>Writes the transactions that the primary lacks, separately for each timeline.</summary>
+    /// <param name="nameTarget">Returns the path for a new directory.</param>
+    public async Task<List<DecodedWal>> ExportAsync(
         ConnectionSettings primary,
-        string target,
+        Func<string> nameTarget,
         TimeProvider time,
         CancellationToken cancellation
     )
     {
-        if (BranchDirectory.ReadManifest(Path) is not null)
-            return RecordingDecoder.ExportAsync(Path, primary, target, time, cancellation);
-        var server = ReadServer();
-        var branch = new RecordedBranch(server, server.Start, time) { IsForkUnknown = true };
-        var writer = new ExportWriter(target, () => { }, time) { CutOff = UnknownEnd };
-        return writer.WriteAsync(
-            (files, stop) => branch.ExportAsync((new("the primary"), primary), files, stop),
-            cancellation
-        );
+        if (BranchDirectory.ReadManifest(Path) is { } manifest)
+        {
+            var (decoder, target) = (new RecordingDecoder(Path), nameTarget());
+            var export = await decoder.ExportAsync(
+                (Primary, primary),
+                null,
+                new(target, () => { }, time),
+                cancellation
+            );
+            return
+            [
+                new(new(manifest.Timeline), export.Gaps)
+                {
+                    Path = target,
+                    Export = export,
+                    IsEmpty = decoder.IsEmpty,
+                },
+            ];
+        }
+        var files = ListSegments();
+        List<DecodedWal> results = [];
+        foreach (var last in files.GroupBy(file => file.Timeline).Select(FindLast).OfType<Segment>())
+        {
+            try
+            {
+                results.Add(await ExportAsync(files, last, primary, nameTarget, time, cancellation));
+            }
+            catch (RecoveryException fault)
+            {
+                results.Add(new(last.File.Timeline, [$"{fault.Message}."]));
+            }
+        }
+        return results is [] ? throw new RecoveryException($"{Path} has no valid segment of WAL") : results;
     }
 
-    static bool IsSegment(FileInfo file) =>
-        SegmentFile.PlainName(file.Name) is { Length: >= NameLength } name
-        && name[NameLength..] is "" or WalSegmentWriter.PartialSuffix
-        && file.Name.Take(NameLength).All(char.IsAsciiHexDigitUpper);
+    /// <summary>pgBackRest and Barman have a directory for each 4 GiB, beside the histories.</summary>
+    static bool IsPart(DirectoryInfo directory) =>
+        directory.Name.Length == 16 && directory.Name.All(char.IsAsciiHexDigitUpper);
 
-    /// <summary>Derives from the files what a manifest would state. The server was on their highest timeline.</summary>
-    RecordedServer ReadServer()
+    /// <summary>Skips unused and recycled files, whose header does not match their name.</summary>
+    static Segment? FindLast(IEnumerable<NamedFile> timeline) =>
+        timeline
+            .OrderByDescending(file => file.Name, StringComparer.Ordinal)
+            .Select(Segment.Read)
+            .FirstOrDefault(segment => segment is not null);
+
+    async Task<DecodedWal> ExportAsync(
+        NamedFile[] files,
+        Segment last,
+        ConnectionSettings primary,
+        Func<string> nameTarget,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
     {
-        var all = new DirectoryInfo(Path).GetFiles().Where(IsSegment).Select(Segment.Read).OfType<Segment>().ToArray();
-        var last =
-            all.MaxBy(one => (one.Timeline.Value, one.Start.Value))
-            ?? throw new RecoveryException($"{Path} has no valid segment of WAL");
-        var lineage =
-            BranchDirectory.ReadLineage(Path, last.Timeline)
-            ?? throw new RecoveryException($"{HistoryFile.NameOf(last.Timeline)} in {Path} is missing or damaged");
-        var segments = all.Where(one =>
-                one.Timeline
-                == WalRange.First(last.Timeline, lineage.Switches, last.Bytes, one.Start, one.Start).Timeline
+        var timeline = last.File.Timeline;
+        RecordedServer server;
+        await using (var kept = new ComparedServer(Primary, primary, Timeout, time))
+        {
+            await kept.IdentifyAsync(cancellation);
+            if (kept is not { Error: null, Info: { Timeline: { } current } info })
+                throw new IOException(kept.Error);
+            if (info.System != $"{last.System}")
+                throw new RecoveryException($"It is of the database system {last.System}, and not of {info.System}");
+            var own = Lineage.Of(current, await kept.ReadSwitchesAsync(cancellation));
+            var lineage =
+                ReadLineage(timeline)
+                ?? (timeline == current ? own : null)
+                ?? throw new RecoveryException($"{HistoryFile.NameOf(timeline)} is missing or damaged");
+            server = Describe(files, last, lineage);
+            var fork = lineage.FindFork(own);
+            if (fork is null)
+            {
+                fork = (await ComparedFork.FindAsync(server, kept, cancellation)) switch
+                {
+                    { At: { } at } => at,
+                    { IsContained: true } => null,
+                    _ => throw new RecoveryException(
+                        "The timeline histories show no fork, and the primary has no WAL to compare it with"
+                    ),
+                };
+            }
+            if (fork is not { } start || start.SegmentStart(last.Bytes) > last.Start)
+                return new(timeline, []) { IsEmpty = true };
+            server = server with { Start = server.Wal.FindDecodingStart(start, cancellation) };
+        }
+        var (branch, target) = (new RecordedBranch(server, server.Start, time) { IsForkUnknown = true }, nameTarget());
+        var export = await new ExportWriter(target, () => { }, time) { CutOff = UnknownEnd }.WriteAsync(
+            (directory, stop) => branch.ExportAsync((Primary, primary), directory, stop),
+            cancellation
+        );
+        return new(timeline, export.Gaps)
+        {
+            Path = target,
+            Export = export,
+            IsEmpty = branch.IsEmpty,
+        };
+    }
+
+    /// <summary>A new primary archives its part of the fork's segment as partial, so that comes last.</summary>
+    NamedFile[] ListSegments()
+    {
+        var root = new DirectoryInfo(Path);
+        return
+        [
+            .. from directory in root.GetDirectories().Where(IsPart).Prepend(root)
+            from file in directory.GetFiles()
+            where SegmentName().IsMatch(file.Name)
+            let name = file.Name[..24]
+            orderby name, file.Name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal), file.Name
+            select new NamedFile(file.FullName, name),
+        ];
+    }
+
+    Lineage? ReadLineage(TimelineId timeline)
+    {
+        if (timeline.Value == 1)
+            return new(timeline, []);
+        if (Directory.GetFiles(Path, $"{HistoryFile.NameOf(timeline)}*").Min(StringComparer.Ordinal) is not { } path)
+            return null;
+        using var text = new StreamReader(new ArchivedFile(path).Open());
+        return HistoryFile.Read(text.ReadToEnd()) is { Count: > 0 } switches ? Lineage.Of(timeline, switches) : null;
+    }
+
+    /// <summary>Derives from the files of one history what a manifest would state.</summary>
+    static RecordedServer Describe(NamedFile[] files, Segment last, Lineage lineage)
+    {
+        var segments = new Dictionary<Lsn, string> { [last.Start] = last.File.Path };
+        foreach (var file in files)
+        {
+            if (
+                WalSegmentWriter.ParseFileName(file.Name, last.Bytes) is { } start
+                && start < last.Start
+                && file.Timeline
+                    == WalRange.First(lineage.Timeline, lineage.Switches, last.Bytes, start, start).Timeline
             )
-            .OrderBy(one => one.File, StringComparer.Ordinal)
-            .DistinctBy(one => one.Start)
-            .ToDictionary(one => one.Start, one => one.File);
+                segments.TryAdd(start, file.Path);
+        }
         var info = new WalServerInfo
         {
             StartedAt = DateTimeOffset.UnixEpoch,
             SegmentBytes = last.Bytes,
             System = last.System.ToString(),
-            Timeline = last.Timeline,
+            Timeline = lineage.Timeline,
             // An invalid record is the end of the WAL only in the last segment. Earlier, it is reported as damage.
             FlushedLsn = last.Start,
         };
-        return new(
-            new("loser"),
-            info,
-            lineage.Switches,
-            new(segments, last.Bytes),
-            segments.Keys.Append(last.Start).Min()
-        );
+        var wal = new RecordedWal(segments, last.Bytes) { Prepare = path => new ArchivedFile(path).Open };
+        return new(new("loser"), info, lineage.Switches, wal, segments.Keys.Min()) { HasEarlierWal = true };
     }
 
-    sealed record Segment(string File, TimelineId Timeline, Lsn Start, ulong Bytes, SystemIdentifier System)
-    {
-        // See XLogLongPageHeaderData in access/xlog_internal.h of PostgreSQL.
-        const int SystemOffset = 24;
+    /// <summary>pgBackRest appends a checksum, and pg_receivewal puts ".partial" last.</summary>
+    [GeneratedRegex(@"\A[0-9A-F]{24}(?:\.partial)?(?:-[0-9a-f]{40})?(?:\.(?:gz|zst|zstd|lz4|bz2|xz))?(?:\.partial)?\z")]
+    private static partial Regex SegmentName();
 
-        /// <summary>Returns null for an unused or recycled file, whose header does not match its name.</summary>
-        public static Segment? Read(FileInfo file)
+    /// <param name="Name">The name that PostgreSQL has given to the segment.</param>
+    sealed record NamedFile(string Path, string Name)
+    {
+        public TimelineId Timeline =>
+            new(uint.Parse(Name.AsSpan(0, 8), NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+    }
+
+    sealed record Segment(NamedFile File, Lsn Start, ulong Bytes, SystemIdentifier System)
+    {
+        public static Segment? Read(NamedFile file)
         {
             Span<byte> header = stackalloc byte[WalPageHeader.LongBytes];
-            using var content = SegmentFile.Open(file.FullName);
+            using var content = new ArchivedFile(file.Path).Open();
             content.ReadAtLeast(header, header.Length, throwOnEndOfStream: false);
-            var bytes = WalPageHeader.SegmentBytes(header);
-            var start = WalPageHeader.Read(header).Address;
-            if (bytes == 0 || start != WalSegmentWriter.ParseFileName(file.Name[..NameLength], bytes))
-                return null;
-            var timeline = uint.Parse(file.Name.AsSpan(0, 8), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
-            return new(
-                file.FullName,
-                new(timeline),
-                start,
-                bytes,
-                new(BinaryPrimitives.ReadUInt64LittleEndian(header[SystemOffset..]))
-            );
+            var (bytes, start) = (WalPageHeader.SegmentBytes(header), WalPageHeader.Read(header).Address);
+            return bytes == 0 || start != WalSegmentWriter.ParseFileName(file.Name, bytes)
+                ? null
+                : new(file, start, bytes, WalPageHeader.System(header));
         }
     }
+}
+
+/// <summary>The result of decoding one timeline of saved WAL.</summary>
+/// <param name="Gaps">What it lacks, or why it was not decoded, one sentence each.</param>
+internal sealed record DecodedWal(TimelineId Timeline, IReadOnlyList<string> Gaps)
+{
+    /// <summary>The directory of the export; null if none was written.</summary>
+    public string? Path { get; init; }
+
+    public DataDivergence? Export { get; init; }
+
+    /// <summary>True if it is proven that the primary has all commits in these files.</summary>
+    public bool IsEmpty { get; init; }
 }

@@ -1,5 +1,5 @@
 using Primacy.Recovery;
-using Primacy.Rows.Decoding;
+using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
@@ -31,7 +31,9 @@ internal sealed class CopyFinder(
     {
         var all = await ListCopiesAsync(path, name);
         var side = call.GetValue(RecoverOptions.Side);
-        var copies = all.Where(one => side is null || one.Member == side).Select(one => one.Copy).ToList();
+        var copies = all.Where(one => side is null || one.Member == side || one.Copy.Branch == side)
+            .Select(one => one.Copy)
+            .ToList();
         if (copies.Exists(copy => copy.Staleness is null))
             copies.RemoveAll(copy => copy.Staleness is not null);
         if (copies.Count > 1)
@@ -64,7 +66,7 @@ internal sealed class CopyFinder(
 
     static string Describe(ExportedCopy copy) =>
         copy.Wal is { } wal
-            ? $"--from {ConsoleOutput.ShellQuoted(wal)}"
+            ? $"--from {ConsoleOutput.ShellQuoted(wal)} --side {copy.Branch}"
             : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
 
     async Task<List<Candidate>> ListCopiesAsync(string path, string name)
@@ -72,22 +74,29 @@ internal sealed class CopyFinder(
         var copies = ExportedCopy.FindAll(path).Select(copy => new Candidate(copy, copy.Side)).ToList();
         var recordings = File.Exists(path) ? [] : WalDirectory.FindAll(path);
         List<string> unused = [];
+        List<string> proofs = [];
         foreach (var recording in recordings)
         {
-            if (await DecodeAsync(recording, unused) is { } decoded)
+            foreach (var decoded in await DecodeAsync(recording, unused, proofs))
                 AddIfFuller(copies, new(decoded, decoded.Side));
         }
         if (copies is [])
         {
             var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
-            string[] reasons = [.. ExportedCopy.ReadGaps(path), .. ExportedCopy.ReadUnapplied(path), .. unused];
+            string[] reasons =
+            [
+                .. ExportedCopy.ReadGaps(path),
+                .. ExportedCopy.ReadUnapplied(path),
+                .. unused,
+                .. proofs,
+            ];
             throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}");
         }
         unused.ForEach(dialog.Warn);
         return copies;
     }
 
-    /// <summary>With the same commits an export is better, because WAL alone may lack some values.</summary>
+    /// <summary>With the same commits, the copy that can apply more is better, and otherwise the export.</summary>
     static void AddIfFuller(List<Candidate> copies, Candidate decoded)
     {
         if (copies.Exists(other => other.HasAllOf(decoded)))
@@ -97,25 +106,42 @@ internal sealed class CopyFinder(
         copies.Add(shorter is [var export, ..] ? new(decoded.Copy, export.Member) : decoded);
     }
 
-    /// <summary>Returns null, and adds the reason to a list, if the WAL gives no script.</summary>
-    async Task<ExportedCopy?> DecodeAsync(WalDirectory recording, List<string> reasons)
+    /// <summary>Returns a copy for each timeline with lost rows.</summary>
+    /// <param name="reasons">Gets a sentence for WAL that gives no script, but may have lost rows.</param>
+    /// <param name="proofs">Gets a sentence if the primary is proven to have all of its commits.</param>
+    async Task<List<ExportedCopy>> DecodeAsync(WalDirectory recording, List<string> reasons, List<string> proofs)
     {
-        var target = Path.Combine(scratch.Create(), "decoded");
+        List<ExportedCopy> copies = [];
         try
         {
-            var export = await dialog.WaitAsync(
+            var timelines = await dialog.WaitAsync(
                 "Decoding the saved WAL",
-                () => recording.ExportAsync(primary.Settings, target, call.Time, call.Cancellation)
+                () =>
+                    recording.ExportAsync(
+                        primary.Settings,
+                        () => Path.Combine(scratch.Create(), "decoded"),
+                        call.Time,
+                        call.Cancellation
+                    )
             );
-            if (Directory.Exists(target) && ExportedCopy.FindAll(target) is [var copy])
-                return copy with { Wal = recording.Path };
-            reasons.Add($"No lost rows were found in {recording.Path}. {string.Join(' ', export.Gaps)}");
+            foreach (var decoded in timelines.Where(one => !one.IsEmpty))
+            {
+                if (decoded.Path is { } target && ExportedCopy.FindAll(target) is [var copy])
+                    copies.Add(copy with { Wal = recording.Path, Branch = $"timeline-{decoded.Timeline}" });
+                else
+                    reasons.Add(
+                        $"Timeline {decoded.Timeline} in {recording.Path} gives no merge script, "
+                            + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
+                    );
+            }
+            if (timelines.TrueForAll(one => one.IsEmpty))
+                proofs.Add($"No lost rows are in {recording.Path}: {primary.Name} has all commits in these files.");
         }
         catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
             reasons.Add($"The WAL in {recording.Path} cannot be decoded: {fault.Message}");
         }
-        return null;
+        return copies;
     }
 
     /// <summary>A copy with the name by which --side selects it. A copy of pg_wal does not name its member.</summary>
@@ -127,10 +153,13 @@ internal sealed class CopyFinder(
 
         public HashSet<string> Commits => field ??= copy.ReadCommits();
 
-        /// <summary>An export that has lacked room lists transactions without their rows.</summary>
+        long? _applicable;
+
+        /// <summary>An export also lists the transactions whose rows it lacks.</summary>
+        long Applicable => _applicable ??= copy.Files.Sum(file => MergeScriptReader.CountApplicable(file.FullName));
+
         public bool HasAllOf(Candidate other) =>
-            RecordedBranch.HasLackedRoom(copy.Directory)
-                ? Commits.IsProperSupersetOf(other.Commits)
-                : Commits.IsSupersetOf(other.Commits);
+            Commits.IsProperSupersetOf(other.Commits)
+            || (Commits.SetEquals(other.Commits) && Applicable >= other.Applicable);
     }
 }

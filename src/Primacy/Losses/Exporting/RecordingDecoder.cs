@@ -42,22 +42,8 @@ internal sealed class RecordingDecoder
     /// <summary>The files by the position of their start.</summary>
     public Dictionary<Lsn, string> Segments { get; }
 
-    /// <summary>Derives the merge scripts of a recording, on any machine.</summary>
-    /// <param name="primary">The primary that lacks its commits.</param>
-    /// <param name="target">A new directory.</param>
-    public static Task<DataDivergence> ExportAsync(
-        string directory,
-        ConnectionSettings primary,
-        string target,
-        TimeProvider time,
-        CancellationToken cancellation
-    ) =>
-        new RecordingDecoder(directory).ExportAsync(
-            (new("the primary"), primary),
-            null,
-            new ExportWriter(target, () => { }, time),
-            cancellation
-        );
+    /// <inheritdoc cref="RecordedBranch.IsEmpty"/>
+    public bool IsEmpty { get; private set; }
 
     /// <summary>
     /// Returns the manifest with the end and the last commit. Damaged WAL may have one at its very end.
@@ -117,6 +103,7 @@ internal sealed class RecordingDecoder
         async Task<DataDivergence> DecodeAsync(ExportDirectory files, CancellationToken stop)
         {
             var decoded = await Task.Run(() => branch.ExportAsync(primary, files, stop), stop);
+            IsEmpty = branch.IsEmpty && holes is [];
             if (cutOff is not null)
                 ExportWriter.AddWarning(files, "is from a recording that was cut off", $"{_server.FlushedLsn}");
             return decoded with { At = _manifest.WrittenAt, Gaps = [.. holes.Select(Describe), .. decoded.Gaps] };

@@ -173,7 +173,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         return all.Where(database => database.Name == branch.Settings.Database);
     }
 
-    /// <summary>Returns the fork of the timeline histories; null if there is none, or WAL differs earlier.</summary>
+    /// <summary>Returns the fork that the histories or the WAL show; null if none, or if WAL differs earlier.</summary>
     async Task<Lsn?> FindForkAsync(ComparedServer kept, CancellationToken cancellation)
     {
         await kept.IdentifyAsync(cancellation);
@@ -183,7 +183,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             throw new IOException(error);
         var others = await kept.ReadHistoryAsync(cancellation);
         var own = others with { Timeline = recorded.Info.Timeline, Switches = recorded.Switches };
-        var fork = TimelineHistories.FindFork(own, others)?.At;
+        var fork =
+            TimelineHistories.FindFork(own, others)?.At
+            ?? (await ComparedFork.FindAsync(recorded, kept, cancellation)).At;
         return fork <= presumedFork || IsForkUnknown ? fork : null;
     }
 
@@ -199,12 +201,13 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         if (proven is null || recorded.Start > fork)
         {
             Gaps.Add(
-                "There is no merge script. That needs the WAL since a fork that the timeline histories of "
+                "There is no merge script. That needs the WAL since a fork that the timeline histories or the WAL of "
                     + $"{recorded.Instance} and {kept.Instance} show."
             );
             return null;
         }
         kept.LimitTo(recorded.Start);
+        kept.Recording = recorded.HasEarlierWal ? recorded.Wal : null;
         var branch = new BranchReader(
             kept,
             Limits.SizeMax + Limits.SizeMax / 4 + CatalogRowsMin,

@@ -126,14 +126,14 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
 
     /// <summary>
     /// Reads the WAL again for versions of rows. The image of their page may be as old as the last checkpoint before
-    /// the fork, so reading starts earlier and earlier while any is missing.
+    /// the fork, so reading starts earlier and earlier while any is missing, however far that is.
     /// </summary>
     /// <param name="begin">Returns a replay of the versions that are still missing.</param>
     public async Task ReplayAsync(Func<RowReplay> begin, CancellationToken cancellation)
     {
         var segment = Server.SegmentBytes;
         var search = new BackwardSearch(
-            farthest: (long)(Math.Min(_start.Value - Oldest, BytesBeforeForkMax) / segment),
+            farthest: (long)((_start.Value - Oldest) / segment),
             recorded: (long)(_start.BytesSince(Recorded?.Start ?? _start) / segment)
         );
         while (!search.IsOver && Error is null && begin() is { IsDone: false } replay)
@@ -259,4 +259,7 @@ internal sealed record RecordedServer(
     /// True for the data directory of a rescue. Its fork is proven, and its owner needs no privileges for its rows.
     /// </summary>
     public bool IsLocal { get; init; }
+
+    /// <summary>True if <see cref="Wal"/> may have common WAL before the start, which is read on demand.</summary>
+    public bool HasEarlierWal { get; init; }
 }

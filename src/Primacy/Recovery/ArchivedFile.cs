@@ -1,0 +1,76 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.IO.Compression;
+using Primacy.Evidence;
+using ZstdSharp;
+
+namespace Primacy.Recovery;
+
+/// <summary>A file of a WAL archive. Its first bytes show the compression, because Barman adds no suffix.</summary>
+internal sealed class ArchivedFile(string path)
+{
+    MemoryStream? _plain;
+
+    /// <summary>Opens the plain content, which is seekable. A damaged file ends early.</summary>
+    /// <exception cref="RecoveryException">The program for its compression is not installed.</exception>
+    public Stream Open() =>
+        (_plain ??= Unpack()) is { } plain
+            ? new MemoryStream(plain.GetBuffer(), 0, (int)plain.Length, writable: false)
+            : Saved.Open();
+
+    SegmentFile Saved => field ??= new(path);
+
+    /// <summary>Returns null for a plain file, and for one that Primacy has compressed.</summary>
+    MemoryStream? Unpack()
+    {
+        using var file = File.OpenRead(path);
+        Span<byte> start = stackalloc byte[4];
+        file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+        file.Position = 0;
+        return start switch
+        {
+            [0x1F, 0x8B, ..] => ReadAll(new GZipStream(file, CompressionMode.Decompress)),
+            [0x28, 0xB5, 0x2F, 0xFD] => ReadAll(new DecompressionStream(file)),
+            [0x04, 0x22, 0x4D, 0x18] => Run("lz4"),
+            [0x42, 0x5A, 0x68, _] => Run("bzip2"),
+            [0xFD, 0x37, 0x7A, 0x58] => Run("xz"),
+            _ => null,
+        };
+    }
+
+    static MemoryStream ReadAll(Stream source)
+    {
+        using var packed = source;
+        var plain = new MemoryStream();
+        try
+        {
+            packed.CopyTo(plain);
+        }
+        catch (Exception fault) when (fault is InvalidDataException or ZstdException or EndOfStreamException)
+        {
+            // Each record has a checksum, and the decoder reports where the WAL breaks off.
+        }
+        return plain;
+    }
+
+    MemoryStream Run(string program)
+    {
+        try
+        {
+            var start = new ProcessStartInfo(program, ["-dcq", Path.GetFullPath(path)])
+            {
+                RedirectStandardOutput = true,
+            };
+            using var process = Process.Start(start)!;
+            var plain = ReadAll(process.StandardOutput.BaseStream);
+            process.WaitForExit();
+            return plain;
+        }
+        catch (Win32Exception)
+        {
+            throw new RecoveryException(
+                $"{path} is compressed by {program}. Install that program, or unpack the files"
+            );
+        }
+    }
+}

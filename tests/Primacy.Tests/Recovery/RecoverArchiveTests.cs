@@ -1,0 +1,146 @@
+using System.IO.Compression;
+using Primacy.Lab;
+using Primacy.Peers;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Mechanisms;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary><c>primacy recover --from</c> with WAL that Primacy has not saved itself.</summary>
+public sealed class RecoverArchiveTests : IAsyncLifetime
+{
+    const string Switch = "SELECT pg_switch_wal()";
+    const string Order = "UPDATE products SET stock = stock - 1; INSERT INTO orders VALUES (1, 'lost')";
+
+    readonly TemporaryDirectory _home = new();
+    MergeLab _lab = null!;
+    Terminal _terminal = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    LabCluster Servers => _lab.Servers.Lab;
+
+    public async ValueTask InitializeAsync()
+    {
+        _lab = new(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Servers.Password });
+        await Servers.KeepWalAsync();
+        await RunAsync(
+            Lost,
+            "CREATE TABLE products (id int PRIMARY KEY, details jsonb, stock int)",
+            "CREATE TABLE orders (id int PRIMARY KEY, note text)",
+            "CHECKPOINT",
+            "INSERT INTO products VALUES (1, '[1, 2, 3]', 40)",
+            Switch,
+            "INSERT INTO t VALUES (1)",
+            Switch,
+            "INSERT INTO t VALUES (2)"
+        );
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _lab.DisposeAsync();
+        _home.Dispose();
+    }
+
+    [Theory]
+    [InlineData("gz")]
+    [InlineData("zst")]
+    public async Task Archive_OfBothTimelines_AsPgBackRestStoresIt_YieldsTheLostRows(string suffix)
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, Order, Switch);
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", Switch);
+        Archive(Kept, "00000002", suffix);
+        Expect(await RecoverAsync(_home["archive"]), 1, "No lost rows are in");
+        Archive(Lost, "00000001", suffix);
+
+        var run = await RecoverAsync(_home["archive"]);
+
+        Expect(run, 3, "1 transaction is back");
+        Assert.Empty(run.Error);
+        Assert.Equal("39 kept lost", await ReadShopAsync());
+    }
+
+    [Fact]
+    public async Task Wal_WithTheTimelineOfThePrimary_IsComparedWithIt()
+    {
+        await _lab.Servers.CatchUpAsync(Lost, Kept);
+        await Servers.LoseStandbySignalAsync(Kept);
+        await RunAsync(Lost, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')");
+
+        Expect(await RecoverAsync(WalOf(Lost)), 3, "1 transaction is back");
+        Assert.Equal("39 kept lost", await ReadShopAsync());
+
+        await RunAsync(Kept, "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()");
+        for (var i = 0; i < 3; i++)
+            await RunAsync(Kept, "INSERT INTO t VALUES (3)", Switch, "CHECKPOINT");
+        var unproven = await RecoverAsync(WalOf(Lost));
+        Expect(unproven, 1, "may have lost rows", "no WAL to compare");
+        Assert.DoesNotContain("No lost rows", unproven.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Wal_OfATableThatAMigrationHasRetired_AsksWhereItsRowsGo()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(
+            Kept,
+            "CREATE TABLE copy (LIKE orders INCLUDING ALL)",
+            "ALTER TABLE orders RENAME TO retired; ALTER TABLE copy RENAME TO orders",
+            "ALTER TABLE products RENAME TO goods; CREATE VIEW products AS TABLE goods",
+            "INSERT INTO orders VALUES (2, 'kept')"
+        );
+
+        Expect(await RecoverAsync(WalOf(Lost)), 3, "may have replaced", "into public.orders");
+        Assert.Equal("40 kept", await ReadShopAsync());
+        Expect(await _terminal.RecoverAsync(Options(WalOf(Lost)), "1", "y"), 3, "1 transaction is back");
+        Assert.Equal("39 kept lost", await ReadShopAsync());
+        Assert.Equal("0", await RunAsync(Kept, "SELECT count(*) FROM retired"));
+
+        Expect(await _terminal.RecoverAsync([.. Options(WalOf(Lost)), "--undo", "--yes"]), 0);
+        Assert.Equal("40 kept", await ReadShopAsync());
+    }
+
+    void Archive(int server, string timeline, string suffix)
+    {
+        foreach (var file in new DirectoryInfo(WalOf(server)).GetFiles($"{timeline}*"))
+        {
+            var root = Directory.CreateDirectory(_home["archive"]);
+            if (file.Extension is ".history")
+                file.CopyTo(Path.Combine(root.FullName, file.Name));
+            if (file.Name.Length != 24)
+                continue;
+            var part = root.CreateSubdirectory(file.Name[..16]);
+            using var source = file.OpenRead();
+            using var target = File.Create($"{part.FullName}/{file.Name}-{new string('a', 40)}.{suffix}");
+            using Stream packed = suffix is "gz"
+                ? new GZipStream(target, CompressionLevel.Fastest)
+                : new ZstdSharp.CompressionStream(target);
+            source.CopyTo(packed);
+        }
+    }
+
+    string WalOf(int server) => Path.Combine(Servers.Instances[server - 1].DataDirectory, "pg_wal");
+
+    string[] Options(string from) =>
+        ["--from", from, "--primary", $"host=127.0.0.1 port={Servers.Instances[Kept - 1].RealPort}"];
+
+    Task<CliRun> RecoverAsync(string from) => _terminal.RecoverAsync([.. Options(from), "--yes"]);
+
+    Task<string> RunAsync(int server, params string[] statements) => _lab.RunAsync(server, "postgres", statements);
+
+    Task<string> ReadShopAsync() =>
+        RunAsync(Kept, "SELECT min(stock) || ' ' || string_agg(note, ' ' ORDER BY note) FROM products, orders");
+}
