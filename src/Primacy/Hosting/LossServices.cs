@@ -37,6 +37,11 @@ internal static class LossServices
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
         services.AddSingleton(new DecisionStore(state));
         services.AddSingleton(CreateRecorder);
+        services.AddSingleton(provider =>
+        {
+            var policy = provider.GetRequiredService<RepairPolicy>();
+            return ActivatorUtilities.CreateInstance<WalRetainer>(provider, () => policy.IsLeader);
+        });
         services.AddSingleton<LossEvidenceReader>();
         services.AddSingleton<WalFetcher>();
         services.AddSingleton<LossWorker>();

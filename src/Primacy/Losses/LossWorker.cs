@@ -15,6 +15,7 @@ internal sealed partial class LossWorker(
     LossRegistry losses,
     SnapshotFeed feed,
     SplitRecorder recorder,
+    WalRetainer retainer,
     EndedRecordings recordings,
     WalFetcher fetcher,
     DivergenceMonitor divergences,
@@ -42,6 +43,7 @@ internal sealed partial class LossWorker(
         while (!stop.IsCancellationRequested)
         {
             var interval = await recorder.StepAsync();
+            retainer.Step(stop);
             if (time.GetElapsedTime(followedAt) >= LedgerInterval)
             {
                 followedAt = time.GetTimestamp();
@@ -50,6 +52,7 @@ internal sealed partial class LossWorker(
             await Task.Delay(interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await recorder.StopAllAsync();
+        await retainer.WaitAsync();
         await Task.WhenAll(_readings.Values.Select(one => one.Run).Append(_fetching).Append(_decoding));
     }
 

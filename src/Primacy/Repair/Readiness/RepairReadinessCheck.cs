@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis.Detectors;
 using Primacy.Losses.Exporting;
+using Primacy.Losses.Recording;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
@@ -22,7 +23,9 @@ internal sealed class RepairReadinessCheck(
 {
     const string Sql = """
         SELECT (current_setting('wal_log_hints') = 'on' OR current_setting('data_checksums') = 'on')::text,
-               current_setting('wal_keep_size')
+               current_setting('wal_keep_size'), current_setting('full_page_writes'),
+               (pg_size_bytes(current_setting('max_slot_wal_keep_size'))
+                    NOT BETWEEN 0 AND pg_size_bytes(current_setting('max_wal_size')) - 1)::text
         """;
 
     readonly RejoinDryRun _dryRun = new(lookup, time);
@@ -107,7 +110,7 @@ internal sealed class RepairReadinessCheck(
         var login = await CheckLoginAsync(target, cancellation);
         var available = actions.CheckAllAsync(target, keep, fork: null, cancellation);
         var gaps = fence.FindGapsAsync(target, cancellation);
-        var settings = CheckSettingsAsync(target, cancellation);
+        var settings = CheckSettingsAsync(target, view.Members.Count, cancellation);
         var commands = runsCommands ? RunCommandsAsync() : Task.CompletedTask;
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
@@ -209,7 +212,7 @@ internal sealed class RepairReadinessCheck(
         return [new("router", obstacle is null, detail) { IsOptional = isOptional }];
     }
 
-    async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, CancellationToken cancellation)
+    async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, int members, CancellationToken cancellation)
     {
         if (lookup.FindConnection(member) is not { } settings)
             return [];
@@ -218,7 +221,7 @@ internal sealed class RepairReadinessCheck(
         try
         {
             await using var session = await PostgresConnection.OpenAsync(settings, timeout, deadline.Token);
-            var row = await session.QueryRowAsync(Sql);
+            var row = await session.QueryRowAsync($"{Sql}, {WalRetainer.HasSpareSlot(members)}::text");
             return
             [
                 row[0] == "true"
@@ -230,12 +233,35 @@ internal sealed class RepairReadinessCheck(
                 row[1] != "0"
                     ? new("retention", true, $"It keeps {row[1]} of WAL.")
                     : Advice("retention", "A checkpoint may remove WAL before it is recorded. Set wal_keep_size."),
+                .. members > 1 && SavesRows(member.Cluster) ? CheckImages(row) : [],
             ];
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
             return [new("server", false, $"{member.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}.")];
         }
+    }
+
+    /// <summary>Lost updates are decoded with the page images since the last checkpoint.</summary>
+    static RepairRequirement[] CheckImages(string?[] settings)
+    {
+        var remedy = settings switch
+        {
+            [_, _, "off", ..] => "Set full_page_writes = on.",
+            [.., "false", _] => "Set max_slot_wal_keep_size to at least max_wal_size.",
+            [.., "false"] => "Raise max_replication_slots, so that one is free beside those of the members.",
+            _ => null,
+        };
+        return remedy is null
+            ? []
+            :
+            [
+                new(
+                    "images",
+                    false,
+                    $"Lost updates may not come back without the page images since the last checkpoint. {remedy}"
+                ),
+            ];
     }
 
     /// <summary>SQL shows neither the free space on a host nor whether the configured commands can reach it.</summary>

@@ -1,0 +1,62 @@
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>
+/// Decides when a member keeps its WAL since the last checkpoint. Lost updates are decoded with the page images in
+/// that WAL. A standby has all of it, until its first checkpoint as a primary.
+/// </summary>
+internal static class RetentionPolicy
+{
+    /// <summary>The time for which one reason keeps WAL.</summary>
+    public static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(15);
+
+    /// <summary>The time from a promotion until the ledger has its loss.</summary>
+    static readonly TimeSpan LedgerDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>Returns the state after a check; null if the member has no reason to keep WAL.</summary>
+    /// <param name="awaitsRows">Checks whether rows of the cluster are still to be decoded.</param>
+    public static Retention? Step(Retention? before, ClusterView view, Member member, Func<bool> awaitsRows)
+    {
+        if (FindReason(before, view, member) is not { } reason)
+            return null;
+        if (reason != before?.Reason)
+            // A promotion removes the WAL, so a slot that has ended is of no use after it.
+            return new(reason, view.At) { IsOver = reason is RetentionReason.Promoted && before is { IsOver: true } };
+        var age = (view.At - before.Since).Duration();
+        var isDone = reason is RetentionReason.Promoted && !before.IsOver && age > LedgerDelay && !awaitsRows();
+        return before with { IsOver = before.IsOver || isDone || age > TimeMax };
+    }
+
+    /// <summary>Checks for a loss whose rows may still have to be decoded.</summary>
+    public static bool AwaitsRows(Loss loss) =>
+        loss is { Outcome: null, IsMerged: false }
+        && !(loss.LocalExport is { HasAllRows: true } && loss.FindUnexportedWal() is null);
+
+    static RetentionReason? FindReason(Retention? before, ClusterView view, Member member) =>
+        member.State switch
+        {
+            // One missed probe must not end it, but a smart shutdown would wait for its session.
+            null => member.IsShuttingDown ? null : before?.Reason,
+            { Role: ServerRole.Primary } => before is null ? null : RetentionReason.Promoted,
+            _ when view.Primaries.Count == 0 => view.Members.Any(view.WasPrimary) ? RetentionReason.NoPrimary : null,
+            { Upstream.IsStreaming: true } => null,
+            _ => RetentionReason.CutOff,
+        };
+}
+
+/// <summary>The reason for which a member keeps WAL, since a time.</summary>
+internal sealed record Retention(RetentionReason Reason, DateTimeOffset Since)
+{
+    /// <summary>True once a limit is reached or the WAL is not needed. Only another reason starts it again.</summary>
+    public bool IsOver { get; init; }
+}
+
+/// <summary>The steps of a failover, as its new primary goes through them.</summary>
+internal enum RetentionReason
+{
+    /// <summary>It does not stream, so it may be promoted while the primary still answers.</summary>
+    CutOff,
+    NoPrimary,
+    Promoted,
+}
