@@ -202,6 +202,21 @@ public sealed class LossEvidenceTests
         Assert.Equal([sides[1]], CopyPolicy.Recommend(sides, losses, isSplit: false));
     }
 
+    [Fact]
+    public void Exports_WithTheSameCommits_AreRankedByWhatTheyCanApply()
+    {
+        var fetched = new SavedCopy(CopyKind.Export, new("a"), "fetched", default)
+        {
+            Commits = 20,
+            Applicable = 19,
+            Gaps = ["One gap.", "Another gap."],
+        };
+        var decoded = fetched with { Path = "decoded", Applicable = 3, Gaps = ["One gap."] };
+
+        Assert.Equal(fetched, CopyPolicy.FindBest([decoded, fetched]));
+        Assert.Equal(decoded, CopyPolicy.FindBest([decoded, fetched with { Commits = 19 }]));
+    }
+
     [Theory]
     [InlineData("3@0/5000 4@0/5800 5", true, false)]
     [InlineData("3@0/5000 4@0/5800 5", false, true)]
