@@ -112,6 +112,7 @@ internal sealed class PrimarySelection(
         ?? AwaitRouter(ByNothingLost())
         ?? ExplainOutdated()
         ?? ByMajority()
+        ?? AwaitVotes()
         ?? ExplainUndecidable();
 
     /// <summary>
@@ -162,6 +163,13 @@ internal sealed class PrimarySelection(
             is { } router
             ? Pending($"no client has committed on any side, and the next commit through {router.Manager} decides")
             : lossless;
+
+    /// <summary>A person is not asked to choose while standbys are about to form a majority.</summary>
+    PrimaryRecommendation.Undecidable? AwaitVotes() =>
+        VoteCounting.FindPending(view, candidates, votes) is [_, ..] pending
+        && (candidates.Max(CountVotes) + pending.Length) * 2 > view.Members.Count
+            ? Pending($"the side that {HumanReadable.List(pending.Select(one => one.Id))} will follow may decide")
+            : null;
 
     PrimaryRecommendation.Undecidable? AwaitComparison()
     {

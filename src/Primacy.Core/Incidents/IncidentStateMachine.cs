@@ -3,7 +3,8 @@ using Primacy.Analysis;
 namespace Primacy.Incidents;
 
 /// <summary>
-/// Updates the incident of one verdict code. It is pure. An undetermined result neither fires nor resolves an incident.
+/// Updates the incident of one verdict code. It is pure. An undetermined result neither fires nor resolves an incident,
+/// and its time counts toward neither.
 /// </summary>
 internal static class IncidentStateMachine
 {
@@ -39,7 +40,9 @@ internal static class IncidentStateMachine
         {
             if (detection is Detection.Absent)
                 return (Resolve(current, now), IncidentEventKind.Withdrawn);
-            var observedFor = isInhibited ? TimeSpan.Zero : current.ObservedFor + observed;
+            var observedFor = isInhibited
+                ? TimeSpan.Zero
+                : current.ObservedFor + (verdict is null ? default : observed);
             pending = current with { Verdict = verdict ?? current.Verdict, LastSeen = now, ObservedFor = observedFor };
         }
         if (verdict is not null && !isInhibited && pending.ObservedFor >= policy.ForIncident(pending))

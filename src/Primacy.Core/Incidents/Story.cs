@@ -61,7 +61,7 @@ internal sealed class Story(
         open.Find(one => one.IsFiringSplit) is { } split
             ? FollowsFromSplit(finding, split.Verdict)
             : !policy.HasConfiguredDuration(finding.Code)
-                && (FollowsFromFailover(finding) || RepeatsOutage(finding, open));
+                && (FollowsFromFailover(finding) || RepeatsOutage(finding, open) || RepeatsDivergence(finding, open));
 
     /// <summary>
     /// Returns the detection that continues an incident. A detector stops reporting a member when the cluster around it
@@ -112,12 +112,19 @@ internal sealed class Story(
         finding.Code is VerdictCode.Blind or VerdictCode.PrimaryUnreachable
         && open.Exists(one => one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing });
 
+    /// <summary>A standby on the losing branch cannot replicate, and its own alert names the remedy.</summary>
+    bool RepeatsDivergence(Verdict finding, List<Incident> open) =>
+        finding.Code is VerdictCode.ReplicationBroken
+        && assessment.Of(VerdictCode.StandbyOnLosingBranch) is Detection.Present diverged
+        && finding.Subjects.All(diverged.Verdict.Subjects.Contains)
+        && open.Exists(one => one is { Code: VerdictCode.StandbyOnLosingBranch, Phase: IncidentPhase.Firing });
+
     bool FollowsFromFailover(Verdict finding) =>
         finding.Code switch
         {
             VerdictCode.PrimaryUnreachable => AwaitsFailover,
-            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable => IsSettling || LacksPrimary,
-            VerdictCode.ReplicationBroken => IsSettling,
+            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable or VerdictCode.ReplicationBroken => IsSettling
+                || LacksPrimary,
             // A standby that streams looks healthy, so no manager will rewind it.
             VerdictCode.StandbyOnLosingBranch => IsSettling && !finding.Subjects.Any(IsStreaming),
             // A host that reboots refuses connections first, and then becomes silent.

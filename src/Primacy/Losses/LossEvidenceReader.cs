@@ -172,11 +172,20 @@ internal sealed class LossEvidenceReader(
         )
             return isShutdown;
         var isProven =
-            view[loss.Instance] is { State.Upstream.IsStreaming: true }
+            HasStreamed(view[loss.Instance]?.State, fork)
             && FindConnection(view, loss.Instance) is { } former
             && await ShutdownEvidence.ReadControlFileAsync(former, fork, time, stop);
         return isProven ? true : null;
     }
+
+    /// <summary>A role without pg_monitor sees only that a standby has received all that it has replayed.</summary>
+    static bool HasStreamed(ServerState? standby, Lsn fork) =>
+        standby is { Upstream.IsStreaming: true }
+        || (
+            standby is { Role: ServerRole.Standby, IsReplicationHidden: true }
+            && standby.ReceivedLsn >= standby.Lsn
+            && standby.Lsn > fork
+        );
 
     async Task<RecoveryPoint?> ReadRecoveryPointAsync(Loss loss, ClusterView view, CancellationToken stop) =>
         loss is { Outcome: null, MayBeIdleCrash: true, IsCountedToEnd: false }

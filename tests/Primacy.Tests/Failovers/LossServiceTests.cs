@@ -102,6 +102,30 @@ public sealed class LossServiceTests
     public Task Switchover_WithoutReplicationRight_IsProvenByTheFormerPrimary() =>
         SwitchOverAsync(null, mayReadWal: false);
 
+    [Fact]
+    public async Task Switchover_WatchedWithAnApplicationsLogin_IsNeitherALossNorADivergence()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: observe");
+        await service.StopAsync();
+        await servers.RunAsync(1, "ALTER ROLE primacy NOREPLICATION", "REVOKE pg_monitor FROM primacy");
+        await servers.CatchUpAsync(1, 2);
+        await service.RestartAsync();
+        await service.PageShowsAsync("/api/v1/clusters", "may not see replication");
+
+        await servers.Lab.StopAsync(1, Cancellation);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await service.PageShowsAsync(Losses, "node-1");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (1)");
+        await servers.Lab.FollowAsync(1, 2, Cancellation);
+        await servers.Lab.StartAsync(1, Cancellation);
+        await servers.CatchUpAsync(2, 1);
+
+        await Eventually.Holds(async () => await service.GetAsync(Losses) == "[]", "the shutdown is proven");
+        Assert.Contains("\"strays\":[]", await service.GetAsync("/api/v1/clusters"), StringComparison.Ordinal);
+        Assert.Equal("1", await servers.QueryAsync(1, "SELECT count(*)::text FROM t"));
+    }
+
     static async Task SwitchOverAsync(int? major, bool mayReadWal)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);

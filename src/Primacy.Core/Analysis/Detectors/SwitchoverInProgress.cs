@@ -16,9 +16,7 @@ internal static class SwitchoverInProgress
             return Detection.None;
         if ((view.At - since.RoleSince).Duration() >= policy.SwitchoverTolerance)
             return Detection.None;
-        var former = view
-            .Members.Where(m => m.Id != primary.Id && IsSteppingDown(view, m, since.RoleSince, policy))
-            .ToArray();
+        var former = view.Members.Where(m => m.Id != primary.Id && IsSteppingDown(view, m, primary, policy)).ToArray();
         if (former.Length == 0)
             return Detection.None;
         var names = former.Select(m => m.Id).ToArray();
@@ -46,12 +44,28 @@ internal static class SwitchoverInProgress
         };
     }
 
-    static bool IsSteppingDown(ClusterView view, Member member, DateTimeOffset promotion, AnalysisPolicy policy)
+    /// <summary>
+    /// A primary that hands over answers until shortly before the promotion, and its shutdown writes a last record that
+    /// the new primary has. A primary that has crashed is not stepping down.
+    /// </summary>
+    static bool IsSteppingDown(ClusterView view, Member member, Member primary, AnalysisPolicy policy)
     {
         if (member.State is null)
-            return view.IsDown(member) && view.WasPrimary(member);
+            return view.IsDown(member)
+                && view.WasPrimary(member)
+                && (
+                    member.IsShuttingDown
+                    || (
+                        IsNearPromotion(member.LastKnown!.SeenAt)
+                        && !(member.LastKnown.Lsn >= primary.State!.RecoveryEnd)
+                    )
+                );
         return member.State is { Role: ServerRole.Standby, Upstream: not { IsStreaming: true } }
-            && member.LastKnown is { RoleChanged: true } lastKnown
-            && (lastKnown.RoleSince - promotion).Duration() < policy.SwitchoverTolerance;
+            && IsNearPromotion(member.LastKnown?.OtherRoleSeenAt)
+            && IsNearPromotion(member.LastKnown?.RoleSince)
+            && !view.DivergedMembers.Any(one => (one.Instance, one.OtherPrimary) == (member.Id, primary.Id));
+
+        bool IsNearPromotion(DateTimeOffset? time) =>
+            (time - primary.LastKnown!.RoleSince)?.Duration() < policy.SwitchoverTolerance;
     }
 }

@@ -77,7 +77,11 @@ internal static class DivergedMemberTracker
     /// <summary>Handles members on a timeline that the primary left before their position.</summary>
     static DivergedMember? OnLeftTimeline(ClusterView view, Member primary, Member member, InstanceId? branchPrimary)
     {
-        if (TimelineOf(view, member) is not { } old || primary.State!.Timeline is not { } current || old > current)
+        if (
+            TimelineOf(view, primary, member) is not { } old
+            || primary.State!.Timeline is not { } current
+            || old > current
+        )
             return null;
         if (old == current)
             return IsRival(primary, member) ? Rival(view, primary, member) : null;
@@ -94,13 +98,22 @@ internal static class DivergedMemberTracker
         return Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, at);
     }
 
-    /// <summary>A standby without a WAL receiver reports no timeline, and may change it through an archive.</summary>
-    static TimelineId? TimelineOf(ClusterView view, Member member) =>
-        member.State is { Timeline: null } state
-        && (state.HasArchive || member.KnownTimeline is null)
-        && view.HistoryOf(member) is { Timeline: { } }
-            ? CertainTimelineOf(view, member)
+    /// <summary>
+    /// Returns the timeline of a member's position; null unless both were observed together. A standby reports no
+    /// timeline without a WAL receiver, or to a role without pg_monitor, and may have left the last known one.
+    /// </summary>
+    static TimelineId? TimelineOf(ClusterView view, Member primary, Member member) =>
+        member.State is { Timeline: null }
+            ? CertainTimelineOf(view, member) ?? TimelineBeforePromotion(primary, member)
             : member.KnownTimeline;
+
+    /// <summary>A position that was reached before a promotion cannot be on the timeline that this has begun.</summary>
+    static TimelineId? TimelineBeforePromotion(Member primary, Member member) =>
+        member.LastKnown is { Timeline: { } known } standby
+        && standby.LsnAdvancedAt <= primary.LastKnown?.OtherRoleSeenAt
+        && known.Value + 1 == primary.KnownTimeline?.Value
+            ? known
+            : null;
 
     /// <summary>The timeline of a history is certain as long as the position has not changed.</summary>
     static TimelineId? CertainTimelineOf(ClusterView view, Member member) =>
@@ -143,7 +156,7 @@ internal static class DivergedMemberTracker
             Instance = member.Id,
             BranchPrimary = branchPrimary,
             OtherPrimary = primary.Id,
-            Timeline = TimelineOf(view, member) ?? member.KnownTimeline,
+            Timeline = TimelineOf(view, primary, member) ?? member.KnownTimeline,
             OtherTimeline = primary.State?.Timeline,
             Fork = fork,
             ReachedLsn = LsnOf(member),

@@ -29,6 +29,26 @@ internal static class VoteCounting
         ];
     }
 
+    /// <summary>
+    /// Returns the standbys that are about to vote: after a promotion, they need some seconds to connect to a primary,
+    /// and then have to stay with it.
+    /// </summary>
+    public static Member[] FindPending(ClusterView view, IReadOnlyList<Member> candidates, EquatableArray<Vote> votes)
+    {
+        var promotion = candidates.Max(one =>
+            one.LastKnown is { RoleChanged: true } known ? known.RoleSince : (DateTimeOffset?)null
+        );
+        var elapsed = (view.At - promotion)?.Duration();
+        return [.. view.Standbys.Where(one => elapsed < 2 * SettleTime && !HasVoted(one) && IsOnItsWay(one))];
+
+        bool HasVoted(Member standby) =>
+            votes.Any(vote => vote is { Weight: VoteWeight.Member, For: not null } && vote.Voter == standby.Id.Name);
+
+        bool IsOnItsWay(Member standby) =>
+            IsChangingSides(view, standby, promotion)
+            || (elapsed < SettleTime && standby.State is { HasPrimaryConninfo: true } or { Upstream: not null });
+    }
+
     /// <summary>Describes a follower, as the end of a sentence that starts with it.</summary>
     public static string DescribeFollower(ClusterView view, Member follower, InstanceId head) =>
         $"follows {head}{(view.IsUnreachable(follower) ? ", which reports it as streaming" : "")}";
@@ -38,13 +58,15 @@ internal static class VoteCounting
     {
         if (follower.State?.Timeline is { } timeline && head.State!.Timeline is { } current && timeline != current)
             return MemberVote(follower, null, $"names {head.Id}, but does not stream its timeline");
-        return
-            follower.LastKnown?.SideChangedAt is { } changed
-            && changed > since
-            && (view.At - changed).Duration() < SettleTime
+        return IsChangingSides(view, follower, since)
             ? MemberVote(follower, null, $"is changing sides to {head.Id}")
             : MemberVote(follower, head.Id, DescribeFollower(view, follower, head.Id));
     }
+
+    static bool IsChangingSides(ClusterView view, Member standby, DateTimeOffset? since) =>
+        standby.LastKnown?.SideChangedAt is { } changed
+        && changed > since
+        && (view.At - changed).Duration() < SettleTime;
 
     static Vote MemberVote(Member member, InstanceId? supported, string reason) =>
         new(member.Id.Name, supported, reason, VoteWeight.Member);
