@@ -27,6 +27,20 @@ public sealed class WebhookMessageTests
         );
 
     [Fact]
+    public void Resolution_repeats_neither_the_fault_nor_its_advice()
+    {
+        var resolved = TestIncidents.Resolved(TestIncidents.Firing("orders")) with
+        {
+            Verdict = new() { Code = VerdictCode.NoPrimary, Summary = "No member accepts writes. Start db1." },
+        };
+
+        var message = Readable(TestIncidents.ResolvedEvent(resolved));
+
+        Assert.Contains("Resolved: no primary, writes fail.", message, StringComparison.Ordinal);
+        Assert.DoesNotContain("Start db1", message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Split_brain_message_contains_kind_writes_and_votes()
     {
         var incident = Proofs.Split().Incidents.Single(i => i.Code is VerdictCode.MultiplePrimaries);

@@ -115,17 +115,14 @@ internal sealed record IncidentMessage
     public static IncidentMessage Of(Delivery delivery, Uri? page)
     {
         var incident = delivery.Event.Incident;
-        var resolved = incident is { Phase: IncidentPhase.Resolved, Code: not VerdictCode.Failover }
-            ? "Resolved. Last finding: "
-            : "";
-        var news = incident.Repair?.Summary ?? (resolved.Length > 0 ? Headline.StateOf(incident)?.Headline : null);
+        var news = incident.Repair?.Summary ?? Headline.OutcomeOf(incident);
         return new IncidentMessage
         {
             Status = StatusOf(delivery),
             Subject = $"{incident.Cluster}: {Headline.Of(incident)}",
-            Summary = TextSanitizer.ToSingleLine(news ?? resolved + incident.Verdict.Summary, LineMax),
+            Summary = TextSanitizer.ToSingleLine(news ?? incident.Verdict.Summary, LineMax),
             Problem = TextSanitizer.ToSingleLine(
-                news ?? resolved + (incident.Verdict.Situation ?? incident.Verdict.Summary),
+                news ?? incident.Verdict.Situation ?? incident.Verdict.Summary,
                 LineMax
             ),
             Facts =
@@ -261,6 +258,19 @@ internal static class Headline
         && incident.Cluster != TestIncident.Cluster
             ? IncidentStatus.Of(incident)
             : null;
+
+    /// <summary>
+    /// Returns the end of an incident, which replaces its last summary: that describes a fault, and may give advice.
+    /// Null while it is open, and if its summary states the end.
+    /// </summary>
+    public static string? OutcomeOf(Incident incident) =>
+        incident switch
+        {
+            { Phase: not IncidentPhase.Resolved } or { Code: VerdictCode.Failover } => null,
+            _ when StateOf(incident) is { } status => status.Headline,
+            { IsClusterRemoved: true } or { Cluster: TestIncident.Cluster } => null,
+            _ => $"Resolved: {Of(incident)}.",
+        };
 
     /// <summary>Returns the next step of the on-call engineer.</summary>
     public static string NextOf(Incident incident) =>

@@ -207,9 +207,9 @@ internal sealed record WebhookAnnotations(
     {
         var verdict = incident.Verdict;
         string[] lines = [verdict.Summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
-        var outcome = incident.Phase is IncidentPhase.Resolved ? Headline.StateOf(incident)?.Headline : null;
+        var outcome = Headline.OutcomeOf(incident);
         if (outcome is not null)
-            lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. lines];
+            lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. LastFindings(verdict)];
         else if (incident.Loss is not null)
             lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
         else if (Headline.StateOf(incident) is { Action: NextAction.Choose } undecided)
@@ -230,6 +230,10 @@ internal sealed record WebhookAnnotations(
             Headline.StateOf(incident)?.Headline
         );
     }
+
+    /// <summary>A summary may give advice, which is outdated at the end. The situation of a split has none.</summary>
+    static IEnumerable<string> LastFindings(Verdict verdict) =>
+        verdict.Evidence.Select(evidence => evidence.Text).Prepend(verdict.Situation).OfType<string>();
 
     static string? KindOf(Verdict verdict) =>
         verdict switch
