@@ -12,6 +12,12 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>The cause of a failure, or the announcement of a repair; null if there is neither.</summary>
     public string? Detail { get; init; }
 
+    /// <summary>The loss that comes before the verdict on the cluster; null if there is none.</summary>
+    public Verdict? LeadingLoss { get; init; }
+
+    /// <summary>The step under way that will change the state; null if there is none.</summary>
+    public AwaitedStep? Awaited { get; init; }
+
     /// <summary>True once at most one primary of a split accepts writes.</summary>
     public bool IsContained { get; init; }
 
@@ -120,6 +126,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
                 $"See how to rejoin {HumanReadable.List(fenced)}",
                 plan
             ),
+            (1, { IsPending: true }) => new(Contained, NextAction.None, "Wait a few seconds"),
             (1, _) => new(Contained, NextAction.Choose, Choose, $"{plan} --keep NAME"),
             (_, PrimaryRecommendation.Keep { Instance: var keep }) => new(
                 $"Keep {keep}.",
@@ -155,6 +162,22 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             : new(headline, NextAction.Recover, "Get the rows back", recover);
         return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless && isFinal };
     }
+}
+
+/// <summary>The steps for which a command may have to wait.</summary>
+internal enum AwaitedStep
+{
+    /// <summary>The first answers of the members.</summary>
+    Start,
+
+    /// <summary>The loss of a failover, or of a split whose other primary is gone, is not in the ledger yet.</summary>
+    Ledger,
+
+    /// <summary>A hook has the only copy of a loss, and its member has yet to rejoin.</summary>
+    Rejoin,
+
+    /// <summary>The WAL of a loss is being fetched or decoded.</summary>
+    Fetch,
 }
 
 /// <summary>The kinds of actions that a page offers as a button.</summary>

@@ -50,6 +50,8 @@ internal static class LossDescription
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
                 $"The WAL of {loss.Instance} goes on after the merged part, and the rest is missing on {loss.Kept}.",
+            { IsCertain: true, UncountedBytes: > 0, MayEndWithPadding: true } =>
+                $"A part of the WAL of {loss.Instance} is missing on {loss.Kept}.",
             { IsCertain: true, UncountedBytes: > 0 and var bytes } =>
                 $"At least {HumanReadable.Bytes(bytes)} of the WAL of {loss.Instance} is missing on {loss.Kept}.",
             _ => $"The last commits of {loss.Instance} may be missing on {loss.Kept}: the loss is unknown.",

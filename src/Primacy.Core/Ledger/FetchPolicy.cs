@@ -78,11 +78,14 @@ internal static class FetchPolicy
 
     /// <summary>
     /// Notes that a branch goes on after the commits that were found, so that their merge does not close the entry.
-    /// What a rewind has cut off fills its last segment, and lacks the shutdown that precedes every rewind.
+    /// What a rewind has cut off fills its last segment, and lacks the shutdown that precedes every rewind. After a
+    /// switch, the next segment may have had only that shutdown, so further commits are merely possible.
     /// </summary>
     public static LossLedger AddContinuation(LossLedger ledger, Loss loss, FoundWal found)
     {
-        var isCutOff = found is { IsLeftover: true, Ending: BranchEnding.EndOfFile, EndsWithShutdown: false };
+        var isCutOff =
+            found is
+            { IsLeftover: true, Ending: BranchEnding.EndOfFile, EndsWithShutdown: false, EndsWithSwitch: false };
         var goesOn = isCutOff || found.HasLaterSegment;
         if (!goesOn || found.LastCommit is null || ledger.Find(loss) is not { } incident)
             return ledger;
@@ -118,6 +121,9 @@ internal sealed record FoundWal(InstanceId Member, bool IsLeftover, Lsn End, Bra
 
     /// <inheritdoc cref="BranchScan.EndsWithShutdown"/>
     public bool EndsWithShutdown { get; init; }
+
+    /// <inheritdoc cref="BranchScan.EndsWithSwitch"/>
+    public bool EndsWithSwitch { get; init; }
 
     public bool HasLaterTimeline { get; init; }
 

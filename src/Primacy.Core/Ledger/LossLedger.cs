@@ -14,15 +14,6 @@ namespace Primacy.Ledger;
 /// </param>
 internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incidents, DateTimeOffset Now)
 {
-    /// <summary>The time in which a recording ends, so that the first notification can have its count.</summary>
-    static readonly TimeSpan CertainDelay = TimeSpan.FromSeconds(3);
-
-    /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>
-    static readonly TimeSpan PossibleDelay = TimeSpan.FromSeconds(30);
-
-    /// <summary>The further time for evidence that is being read.</summary>
-    static readonly TimeSpan ReadingDelay = TimeSpan.FromSeconds(10);
-
     /// <summary>An older recording without an entry had one, which the journal no longer keeps.</summary>
     static readonly TimeSpan OrphanAgeMax = TimeSpan.FromDays(7);
 
@@ -148,22 +139,32 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)));
     }
 
-    /// <summary>Notifies the entries whose time for evidence is over.</summary>
-    /// <param name="readingSince">
-    /// The start of a reading that may change the notification; null if there is none.
-    /// </param>
-    public LossLedger Fire(BranchTracker branches, DateTimeOffset? readingSince = null)
+    /// <summary>Notes for the open entries that a reading is running, or has ended.</summary>
+    public LossLedger WithReading(bool isRunning) =>
+        Entries
+            .Where(entry => entry.Loss.Outcome is null)
+            .Aggregate(
+                this,
+                (next, entry) =>
+                    next.Update(
+                        entry.Incident.Key,
+                        loss => loss with { ReadingSince = isRunning ? loss.ReadingSince ?? Now : null }
+                    )
+            );
+
+    /// <summary>Notifies the entries and the changes whose time for evidence is over.</summary>
+    public LossLedger Fire(BranchTracker branches)
     {
         var ledger = this;
-        foreach (var incident in Incidents.Where(one => one.Phase is IncidentPhase.Pending))
+        foreach (var incident in Incidents)
         {
-            if (incident.Loss is not { } loss || branches.IsLive(loss))
+            if (incident.Loss is not { Outcome: null } loss)
                 continue;
-            var delay = loss.IsCertain ? CertainDelay : PossibleDelay;
-            var isAwaited = (Now - readingSince)?.Duration() < ReadingDelay;
-            // The alert of a split ends when its entry opens, and counted commits must not be without one.
-            var followsSplit = loss is { Split: not null, IsCounted: true, IsCountMerged: false, Export: not null };
-            if (followsSplit || ((Now - incident.Since).Duration() >= delay && !isAwaited))
+            if (
+                incident.Phase is IncidentPhase.Pending
+                && !branches.IsLive(loss)
+                && LossNews.IsDue(incident, loss, Now)
+            )
                 ledger = ledger.Put(
                     incident with
                     {
@@ -173,6 +174,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                     },
                     IncidentEventKind.Fired
                 );
+            else if (loss.HasUnsentNews && !LossNews.IsUpdateHeld(incident, loss, Now))
+                ledger = ledger.Store(incident, loss);
         }
         return ledger;
     }
@@ -221,7 +224,14 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         while (Incidents.Any(one => one.Key == Incident.KeyOf(Cluster, VerdictCode.LostCommits, since)))
             since += TimeSpan.FromMilliseconds(1);
         var isTwin = loss.IsTwin || Losses.Any(one => one.Outcome is null && one.Branch == loss.Branch);
-        loss = loss with { Outcome = loss.FindOutcome(), IsEscalated = false, IsTwin = isTwin };
+        loss = loss with
+        {
+            Outcome = loss.FindOutcome(),
+            IsEscalated = false,
+            IsTwin = isTwin,
+            ReadingSince = null,
+            HasUnsentNews = false,
+        };
         var opened = new Incident
         {
             Key = Incident.KeyOf(Cluster, VerdictCode.LostCommits, since),
@@ -238,9 +248,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     LossLedger Store(Incident open, Loss loss)
     {
         var isFiring = open.Phase is IncidentPhase.Firing;
+        var hasNews = isFiring && loss.Outcome is null && LossNews.HasNews(open, loss);
+        var isHeld = hasNews && LossNews.IsUpdateHeld(open, loss, Now);
+        loss = loss with { HasUnsentNews = isHeld };
         var verdict = LossDescription.VerdictOf(loss);
         // Receivers identify an alert by its labels, so it ends with the severity that they know, and never drops.
-        if (isFiring && (loss.Outcome is not null || !open.Verdict.IsUnconfirmed))
+        if (isFiring && (loss.Outcome is not null || isHeld || !open.Verdict.IsUnconfirmed))
             verdict = verdict with { IsUnconfirmed = open.Verdict.IsUnconfirmed };
         if (isFiring && verdict.Severity > open.Verdict.Severity)
             loss = loss with { IsEscalated = true };
@@ -254,18 +267,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 },
                 isFiring ? IncidentEventKind.Resolved : IncidentEventKind.Withdrawn
             );
-        // The receivers of a split have had its notifications, so only the command for saved rows is news to them.
-        var isNewlySaved = loss.HasSavedCopy() && open.Loss?.HasSavedCopy() is false;
-        // Saved WAL and its export have the same command, so decoding is news only after it has failed.
-        var known = open.Loss is { Recording: { Obstacle: null } } recorded
-            ? recorded.News with
-            {
-                IsSaved = loss.News.IsSaved,
-            }
-            : open.Loss?.News;
-        var hasProgress = isNewlySaved || (loss.Split is null && loss.News != known);
-        var hasNews = verdict.Severity != open.Verdict.Severity || hasProgress;
-        return Put(next, isFiring && hasNews ? IncidentEventKind.Changed : null);
+        return Put(next, hasNews && !isHeld ? IncidentEventKind.Changed : null);
     }
 
     LossLedger Put(Incident incident, IncidentEventKind? kind) =>

@@ -66,6 +66,8 @@ internal static class LossReports
             Tables = [],
             IsReadable = false,
             FetchObstacle = null,
+            ReadingSince = null,
+            HasUnsentNews = false,
         };
 
     /// <summary>

@@ -67,6 +67,15 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The reason why WAL that was found on a member is not saved, in sentences; null if none is.</summary>
     public string? FetchObstacle { get; init; }
 
+    /// <summary>
+    /// The start of a reading that may still add to it: a fetch, a decoding, or the first questions to the servers.
+    /// Null if none is running. It is not stored.
+    /// </summary>
+    public DateTimeOffset? ReadingSince { get; init; }
+
+    /// <summary>True if the notification of a change waits for the end of that reading.</summary>
+    public bool HasUnsentNews { get; init; }
+
     /// <summary>The tables with changed rows, for people. It may lack some.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 
@@ -111,6 +120,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         !IsCountedToEnd && (CountedTo ?? Fork) is { } counted
             ? Lsn.Max(Reached ?? counted, LastCommit ?? counted).BytesSince(counted)
             : 0;
+
+    /// <summary>
+    /// True if it was last observed at the end of a segment, whose size is a multiple of 1 MiB. A switch skips the rest
+    /// of a segment, so <see cref="UncountedBytes"/> is then not an amount.
+    /// </summary>
+    public bool MayEndWithPadding => Reached?.Value % (1 << 20) == 0 && !(LastCommit > Reached);
 
     /// <summary>True if a recording has a commit that no count includes.</summary>
     public bool HasUncountedCommit => LastCommit > (CountedTo ?? Fork);

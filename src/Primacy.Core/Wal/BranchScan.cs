@@ -40,6 +40,9 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     /// </summary>
     public bool EndsWithShutdown { get; private set; }
 
+    /// <summary>True if the last record is a switch, so that <see cref="End"/> is the end of its padding.</summary>
+    public bool EndsWithSwitch { get; private set; }
+
     /// <summary>Reads those of some whole pages that it needs.</summary>
     public void Add(Lsn at, ReadOnlySpan<byte> pages)
     {
@@ -80,6 +83,7 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     {
         HasFork |= End == fork || record.Lsn == fork || record.End == fork;
         End = record.End;
+        EndsWithSwitch = record is { ResourceManager: ResourceManager.Xlog, Operation: SegmentSwitch };
         if (!IsHousekeeping(record))
             EndsWithShutdown = record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint };
         if (End <= fork)

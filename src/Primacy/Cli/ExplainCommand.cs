@@ -91,7 +91,10 @@ internal static class ExplainCommand
     static void Write(ConsoleOutput screen, ExplanationReport report)
     {
         screen.Paragraph($"{report.Cluster}: {report.State?.Headline ?? report.Summary}");
-        screen.Headline(report.Severity, $" - {report.Verdict} at {Utc(report.At)}");
+        screen.Headline(
+            report.State?.Severity ?? report.Severity,
+            $" - {report.State?.Verdict ?? report.Verdict} at {Utc(report.At)}"
+        );
         if (report.AskedFor - report.At is { } age && age > AgeShownFrom)
             screen.Paragraph(
                 $"Stored {HumanReadable.Elapsed(age)} before {Utc(report.AskedFor!.Value)}"

@@ -66,7 +66,7 @@ internal static class StatusCommand
     static string[] Row(ClusterReport cluster) =>
         [
             cluster.Cluster,
-            cluster.Verdict,
+            cluster.State?.Verdict ?? cluster.Verdict,
             cluster.Primaries.Count == 0 ? "none" : string.Join(", ", cluster.Primaries),
             $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}",
             cluster.Protection?.Level ?? "unknown",

@@ -161,6 +161,16 @@ internal static class TopLayout
         if (clusters.Count == 0)
             return [new("The service has not probed any cluster yet.")];
         var sorted = clusters
+            .Select(one =>
+                one.State is { Verdict: { } shown } state
+                    ? one with
+                    {
+                        Verdict = shown,
+                        SubKind = null,
+                        Severity = state.Severity ?? one.Severity,
+                    }
+                    : one
+            )
             .OrderBy(one => Array.IndexOf(Severities, one.Severity))
             .ThenBy(one => one.Cluster, StringComparer.Ordinal)
             .ToArray();

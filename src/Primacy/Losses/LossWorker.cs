@@ -81,32 +81,50 @@ internal sealed partial class LossWorker(
         losses.Change(cluster, ledger => ledger.Observe(snapshot.View, snapshot.Branches));
         fetcher.MarkAwaited(snapshot);
         if (!_readings.TryGetValue(cluster, out var reading) || reading.Newest != newest.Key)
-            _readings[cluster] = reading = new(newest.Key) { Since = now, Run = reading?.Run ?? Task.CompletedTask };
-        losses.Change(cluster, ledger => ledger.Fire(snapshot.Branches, reading.HasAll ? null : reading.Since));
-        if (reading.Run.IsCompleted && time.GetElapsedTime(reading.EndedAt) >= reading.Pause)
+            _readings[cluster] = reading = new(newest.Key) { Run = reading?.Run ?? Task.CompletedTask };
+        var isIdle = reading.Run.IsCompleted;
+        if (reading.EndedAt == 0 || fetcher.IsPending(cluster))
+            losses.Change(cluster, ledger => ledger.WithReading(true));
+        var entries = losses.Change(cluster, ledger => ledger.Fire(snapshot.Branches)).Losses;
+        if (isIdle && time.GetElapsedTime(reading.EndedAt) >= reading.Pause)
             reading.Run = Task.Run(() => ReadAsync(snapshot, newest, reading, stop), CancellationToken.None);
+        // Notifications wait for the end of a fetch, so that is noticed without a pause.
+        else if (isIdle && entries.Any(one => one is { Outcome: null, ReadingSince: not null }))
+            reading.Run = Task.Run(() => TryAsync(() => ReadCopies(snapshot), stop), CancellationToken.None);
     }
 
     async Task ReadAsync(ClusterSnapshot snapshot, Incident newest, Reading reading, CancellationToken stop)
     {
         var started = time.GetTimestamp();
         await TryAsync(() => evidence.ReadAsync(snapshot, stop), stop);
-        await TryAsync(ReadCopies, stop);
+        await TryAsync(() => ReadCopies(snapshot), stop);
         var pause = Math.Max(
             (time.GetUtcNow() - newest.Since).Ticks / PausesPerAge,
             time.GetElapsedTime(started).Ticks
         );
         reading.Pause = TimeSpan.FromTicks(Math.Clamp(pause, PauseMin.Ticks, PauseMax.Ticks));
         reading.EndedAt = time.GetTimestamp();
+    }
 
-        Task ReadCopies()
+    /// <summary>A reading is noted before the ledger gets its first copy, and ends after the last one.</summary>
+    Task ReadCopies(ClusterSnapshot snapshot)
+    {
+        var cluster = snapshot.Cluster;
+        var isRunning = false;
+        try
         {
-            recordings.Add(snapshot.Cluster);
-            var isDecoded = !fetcher.IsPending(snapshot.Cluster) && !recordings.IsPending(snapshot.Cluster);
-            catalog.Synchronize(snapshot.Cluster);
-            reading.HasAll = isDecoded;
-            return Task.CompletedTask;
+            recordings.Add(cluster);
+            isRunning = fetcher.IsPending(cluster) || recordings.IsPending(cluster);
+            if (isRunning)
+                losses.Change(cluster, ledger => ledger.WithReading(true));
+            catalog.Synchronize(cluster);
+            fetcher.MarkAwaited(feed.NewestOf(snapshot));
         }
+        finally
+        {
+            losses.Change(cluster, ledger => ledger.WithReading(isRunning));
+        }
+        return Task.CompletedTask;
     }
 
     async Task TryAsync(Func<Task> read, CancellationToken stop)
@@ -130,13 +148,9 @@ internal sealed partial class LossWorker(
     /// <param name="Newest">The key of that loss.</param>
     sealed record Reading(string Newest)
     {
-        public required DateTimeOffset Since { get; init; }
-
         public required Task Run { get; set; }
 
-        /// <summary>True if the ledger has all evidence that is at hand.</summary>
-        public bool HasAll { get; set; }
-
+        /// <summary>The timestamp of the end of the last reading; 0 until the first one has ended.</summary>
         public long EndedAt { get; set; }
 
         public TimeSpan Pause { get; set; }

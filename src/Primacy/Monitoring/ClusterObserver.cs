@@ -35,6 +35,9 @@ internal sealed class ClusterObserver(
     /// <summary>Whether every member has been probed.</summary>
     public bool IsComplete => _probes.IsComplete;
 
+    /// <inheritdoc cref="ClusterProbes.IsStarting"/>
+    public bool IsStarting => _probes.IsStarting;
+
     /// <summary>Completes when a comparison under way has ended, or a quorum has answered an urgent query.</summary>
     public Task NextEvidence =>
         _evidenceCollector.NextComparison is { } comparison ? Task.WhenAny(comparison, _nextQuorum) : _nextQuorum;

@@ -65,6 +65,8 @@ internal sealed partial class ClusterWatcher(
                     Assessment = step.Assessment,
                     Incidents = state.Incidents,
                     Losses = journal.Losses?.FiringOf(cluster.Name) ?? default,
+                    HeldLosses = journal.Losses?.HeldOf(cluster.Name) ?? default,
+                    IsStarting = observer.IsStarting,
                     IsComplete = observer.IsComplete,
                     AttentionInterval = isFast ? step.FastInterval : null,
                     JournalError = journal.Error,

@@ -62,6 +62,12 @@ internal sealed partial class LossRegistry(
             ? [.. all.Where(one => one.Phase is IncidentPhase.Firing).OrderBy(one => one.Verdict.Severity)]
             : default;
 
+    /// <summary>Returns the known losses of a cluster whose alerts wait for a fetch.</summary>
+    public EquatableArray<Incident> HeldOf(string cluster) =>
+        Of(cluster) is { Count: > 0 } all
+            ? [.. all.Where(one => LossNews.IsAlertHeld(one, time.GetUtcNow()))]
+            : default;
+
     /// <summary>Returns the newest catch-ups of a cluster. The entry of their failover stores them.</summary>
     public EquatableArray<CatchUpReceipt> ReceiptsOf(string cluster) => _receipts.GetValueOrDefault(cluster);
 

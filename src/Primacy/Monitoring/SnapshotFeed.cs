@@ -100,6 +100,24 @@ internal sealed record ClusterSnapshot
     /// <summary>The firing losses, oldest first. They affect neither the verdict, nor routing, nor repairs.</summary>
     public EquatableArray<Incident> Losses { get; init; }
 
+    /// <summary>The known losses whose alerts wait for a fetch. Pages and commands show them already.</summary>
+    public EquatableArray<Incident> HeldLosses { get; init; }
+
+    /// <summary>The losses that people see. The newest of the most severe ones is the last.</summary>
+    public EquatableArray<Incident> ShownLosses =>
+        HeldLosses.Count == 0 ? Losses : [.. HeldLosses.Concat(Losses).OrderBy(one => one.Verdict.Severity)];
+
+    /// <summary>The loss that people see instead of the verdict; null if the verdict comes first.</summary>
+    public Incident? LeadingLoss =>
+        ShownLosses is [.., var loss]
+        && IncidentStatus.YieldsToLoss(Assessment.Headline)
+        && loss.Verdict.Severity >= Assessment.Headline.Severity
+            ? loss
+            : null;
+
+    /// <summary>Whether the first attempt to reach a member is still in progress.</summary>
+    public bool IsStarting { get; init; }
+
     /// <summary>Whether every member has been probed since the start of the process.</summary>
     public required bool IsComplete { get; init; }
 

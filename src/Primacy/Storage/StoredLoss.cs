@@ -39,7 +39,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? RecoveryTarget = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasUnsentNews = false
 );
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);

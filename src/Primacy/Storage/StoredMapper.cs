@@ -34,6 +34,7 @@ internal static partial class StoredMapper
 
     [MapPropertyFromSource(nameof(Loss.Outcome), Use = nameof(OutcomeOf))]
     [MapPropertyFromSource(nameof(Loss.Exports), Use = nameof(ExportsOf))]
+    [MapperIgnoreTarget(nameof(Loss.ReadingSince))]
     public static partial Loss ToLoss(this StoredLoss stored);
 
     public static partial StoredBranchTracker ToStored(this BranchTracker tracker);

@@ -315,7 +315,7 @@ public sealed class LossLedgerTests
     [Theory]
     [InlineData(null)]
     [InlineData("The disk is full.")]
-    public void Recording_DecodedAfterItsAlert_IsNotifiedOnlyAfterAFailure(string? obstacle)
+    public void Recording_DecodedAfterItsAlert_NotifiesItsCount(string? obstacle)
     {
         FailOver(Ahead);
         var key = Incidents[0].Key;
@@ -324,7 +324,7 @@ public sealed class LossLedgerTests
 
         var ledger = _cluster.Ledger.Update(key, loss => loss with { Commits = 3, Exports = [new(null, "x", 3, [])] });
 
-        Assert.Equal(obstacle is null, Assert.Single(ledger.Changes).Kind is null);
+        Assert.Equal(IncidentEventKind.Changed, Assert.Single(ledger.Changes).Kind);
     }
 
     [Fact]

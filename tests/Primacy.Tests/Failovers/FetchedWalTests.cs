@@ -1,7 +1,9 @@
+using Microsoft.Extensions.DependencyInjection;
 using Primacy.Lab;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Fetching;
+using Primacy.Monitoring;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair;
@@ -76,7 +78,61 @@ public sealed class FetchedWalTests : IAsyncLifetime
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Contains("Waiting for Primacy to fetch and decode the lost WAL", run.Error, StringComparison.Ordinal);
         Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id = 3")));
+    }
+
+    [Fact]
+    public async Task Recover_BeforeTheRejoinOfAMemberWithTheHook_WaitsForItsWal()
+    {
+        await InitAsync();
+        await CrashAsync(Update, Insert);
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "node-1");
+        // The service learns of a hook only from a member that runs.
+        Service
+            .Services.GetRequiredService<LossRegistry>()
+            .Change(
+                "orders",
+                ledger => ledger.Update(ledger.Incidents[0].Key, loss => loss with { AwaitsHook = true })
+            );
+        await Service.PageShowsAsync("/api/v1/clusters", "\"awaits\":\"rejoin\"");
+
+        var recovery = Service.CommandAsync("recover", "--yes", "--primary", Primary);
+        await _server.ShellAsync($"mkdir -p {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal {Data}.rescue/rescue-1");
+        await RewindAsync();
+
+        var run = await recovery;
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Contains("for the former primary to rejoin", run.Error, StringComparison.Ordinal);
+        Assert.Equal("1|paid\n2|open\n3|lost\n", await _server.ShellAsync(_server.Psql(2, "TABLE orders ORDER BY id")));
+    }
+
+    [Fact]
+    public async Task Leftovers_OfACleanShutdownWithArchiving_AreOneAlertThatTheirMergeResolves()
+    {
+        await ArchiveAsync();
+        await InitAsync();
+        await FailOverAsync(_lab.StopAsync, Insert);
+        await RewindAsync();
+        await Service.RestartAsync();
+        await Service.NotifiedAsync("At least 1 transaction of node-1");
+        await Eventually.Holds(
+            async () => (await Service.RunAsync(["status"])).Out.Contains(" lost-commits ", StringComparison.Ordinal),
+            "the verdict is the loss"
+        );
+        Assert.Contains(
+            "\"verdict\":\"healthy\"",
+            await Service.GetAsync("/api/v1/clusters"),
+            StringComparison.Ordinal
+        );
+
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id > 2")));
+        await Service.NotifiedAsync("The merge has brought back 1 transaction");
+        Assert.True(Assert.Single(await Service.ReadMergedAsync()));
     }
 
     [Fact]
@@ -320,7 +376,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     /// <summary>Runs statements that neither the standby nor the service sees, and then fails over.</summary>
-    async Task CrashAsync(params string[] statements)
+    Task CrashAsync(params string[] statements) => FailOverAsync(_lab.KillAsync, statements);
+
+    async Task FailOverAsync(Func<int, CancellationToken, Task> stop, params string[] statements)
     {
         await _server.SqlAsync(1, "CREATE TABLE orders (id int PRIMARY KEY, note text)", "CHECKPOINT");
         // The page of the first order is only in the segment before the fork.
@@ -335,7 +393,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await Service.StopAsync();
         await _lab.DetachAsync(2, Cancellation);
         await _server.SqlAsync(1, statements);
-        await _lab.KillAsync(1, Cancellation);
+        await stop(1, Cancellation);
         await _lab.PromoteAsync(2, Cancellation);
         await _server.SqlAsync(2, "CHECKPOINT");
     }

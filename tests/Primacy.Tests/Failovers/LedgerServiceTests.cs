@@ -24,8 +24,7 @@ public sealed class LedgerServiceTests
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
         await LoseAsync(servers, service, "SET synchronous_commit = local", "INSERT INTO t VALUES (20)");
         await servers.Lab.PromoteAsync(2, Cancellation);
-        await service.NotifiedAsync("of node-1 is missing on node-2");
-        await service.PageShowsAsync(Losses, "1 transaction of node-1 is missing on node-2");
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
 
         await service.StopAsync();
         foreach (var file in Directory.GetFiles(StateOf(service), "primacy.db*"))
@@ -55,8 +54,7 @@ public sealed class LedgerServiceTests
         await servers.Lab.PromoteAsync(2, Cancellation);
         await servers.Lab.FollowAsync(3, 2, Cancellation);
         await servers.Lab.StartAsync(3, Cancellation);
-        await service.NotifiedAsync("of node-1 is missing on node-2");
-        await service.PageShowsAsync(Losses, "1 transaction of node-1 is missing on node-2");
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
         await servers.CatchUpAsync(2, 3);
         await servers.Lab.DetachAsync(3, Cancellation);
         await Eventually.Holds(
@@ -92,8 +90,7 @@ public sealed class LedgerServiceTests
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
         await LoseAsync(servers, service, "INSERT INTO t VALUES (20)");
         await servers.Lab.PromoteAsync(2, Cancellation);
-        await service.NotifiedAsync("of node-1 is missing on node-2");
-        await service.PageShowsAsync(Losses, "1 transaction of node-1 is missing on node-2");
+        await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
         var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
         await servers.Lab.StartAsync(1, Cancellation);
         await service.NotifiedAsync("MultiplePrimaries");

@@ -120,9 +120,12 @@ internal sealed class RecoverCommand(
     async Task<RecoveryReport> RecoverAsync(ScratchDirectory scratch)
     {
         var from = call.GetValue(RecoverOptions.From);
+        var wait = service is not null && from is null ? new LossWait(call, dialog, service) : null;
+        await (wait?.RunAsync() ?? Task.CompletedTask);
         var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
         if (from is null && losses.All(loss => loss.Merged))
         {
+            wait?.RequireSettled();
             await service!.RequireNoSplitAsync();
             return await ReportAsync(null, []) with { OpenLosses = losses };
         }

@@ -96,6 +96,9 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
             ApiJson.Compact.IReadOnlyListLossReport
         );
 
+    public Task<ClusterReport> ReadClusterAsync() =>
+        RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
+
     public Task<DecisionText> ReadAnswersAsync() =>
         RequestAsync(ServiceRequest.Get($"{_path}/decisions"), ApiJson.Compact.DecisionText);
 

@@ -71,6 +71,7 @@ internal sealed record RemoteBranch(
         {
             LastCommit = scan.LastCommit,
             EndsWithShutdown = scan.EndsWithShutdown,
+            EndsWithSwitch = scan.EndsWithSwitch,
             HasLaterTimeline = entries.Keys.Any(IsOfLaterTimeline),
             HasPartialTwin = entries.ContainsKey(NameOf(fork) + WalSegmentWriter.PartialSuffix),
             AgeAtStart = entries.TryGetValue(NameOf(new(scan.End.Value - 1)), out var age) ? age : null,

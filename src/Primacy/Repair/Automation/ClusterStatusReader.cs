@@ -22,6 +22,15 @@ internal sealed class ClusterStatusReader(
     /// <summary>Returns the state, with the split that it is about and the repair of that split, if any.</summary>
     public (IncidentStatus Status, Incident? Split, RepairRun? Run) Read(ClusterSnapshot snapshot)
     {
+        var (status, split, run) = ReadIncidents(snapshot);
+        var awaited = AwaitedSteps.Find(snapshot, losses.Of(snapshot.Cluster));
+        if (awaited is AwaitedStep.Start && split is null && snapshot.LeadingLoss is null)
+            status = new("Primacy is still connecting to the members.", NextAction.None, "Wait a few seconds");
+        return (status with { LeadingLoss = snapshot.LeadingLoss?.Verdict, Awaited = awaited }, split, run);
+    }
+
+    (IncidentStatus Status, Incident? Split, RepairRun? Run) ReadIncidents(ClusterSnapshot snapshot)
+    {
         var (headline, open) = (snapshot.Assessment.Headline, snapshot.FindSplit());
         try
         {
@@ -49,7 +58,7 @@ internal sealed class ClusterStatusReader(
     EquatableArray<Incident> LossesOf(ClusterSnapshot snapshot) =>
         [
             .. losses.Of(snapshot.Cluster).Where(one => one is { Phase: IncidentPhase.Pending, Loss.IsMerged: true }),
-            .. snapshot.Losses,
+            .. snapshot.ShownLosses,
         ];
 
     /// <summary>The rows of a split are no longer asked for once they are merged or dismissed.</summary>
@@ -80,7 +89,7 @@ internal sealed class ClusterStatusReader(
                     && run is { State: not RepairRunState.Running }
                     && (
                         snapshot.Incidents.Any(one => one.Since > end && one.Since > run.EndedAt)
-                        || snapshot.Losses.Any(one => one.Loss?.Split != split.Key)
+                        || snapshot.ShownLosses.Any(one => one.Loss?.Split != split.Key)
                     ) => null,
             _ => run is null ? null : split,
         };

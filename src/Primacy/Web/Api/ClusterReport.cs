@@ -143,8 +143,22 @@ internal sealed record HookReport(string Instance, string Rewind, string CatchUp
 /// <param name="Command">The command that begins it.</param>
 internal sealed record StateReport(string Headline, string? Detail, string? Next, string? Command)
 {
+    /// <summary>lost-commits or starting if people see that instead of the verdict on the servers; else null.</summary>
+    public string? Verdict { get; init; }
+
+    /// <summary>The severity of those lost commits; else null.</summary>
+    public string? Severity { get; init; }
+
+    /// <summary>The step under way that will change the state: start, ledger, rejoin or fetch; else null.</summary>
+    public string? Awaits { get; init; }
+
     public static StateReport From(IncidentStatus status) =>
-        new(status.Headline, status.Detail, status.Next, status.Command);
+        new(status.Headline, status.Detail, status.Next, status.Command)
+        {
+            Verdict = status.LeadingLoss?.Code.Slug ?? (status.Awaited is AwaitedStep.Start ? "starting" : null),
+            Severity = status.LeadingLoss?.Severity.Word,
+            Awaits = status.Awaited?.Word,
+        };
 }
 
 /// <summary>The state of one server as an HA manager reports it.</summary>

@@ -84,10 +84,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
         };
 
     /// <summary>Returns the newest open loss, unless a critical verdict needs the operator first.</summary>
-    public static LossSection? FindLeading(ClusterSnapshot? snapshot) =>
-        snapshot is { Losses: [.., var newest] } && IncidentStatus.YieldsToLoss(snapshot.Assessment.Headline)
-            ? Of(newest)
-            : null;
+    public static LossSection? FindLeading(ClusterSnapshot? snapshot) => Of(snapshot?.LeadingLoss);
 
     /// <summary>Returns null if the incident is not a loss.</summary>
     public static LossSection? Of(Incident? incident) => incident?.Loss is { } loss ? new(incident, loss) : null;

@@ -57,7 +57,7 @@ internal sealed record VerdictSection(
 
     /// <summary>The severity of the worst open loss of a healthy cluster; otherwise null.</summary>
     Severity? LossBesideHealth =>
-        State is { Verdict.Code: VerdictCode.Healthy, Snapshot.Losses: [_, ..] losses }
+        State is { Verdict.Code: VerdictCode.Healthy, Snapshot.ShownLosses: [_, ..] losses }
             ? losses.Max(loss => loss.Verdict.Severity)
             : null;
 }

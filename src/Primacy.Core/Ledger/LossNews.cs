@@ -1,0 +1,59 @@
+using Primacy.Incidents;
+using Primacy.Losses;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// Decides when a loss is notified, and which of its changes are. A notification waits for a running fetch and its
+/// decoding, so that the reader gets their result instead of their progress.
+/// </summary>
+internal static class LossNews
+{
+    /// <summary>The time in which a recording ends, so that the first notification can have its count.</summary>
+    static readonly TimeSpan CertainDelay = TimeSpan.FromSeconds(3);
+
+    /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>
+    static readonly TimeSpan PossibleDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>The time for which a reading holds back an alert, or its change from a warning to critical.</summary>
+    static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(20);
+
+    /// <summary>The time for which a reading holds back other changes.</summary>
+    static readonly TimeSpan UpdateWaitMax = TimeSpan.FromMinutes(5);
+
+    /// <summary>Checks whether a pending loss fires.</summary>
+    public static bool IsDue(Incident pending, Loss loss, DateTimeOffset now) =>
+        // The alert of a split ends when its entry opens, and counted commits must not be without one.
+        loss is { Split: not null, IsCounted: true, IsCountMerged: false, Export: not null }
+        || (HasLasted(pending, loss, now) && !IsBeingRead(loss, now, AlertWaitMax));
+
+    /// <summary>Checks for a known loss whose alert only waits for a reading.</summary>
+    public static bool IsAlertHeld(Incident incident, DateTimeOffset now) =>
+        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true, ReadingSince: not null } loss }
+        && HasLasted(incident, loss, now);
+
+    /// <summary>Checks whether the next state of a firing loss has something that its receivers lack.</summary>
+    public static bool HasNews(Incident firing, Loss next) =>
+        next.HasUnsentNews || Escalates(firing, next) || (firing.Loss is { } known && HasProgress(known, next));
+
+    public static bool IsUpdateHeld(Incident firing, Loss next, DateTimeOffset now) =>
+        IsBeingRead(next, now, Escalates(firing, next) ? AlertWaitMax : UpdateWaitMax);
+
+    static bool HasLasted(Incident pending, Loss loss, DateTimeOffset now) =>
+        (now - pending.Since).Duration() >= (loss.IsCertain ? CertainDelay : PossibleDelay);
+
+    static bool IsBeingRead(Loss loss, DateTimeOffset now, TimeSpan limit) =>
+        (now - loss.ReadingSince)?.Duration() < limit;
+
+    static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
+
+    /// <summary>
+    /// The receivers of a split have had its notifications, so only the command for saved rows, and their first count,
+    /// are news to them.
+    /// </summary>
+    static bool HasProgress(Loss known, Loss next) =>
+        (next.HasSavedCopy() && !known.HasSavedCopy())
+        || (
+            next.Split is null ? next.News != known.News : next.Export is not null && next.IsCounted && !known.IsCounted
+        );
+}

@@ -1,0 +1,162 @@
+using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Topology;
+using Primacy.Wal;
+using Xunit;
+
+namespace Primacy.Ledger;
+
+/// <summary>The notifications of a crash whose WAL is fetched from the former primary after its rejoin.</summary>
+public sealed class FetchNotificationTests
+{
+    const string Warning = "Fired Warning: The last commits of a may be missing on b: the loss is unknown.";
+    const string Counted = "Critical: 6 transactions of a are missing on b.";
+
+    readonly PolledLedger _cluster = new();
+
+    public FetchNotificationTests()
+    {
+        _cluster.Poll("a primary tl=3 lsn=0/5000", "b standby lsn=0/5000", "c standby lsn=0/5000");
+        _cluster.Poll(
+            "a refused",
+            "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed",
+            "c standby of=b",
+            "lineage b tl=4 from=3@0/5000"
+        );
+    }
+
+    Incident Newest => _cluster.Ledger.Incidents[^1];
+
+    string[] Notified =>
+        [
+            .. _cluster.Notified.Select(one =>
+                $"{one.Kind} {one.Incident.Verdict.Severity}: {IncidentStatus.Of(one.Incident).Headline}"
+            ),
+        ];
+
+    [Fact]
+    public void Fetch_ThatRunsWhenTheWarningIsDue_IsOneAlertWithTheCount()
+    {
+        Wait(28);
+        Fetch();
+        Wait(10);
+        Assert.True(LossNews.IsAlertHeld(Newest, _cluster.Now));
+
+        Decode(6);
+
+        Assert.Equal([$"Fired {Counted}"], Notified);
+    }
+
+    [Fact]
+    public void Fetch_AfterTheWarning_IsNotifiedOnceItsRowsAreReady()
+    {
+        Wait(30);
+        Fetch();
+        Wait(10);
+        Decode(6);
+        Wait(60);
+
+        Assert.Equal([Warning, $"Changed {Counted}"], Notified);
+    }
+
+    [Fact]
+    public void Fetch_OfBookkeepingAlone_ResolvesTheWarningAsAWarning()
+    {
+        Wait(30);
+        Fetch();
+        Decode(0);
+
+        Assert.Equal([Warning, "Resolved Warning: Nothing was lost: a has no commit after the fork."], Notified);
+    }
+
+    [Theory]
+    [InlineData(0, "Fired")]
+    [InlineData(30, "Changed")]
+    public void Decoding_ThatTakesLong_DelaysTheCriticalAlertBy20Seconds(int before, string kind)
+    {
+        Wait(before);
+        _cluster.Notified.Clear();
+        Fetch();
+        Wait(19);
+        Assert.Empty(Notified);
+
+        Wait(1);
+        Wait(120);
+        Decode(6);
+
+        Assert.Equal(
+            [$"{kind} Critical: At least 512 bytes of the WAL of a is missing on b.", $"Changed {Counted}"],
+            Notified
+        );
+    }
+
+    [Fact]
+    public void Decoding_ThatFails_NotifiesTheSavedWal()
+    {
+        Wait(30);
+        Fetch();
+
+        Update(loss => loss with { Recording = new(null, "wal", "The disk is full.") });
+        _cluster.Apply(_cluster.Ledger.WithReading(false));
+
+        Assert.Equal(2, Notified.Length);
+        Assert.Contains("The disk is full.", _cluster.Notified[1].Incident.Verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true, "Warning")]
+    [InlineData(false, "Critical")]
+    public void Leftover_ThatEndsWithItsSegment_StaysCriticalAfterItsMergeOnlyIfItIsCutOff(bool isSwitch, string open)
+    {
+        var found = new FoundWal(new("a"), IsLeftover: true, new(0x100_0000), BranchEnding.EndOfFile)
+        {
+            LastCommit = new(0x5200),
+            EndsWithSwitch = isSwitch,
+        };
+        _cluster.Apply(FetchPolicy.AddContinuation(_cluster.Ledger, Newest.Loss!, found));
+        Fetch();
+        Assert.Equal(!isSwitch, Newest.Verdict.Summary.Contains("MiB", StringComparison.Ordinal));
+        Wait(30);
+
+        Update(loss => loss.WithMerges([new("shop", default, 6, 0, 6, $"{found.End}")]));
+
+        Assert.Equal(
+            open,
+            $"{Assert.Single(_cluster.Ledger.Incidents, one => one.ResolvedAt is null).Verdict.Severity}"
+        );
+    }
+
+    [Fact]
+    public void Position_AtTheEndOfASegment_IsNotAnAmount() =>
+        Assert.Equal(
+            "A part of the WAL of a is missing on b.",
+            LossDescription.AmountOf(Newest.Loss! with { Reached = new Lsn(0x100_0000) })
+        );
+
+    void Fetch()
+    {
+        _cluster.Apply(_cluster.Ledger.WithReading(true));
+        Update(loss => loss with { Recording = new(null, "wal", null) });
+        Update(loss => loss with { LastCommit = new(0x5200) });
+    }
+
+    void Decode(int commits)
+    {
+        Update(loss =>
+            loss.WithCount(commits, isExact: true, to: new(0x5200)) with
+            {
+                Exports = [new(null, "rows", commits, [])],
+            }
+        );
+        _cluster.Apply(_cluster.Ledger.WithReading(false));
+        Wait(0);
+    }
+
+    void Update(Func<Loss, Loss> change) => _cluster.Apply(_cluster.Ledger.Update(Newest.Key, change));
+
+    void Wait(int seconds)
+    {
+        _cluster.Now += TimeSpan.FromSeconds(seconds);
+        _cluster.Poll();
+    }
+}
