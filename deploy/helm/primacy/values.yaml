@@ -33,6 +33,7 @@ events:
 repair:
   mode: ''
   maxLostTransactions: 100
+  sequenceGap: 0
   enabled: false
   cloudNativePg: false
 

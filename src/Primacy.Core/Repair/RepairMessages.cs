@@ -40,7 +40,10 @@ internal static class RepairMessages
                 SequencesAction,
                 $"Moving the sequences of {effect.Keep?.Instance} that are behind those of {server}."
             ),
-            RepairAction.LeaveGap => new(SequencesAction, $"{server} was promoted. Moving its sequences ahead."),
+            RepairAction.LeaveGap => new(
+                SequencesAction,
+                $"{server} was promoted. Moving its sequences ahead, unless nothing was lost."
+            ),
             _ => null,
         };
     }

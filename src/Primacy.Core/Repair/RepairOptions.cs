@@ -58,6 +58,9 @@ internal sealed record RepairOptions
     /// <summary>The numbers that each sequence of a new primary skips; 0 for none.</summary>
     public long SequenceGap { get; init; }
 
+    /// <summary>A sequence that is used little skips fewer numbers than <see cref="SequenceGap"/>.</summary>
+    public bool FitsGapToUse { get; init; }
+
     /// <summary>The program and arguments that stop a server or its host; empty for none.</summary>
     public EquatableArray<string> StopCommand { get; init; }
 

@@ -21,7 +21,7 @@ internal sealed class InitCommand(CommandCall call)
     static readonly Option<string?> Sequences = Text(
         "--sequences",
         "WHEN",
-        "Move sequences ahead: repair (default), gap or no."
+        "Move sequences ahead: gap (default with protect), repair (default otherwise) or no."
     );
 
     const string Examples = """
@@ -43,8 +43,8 @@ internal sealed class InitCommand(CommandCall call)
     const string SequenceQuestion = """
         A new primary may give new rows the same IDs that lost rows have. Those lost rows get other IDs
         when you recover them. To avoid that, Primacy can make sequences skip numbers. When should it?
-          repair   only after it has stopped a second primary (default)
-          gap      also after every promotion: most lost rows keep their IDs, but the numbers jump
+          gap      after every failover: most lost rows keep their IDs, but the numbers jump
+          repair   only after it has stopped a second primary
           no       never
         Your choice
         """;
@@ -165,9 +165,17 @@ internal sealed class InitCommand(CommandCall call)
     {
         if (mode is "observe" && call.GetValue(Sequences) is "gap")
             throw new SetupException("--sequences gap requires --repair propose or protect");
-        return call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
-            ? "repair"
-            : await ChooseAsync(Sequences, SequenceQuestion, "repair", "gap", "no");
+        string[] choices = mode is "protect" ? ["gap", "repair", "no"] : ["repair", "gap", "no"];
+        var choice =
+            call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
+                ? choices[0]
+                : await ChooseAsync(Sequences, SequenceQuestion, choices);
+        if (choice is "gap")
+            _screen.Paragraph(
+                "After a failover, each sequence skips 10,000 to 1,000,000 numbers, so that lost rows keep their IDs. "
+                    + "To prevent that, set sequenceGap to 0 in the file."
+            );
+        return choice;
     }
 
     async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)

@@ -2,6 +2,7 @@ using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Muting;
+using Primacy.Repair;
 using Primacy.Topology;
 using Xunit;
 
@@ -477,6 +478,16 @@ public sealed class LossLedgerTests
         var merged = loss.WithMerges([new("shop", default, Carried: 6, Held: 0, Exported: 7, Skipped: skipped)]);
 
         Assert.Equal(isClosed, merged.FindOutcome()?.Kind is LossEnding.Merged);
+    }
+
+    [Theory]
+    [InlineData("a primary tl=3 lsn=0/4F00", true)]
+    [InlineData(Old, false)]
+    public void Gap_MayBeLeftOut_OnlyIfTheFormerPrimaryWasNotSeenAtTheFork(string last, bool mayBeClean)
+    {
+        FailOver(last);
+
+        Assert.Equal(mayBeClean, SequenceGaps.FindForkOfSwitchover(_cluster.View, new("b")) is not null);
     }
 
     void FailOver(string last, string other = "c standby of=b")

@@ -89,6 +89,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.Contains(_receiver.Received.Skip(1), one => one.EndsWith(" firing", StringComparison.Ordinal));
         var (files, roles) = (ReadFiles(), await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
         Assert.Equal(4, files.Count);
+        Assert.Contains(files, file => file.Value.Contains("sequenceGap: auto", StringComparison.Ordinal));
         Assert.All(files, file => Assert.DoesNotContain(file.Value.Trim(), first.Out, StringComparison.Ordinal));
         Assert.All(files, file => Assert.DoesNotContain(_lab.Password, file.Value, StringComparison.Ordinal));
         Assert.All(files, file => Assert.False(File.GetUnixFileMode(file.Key).HasFlag(UnixFileMode.OtherRead)));

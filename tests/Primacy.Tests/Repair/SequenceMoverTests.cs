@@ -35,6 +35,8 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50
         """;
 
+    const string Definitions = "SELECT string_agg(s::text, ' ' ORDER BY seqrelid) FROM pg_sequence AS s";
+
     const string UseAll = "SELECT nextval(seqrelid) FROM pg_sequence, generate_series(1, 100)";
 
     /// <summary>The next value of each sequence after the loser has taken 100 numbers, and after a gap.</summary>
@@ -119,13 +121,20 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Gap_OfPrimacyOrTheManual_FitsTheColumnsAndCommitsNothing(bool isHook)
+    [InlineData("function")]
+    [InlineData("earlier grants")]
+    [InlineData("superuser")]
+    [InlineData("hook")]
+    public async Task Gap_OfPrimacyOrTheManual_FitsTheColumnsAndCommitsNothing(string way)
     {
+        if (way is not "function")
+            await RunAsync(2, "DROP SCHEMA primacy_sequences CASCADE", LabCluster.SuperuserRole);
+        if (way is "superuser")
+            await _servers.RunAsync(2, $"ALTER ROLE {LabCluster.MonitorRole} SUPERUSER");
+        var definitions = await RunAsync(2, Definitions);
         var since = await RunAsync(2, "SELECT txid_current()");
 
-        if (isHook)
+        if (way is "hook")
             await RunAsync(2, ManualText.Pages["sequences"].Split("```")[1]["sql".Length..], LabCluster.MonitorRole);
         else
         {
@@ -137,7 +146,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
                     .Where(one => one.Sql.Contains("gets no gap", StringComparison.Ordinal))
                     .Select(one => one.Sql.Split(' ')[3])
             );
-            var result = await Mover.LeaveGapAsync(_keep, () => null, Cancellation);
+            var result = await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
             Assert.True(result is { IsDone: true });
             Assert.Matches(
                 "Did not move shop.public.either_id_seq, shop.public.code on node-2: a check",
@@ -147,8 +156,71 @@ public sealed class SequenceMoverTests : IAsyncLifetime
 
         var aborted = $"SELECT bool_or(txid_status(x) = 'aborted') FROM generate_series({since}, txid_current()) AS x";
         Assert.Equal(true, await RunAsync(2, aborted));
+        Assert.Equal(definitions, await RunAsync(2, Definitions));
         foreach (var (name, _, next) in Expected)
             Assert.Equal((name, next), (name, await NextAsync(name)));
+    }
+
+    [Fact]
+    public async Task Gap_ThatIsAuto_FitsTheUse_WritesLittle_AndSurvivesACrash()
+    {
+        _cluster = _cluster with
+        {
+            RepairOptions = new() { SequenceGap = 1_000_000, FitsGapToUse = true },
+        };
+        await RunAsync(2, "SELECT setval('positive_id_seq', 500001), setval('hashed_id_seq', 90000000)");
+        var before = await RunAsync(2, "SELECT pg_current_wal_insert_lsn()::text");
+
+        await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
+
+        Assert.Equal(true, await RunAsync(2, $"SELECT pg_current_wal_insert_lsn() - '{before}' < 200000"));
+        Assert.Equal(10_002, await NextAsync("orders_id_seq"));
+        Assert.Equal(550_002, await NextAsync("positive_id_seq"));
+        Assert.Equal(91_000_001, await NextAsync("hashed_id_seq"));
+        await RunAsync(2, "INSERT INTO orders DEFAULT VALUES");
+        await Lab.KillAsync(2, Cancellation);
+        await Lab.StartAsync(2, Cancellation);
+        Assert.InRange(await NextAsync("orders_id_seq"), 10_004, 10_100);
+    }
+
+    [Fact]
+    public async Task Gap_CutShort_HasReachedTheUsedSequencesOfEveryDatabase()
+    {
+        await RunAsync(
+            2,
+            "CREATE SEQUENCE busy; SELECT setval('busy', 5); CREATE SEQUENCE idle",
+            LabCluster.SuperuserRole,
+            "postgres"
+        );
+        await _servers.RunAsync(2, $"GRANT USAGE ON busy, idle TO {LabCluster.MonitorRole}");
+        var draws = 0;
+
+        var result = await Mover.LeaveGapAsync(
+            _keep,
+            null,
+            () => Interlocked.Increment(ref draws) > 2 ? "Vetoed." : null,
+            Cancellation
+        );
+
+        Assert.StartsWith("Moved 2 sequences", result?.Outcome, StringComparison.Ordinal);
+        Assert.Equal(100_002, await NextAsync("orders_id_seq"));
+        Assert.Equal("100006", await _servers.QueryAsync(2, "SELECT nextval('busy')::text"));
+    }
+
+    [Theory]
+    [InlineData("'orders_id_seq'::regclass, -5")]
+    [InlineData("'orders_id_seq'::regclass, 0")]
+    [InlineData("'code'::regclass, 5")]
+    public async Task Function_BackwardsOrWithoutUsage_IsRefused(string arguments)
+    {
+        await RunAsync(2, "REVOKE USAGE ON code FROM primacy");
+
+        var refusal = await Assert.ThrowsAsync<PostgresException>(() =>
+            RunAsync(2, $"SELECT primacy_sequences.skip({arguments})", LabCluster.MonitorRole)
+        );
+
+        Assert.Equal(PostgresErrorCodes.InsufficientPrivilege, refusal.SqlState);
+        Assert.Equal((2, 1), (await NextAsync("orders_id_seq"), await NextAsync("code")));
     }
 
     [Fact]
@@ -176,7 +248,15 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         await RunAsync(2, "REVOKE USAGE ON code FROM primacy");
 
         var vetoed = await Mover.MoveBeyondAsync(_keep, _loser, () => "Vetoed.", Cancellation);
-        var other = await Mover.LeaveGapAsync(_keep with { Timeline = _loser.Timeline }, () => null, Cancellation);
+        var other = await Mover.LeaveGapAsync(
+            _keep with
+            {
+                Timeline = _loser.Timeline,
+            },
+            null,
+            () => null,
+            Cancellation
+        );
         Assert.Matches("^Did not move .*: Vetoed", vetoed?.Outcome);
         Assert.Matches("^Did not move .*: node-2 is on timeline", other?.Outcome);
         Assert.Equal(2, await NextAsync("orders_id_seq"));
@@ -192,7 +272,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
 
         _cluster = _cluster with { RepairOptions = new() { MovesSequences = false } };
         Assert.Null(await MoveAsync());
-        Assert.Null(await Mover.LeaveGapAsync(_keep, () => null, Cancellation));
+        Assert.Null(await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation));
     }
 
     async Task<string?> MoveAsync() => (await Mover.MoveBeyondAsync(_keep, _loser, () => null, Cancellation))?.Outcome;

@@ -13,6 +13,35 @@ public sealed class SequenceProtectionTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
+    [InlineData(true, "node-2 needs no gap", 100)]
+    [InlineData(false, "Moved 1 sequence of node-2 ahead", 10_100)]
+    public async Task Promotion_AfterAShutdownOrACrash_LeavesAGapOnlyAfterTheCrash(bool isClean, string text, int last)
+    {
+        await using var servers = new ServiceLab();
+        await servers.InitializeAsync();
+        var lab = servers.Lab;
+        await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        await lab.ExecuteAsync(1, "CREATE SEQUENCE orders; SELECT setval('orders', 100)", Cancellation);
+        await lab.ExecuteAsync(1, $"GRANT USAGE ON orders TO {LabCluster.RepairRole}", Cancellation);
+        await servers.CaughtUpAsync(2);
+        await using var service = await StartAsync(lab, "auto");
+
+        await (isClean ? lab.StopAsync(1, Cancellation) : lab.KillAsync(1, Cancellation));
+        await lab.PromoteAsync(2, Cancellation);
+
+        await service.PageShowsAsync("/api/v1/audit", text);
+        Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
+    }
+
+    static Task<ConfiguredRepairService> StartAsync(LabCluster lab, string gap) =>
+        ConfiguredRepairService.StartAsync(
+            lab.Instances.Select(one => one.Port),
+            lab.Password,
+            $"mode: protect, sequenceGap: {gap}, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(lab)}",
+            "managers: none"
+        );
+
+    [Theory]
     [InlineData(0, 1, 101)]
     [InlineData(5000, 5002, 5003)]
     public async Task NewPrimary_AfterTheGapOrTheFence_SkipsTheLosersKeys(int gap, int afterPromotion, int afterFence)
@@ -24,12 +53,7 @@ public sealed class SequenceProtectionTests
         await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
         await RunAsync(1, "CREATE TABLE orders (id serial PRIMARY KEY)");
         await servers.CaughtUpAsync(2);
-        await using var service = await ConfiguredRepairService.StartAsync(
-            lab.Instances.Select(one => one.Port),
-            lab.Password,
-            $"mode: protect, sequenceGap: {gap}, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(lab)}",
-            "managers: none"
-        );
+        await using var service = await StartAsync(lab, $"{gap}");
         await lab.StopAsync(3, Cancellation);
         await lab.StopAsync(2, Cancellation);
         await OrderAsync(1, 100);

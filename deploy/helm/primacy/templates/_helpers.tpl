@@ -87,6 +87,9 @@ subjects:
 {{- end -}}
 {{- with .Values.repair.mode -}}
 {{- $repair := dict "mode" . "maxLostTransactions" (int64 $.Values.repair.maxLostTransactions) -}}
+{{- with $.Values.repair.sequenceGap -}}
+{{- $_ := set $repair "sequenceGap" (ternary . (int64 .) (kindIs "string" .)) -}}
+{{- end -}}
 {{- /* The time for a veto starts when a receiver has the announcement, so it would never end. */ -}}
 {{- if not (include "primacy.notifies" $) -}}
 {{- $_ := set $repair "vetoTime" "0s" -}}

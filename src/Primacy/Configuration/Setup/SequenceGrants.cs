@@ -56,6 +56,7 @@ internal static class SequenceGrants
             }
             if (cluster.RepairOptions.SequenceGap > 0)
             {
+                statements.AddRange(SequenceJump.Create(mover).Select(sql => (database, sql)));
                 var skipped = await ListSkippedAsync(superuser with { Database = database }, cancellation);
                 statements.AddRange(skipped.Select(text => (database, SqlText.Comment(text))));
             }

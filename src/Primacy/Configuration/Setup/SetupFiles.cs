@@ -56,7 +56,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
                 repair:
                   mode: {{mode}}   # observe, propose or protect
                   moveSequences: {{(sequences is "no" ? "false" : "true")}}   # beyond the loser's, in a repair
-                  sequenceGap: {{(sequences is "gap" ? 100_000 : 0)}}   # numbers to skip at each promotion
+                  sequenceGap: {{(sequences is "gap" ? "auto" : "0")}}   # numbers to skip after a failover, or auto
                   user: primacy_repair
                   passwordFile: {{name}}-repair.password{{(primary["has_patroni"] is "t" ? "" : Rejoin(primary))}}
             """;

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Wal;
@@ -50,8 +51,10 @@ internal static class RepairSettings
             ("rejoin", RepairMode.Rejoin)
         );
 
-    static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults) =>
-        new()
+    static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults)
+    {
+        var gap = ReadGap(keys);
+        return new()
         {
             IsShadow = keys.TakeFlag("shadow") ?? defaults.IsShadow,
             VetoTime = keys.TakeDuration("vetoTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.VetoTime,
@@ -65,7 +68,8 @@ internal static class RepairSettings
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
             MovesSequences = keys.TakeFlag("moveSequences") ?? defaults.MovesSequences,
             AllowsCatchUp = keys.TakeFlag("catchUp") ?? defaults.AllowsCatchUp,
-            SequenceGap = ReadGap(keys, "sequenceGap") ?? defaults.SequenceGap,
+            SequenceGap = gap?.Size ?? defaults.SequenceGap,
+            FitsGapToUse = gap?.IsAuto ?? defaults.FitsGapToUse,
             StopCommand = ReadCommand(keys, "stopCommand", RepairCommand.ServerPlaceholders) ?? defaults.StopCommand,
             RejoinCommand = ReadCommand(keys, "rejoinCommand", RepairCommand.AllPlaceholders) ?? defaults.RejoinCommand,
             CheckCommand = ReadCommand(keys, "checkCommand", RepairCommand.ServerPlaceholders) ?? defaults.CheckCommand,
@@ -73,16 +77,19 @@ internal static class RepairSettings
                 keys.TakeDuration("rejoinTimeout", TimeSpan.FromSeconds(1), TimeSpan.FromDays(7))
                 ?? defaults.RejoinTimeout,
         };
-
-    static long? ReadGap(MappingReader keys, string key)
-    {
-        const long Largest = 1_000_000;
-        var accepted = $"a whole number from 0 to {Largest}";
-        var gap = keys.TakeNumber(key, 0L, accepted);
-        if (gap > Largest && keys.Take(key) is { } setting)
-            keys.Problems.Add(setting.At, $"'{key}' must be {accepted}, got {gap}");
-        return gap;
     }
+
+    static (long Size, bool IsAuto)? ReadGap(MappingReader keys) =>
+        keys.TakeValue<(long, bool)>(
+            "sequenceGap",
+            $"auto, or a whole number from 0 to {SequenceGaps.Largest}",
+            text =>
+                text is "auto" ? (SequenceGaps.Largest, true)
+                : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var size)
+                && size <= SequenceGaps.Largest
+                    ? (size, false)
+                : null
+        );
 
     static EquatableArray<TablePattern>? ReadTables(MappingReader keys, string key)
     {

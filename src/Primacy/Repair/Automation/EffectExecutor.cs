@@ -67,7 +67,12 @@ internal sealed partial class EffectExecutor(
             ),
             (RepairAction.LeaveGap, _, { } mover) => ResultOf(
                 effect,
-                await mover.LeaveGapAsync(server, objection, stop)
+                await mover.LeaveGapAsync(
+                    server,
+                    SequenceGaps.FindForkOfSwitchover(view, server.Instance),
+                    objection,
+                    stop
+                )
             ),
             _ => throw new System.Diagnostics.UnreachableException(),
         };

@@ -12,7 +12,7 @@ internal static class SequenceCatalog
     /// so they are not evaluated: only their comparisons with numbers are read.
     /// Each column of a partition key, also in an expression, has an internal dependency on its table.
     /// </summary>
-    const string Sql = """
+    const string Sql = $$"""
         WITH RECURSIVE filled (seqrelid, attrelid, attnum) AS (
             SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON seqrelid = objid
              WHERE classid = 'pg_class'::regclass AND refclassid = classid
@@ -47,7 +47,7 @@ internal static class SequenceCatalog
         SELECT seqrelid, seqrelid::regclass, seqincrement,
                CASE WHEN seqincrement > 0 THEN least(seqmax, largest, high) ELSE greatest(seqmin, -largest, low) END,
                has_sequence_privilege(seqrelid, 'SELECT, USAGE'), has_sequence_privilege(seqrelid, 'USAGE, UPDATE'),
-               seqcycle, is_partition_key, is_unknown
+               seqcycle, is_partition_key, is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}})
           FROM pg_sequence JOIN pg_class ON oid = seqrelid LEFT JOIN limits USING (seqrelid)
          WHERE relpersistence = 'p' AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e')
          ORDER BY 1
@@ -69,6 +69,8 @@ internal static class SequenceCatalog
                 Cycles = row[6] is "t",
                 IsPartitionKey = row[7] is "t",
                 HasUnknownRange = row[8] is "t",
+                Start = Parse(row[9]),
+                Method = Enum.Parse<JumpMethod>(row[10] ?? ""),
             },
         ];
         Dictionary<long, long?> values = [];
@@ -85,7 +87,7 @@ internal static class SequenceCatalog
         [
             .. sequences
                 .Select(one => one with { Last = values.GetValueOrDefault(one.Oid) })
-                .OrderByDescending(one => one.Last),
+                .OrderByDescending(one => one.Used),
         ];
     }
 
@@ -95,12 +97,9 @@ internal static class SequenceCatalog
     /// </summary>
     public static async Task<long> DrawAsync(PostgresConnection session, SequenceState sequence, long count)
     {
-        var last = sequence.Increment > 0 ? "max" : "min";
         try
         {
-            var row = await session.QueryRowAsync(
-                $"BEGIN; SELECT {last}(nextval({sequence.Oid}::oid)) FROM (SELECT generate_series(1, {count})) AS n; ROLLBACK"
-            );
+            var row = await session.QueryRowAsync($"BEGIN; {SequenceJump.SqlFor(sequence, count)}; ROLLBACK");
             return Parse(row[0]);
         }
         catch (ServerErrorException)
@@ -120,6 +119,13 @@ internal sealed record SequenceState(long Oid, string Name, long Increment, long
 {
     /// <summary>The last value that it gave out; null if it is unreadable, or unused since its start.</summary>
     public long? Last { get; init; }
+
+    public long Start { get; init; }
+
+    /// <summary>The distance that it has come from its start.</summary>
+    public long Used => long.CreateSaturating(Int128.Abs((Int128)(Last ?? Start) - Start));
+
+    public JumpMethod Method { get; init; }
 
     public bool IsReadable { get; init; }
 

@@ -3,17 +3,17 @@ using Primacy.Topology;
 
 namespace Primacy.Repair.Sequences;
 
-/// <summary>Moves sequences of one primary ahead, a database at a time, and collects the outcome.</summary>
+/// <summary>Moves sequences of one primary ahead, in several databases at once, and collects the outcome.</summary>
 internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
 {
-    /// <summary>The most numbers that are taken from a sequence, which takes a few seconds.</summary>
-    const long CountMax = 10_000_000;
+    public const string IsNearlyUsedUp = "fewer than 100 numbers are left";
 
+    const long CountMax = SequenceJump.CountMax;
     const int NamesMax = 10;
     const string MayLackPartition = "a partition for later numbers may be missing";
-    const string IsNearlyUsedUp = "fewer than 100 numbers are left";
     const string LacksRight = "Primacy's role lacks a right, which 'primacy init' grants";
 
+    readonly Lock _gate = new();
     readonly HashSet<string> _moved = [];
     readonly List<(string Name, string Reason)> _omitted = [];
 
@@ -32,32 +32,17 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
         }
     }
 
-    /// <summary>A gap takes at most a hundredth of the remaining numbers, as there may be many promotions.</summary>
-    public async Task LeaveGapAsync(PostgresConnection session, string database, long gap)
+    public void Omit(string name, string reason)
     {
-        List<(SequenceState Sequence, long Count)> rests = [];
-        foreach (var sequence in await SequenceCatalog.ReadAsync(session))
-        {
-            if (FindReasonAgainstGap(sequence) is { } reason)
-            {
-                _skipped.Add((NameOf(database, sequence), reason));
-                continue;
-            }
-            if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
-                continue;
-            var increments = Math.Max(1, Math.Abs(gap / sequence.Increment));
-            var count = Math.Min(increments, sequence.CountBetween(last, sequence.End) / 100);
-            if (count <= 0)
-                _skipped.Add((NameOf(database, sequence), IsNearlyUsedUp));
-            // Clients write already, so every sequence gets a small part of its gap first.
-            await DrawAsync(session, database, sequence, count / 100);
-            rests.Add((sequence, count - count / 100));
-        }
-        foreach (var (sequence, count) in rests)
-            await DrawAsync(session, database, sequence, count);
+        lock (_gate)
+            _omitted.Add((name, reason.TrimEnd('.')));
     }
 
-    public void Omit(string name, string reason) => _omitted.Add((name, reason.TrimEnd('.')));
+    public void Skip(string database, SequenceState sequence, string reason)
+    {
+        lock (_gate)
+            _skipped.Add((NameOf(database, sequence), reason));
+    }
 
     /// <summary>Returns null if there was nothing to do.</summary>
     /// <param name="distance">Completes "Moved 2 sequences of db2".</param>
@@ -96,7 +81,14 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
     }
 
     /// <summary>Returns the last number that was taken; null if none was.</summary>
-    async Task<long?> DrawAsync(PostgresConnection session, string database, SequenceState sequence, long count)
+    /// <param name="isLast">False if the sequence counts as moved only after a further draw.</param>
+    public async Task<long?> DrawAsync(
+        PostgresConnection session,
+        string database,
+        SequenceState sequence,
+        long count,
+        bool isLast = true
+    )
     {
         if (count <= 0)
             return null;
@@ -109,7 +101,11 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
         try
         {
             var last = await SequenceCatalog.DrawAsync(session, sequence, count);
-            _moved.Add(name);
+            lock (_gate)
+            {
+                if (isLast)
+                    _moved.Add(name);
+            }
             return last;
         }
         catch (ServerErrorException refused)

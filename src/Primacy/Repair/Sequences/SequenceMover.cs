@@ -1,3 +1,4 @@
+using Primacy.Evidence;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
 using Primacy.Rows.Reading;
@@ -11,8 +12,15 @@ namespace Primacy.Repair.Sequences;
 /// </summary>
 internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserved, TimeProvider time)
 {
-    const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1";
+    /// <summary>The databases with the most clients come first.</summary>
+    const string DatabasesSql = """
+        SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate
+         ORDER BY pg_stat_get_db_numbackends(oid) DESC, pg_stat_get_db_xact_commit(oid) DESC, 1
+        """;
 
+    const int SessionsMax = 4;
+
+    static readonly TimeSpan ProofTimeout = TimeSpan.FromSeconds(2);
     static readonly TimeSpan StatementTimeout = TimeSpan.FromSeconds(30);
     static readonly TimeSpan TotalTimeout = TimeSpan.FromMinutes(1);
 
@@ -28,7 +36,8 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
         var move = new SequenceMove(keep.Instance, objection);
-        await InEachDatabaseAsync(keep, move, PassAsync, deadline.Token);
+        foreach (var name in await ListDatabasesAsync(keep, move, deadline.Token))
+            await TryAsync(keep, move, (name, $"all sequences of {name}"), one => PassAsync(one, name), deadline.Token);
         return move.ToResult($"beyond the numbers that {loser.Instance} gave out");
 
         async Task PassAsync(PostgresConnection session, string database)
@@ -39,56 +48,82 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
     }
 
     /// <summary>Skips the numbers that a former primary may have given out. Each call leaves another gap.</summary>
+    /// <param name="fork">The result of <see cref="SequenceGaps.FindForkOfSwitchover"/>.</param>
     public async Task<StepResult?> LeaveGapAsync(
         RepairTarget primary,
+        Lsn? fork,
         ObjectionCheck objection,
         CancellationToken cancellation
     )
     {
-        var gap = lookup.OptionsOf(primary.Cluster).SequenceGap;
-        if (gap == 0)
+        var options = lookup.OptionsOf(primary.Cluster);
+        if (options.SequenceGap == 0)
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
         var move = new SequenceMove(primary.Instance, objection);
-        await InEachDatabaseAsync(
-            primary,
-            move,
-            (session, name) => move.LeaveGapAsync(session, name, gap),
-            deadline.Token
-        );
-        return move.ToResult($"ahead by up to {gap} numbers");
+        var isSwitchover = IsSwitchoverAsync(primary, fork, deadline.Token);
+        var databases = await ListDatabasesAsync(primary, move, deadline.Token);
+        if (await isSwitchover)
+            return new(true, $"{primary.Instance} needs no gap: it has all WAL up to the former primary's shutdown.");
+        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options))];
+        foreach (var round in Enum.GetValues<GapRound>())
+            await Parallel.ForEachAsync(
+                gaps.Where(gap => gap.HasWorkIn(round)).ToArray(),
+                new ParallelOptions { MaxDegreeOfParallelism = SessionsMax },
+                async (gap, _) =>
+                    await TryAsync(
+                        primary,
+                        move,
+                        (gap.Database, $"{(round is GapRound.Busiest ? "all" : "some")} sequences of {gap.Database}"),
+                        session => gap.RunAsync(session, round),
+                        deadline.Token
+                    )
+            );
+        return move.ToResult($"ahead by up to {options.SequenceGap} numbers");
     }
 
-    async Task InEachDatabaseAsync(
+    /// <summary>Without a quick proof, the promotion counts as a failover.</summary>
+    async Task<bool> IsSwitchoverAsync(RepairTarget primary, Lsn? fork, CancellationToken cancellation)
+    {
+        using var deadline = new Deadline(ProofTimeout, time, cancellation);
+        return fork is { } at
+            && lookup.FindConnection(primary) is { } reader
+            && await ShutdownEvidence.ReadWalAsync(primary.Instance, reader, at, time, deadline.Token) is true;
+    }
+
+    async Task<List<string>> ListDatabasesAsync(RepairTarget primary, SequenceMove move, CancellationToken cancellation)
+    {
+        List<string> databases = [];
+        await TryAsync(primary, move, (null, "the sequences"), ReadNamesAsync, cancellation);
+        return databases;
+
+        async Task ReadNamesAsync(PostgresConnection session) =>
+            databases.AddRange((await session.QueryAsync(DatabasesSql)).Rows.Select(row => row[0]).OfType<string>());
+    }
+
+    /// <param name="part">The database, and the name of its sequences in the result if the session fails.</param>
+    async Task TryAsync(
         RepairTarget primary,
         SequenceMove move,
-        Func<PostgresConnection, string, Task> action,
+        (string? Database, string Name) part,
+        Func<PostgresConnection, Task> use,
         CancellationToken cancellation
     )
     {
-        IReadOnlyList<string?[]> databases = [];
-        await TryAsync(null, async session => databases = (await session.QueryAsync(DatabasesSql)).Rows);
-        foreach (var database in databases.Select(row => row[0]).OfType<string>())
-            await TryAsync(database, session => action(session, database));
-
-        async Task TryAsync(string? database, Func<PostgresConnection, Task> use)
+        try
         {
-            var name = database is null ? "the sequences" : $"all sequences of {database}";
-            try
-            {
-                await using var session = await OpenAsync(primary, database, cancellation);
-                if (await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
-                    move.Omit(name, difference);
-                else
-                    await use(session);
-            }
-            catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
-            {
-                move.Omit(
-                    name,
-                    cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault)
-                );
-            }
+            await using var session = await OpenAsync(primary, part.Database, cancellation);
+            if (await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
+                move.Omit(part.Name, difference);
+            else
+                await use(session);
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            move.Omit(
+                part.Name,
+                cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault)
+            );
         }
     }
 
