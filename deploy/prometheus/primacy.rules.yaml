@@ -122,10 +122,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The standby cluster {{ $labels.cluster }} has a primary.'
+          summary: '{{ $labels.cluster }} and its other site may both accept writes.'
           description: >-
-            {{ $labels.cluster }} replicates from another cluster, but one of its members accepts writes. If the source
-            still runs, the data of the two sites diverges.
+            {{ $labels.cluster }} has a primary although it is a standby cluster, or although its other site has one. If
+            both run, the data of the two sites diverges.
           runbook_url: http://primacy:9432/docs/paged#unexpected-primary
 
       # As in the service, a primary that may be empty gets 7s for its standbys to connect. An outdated one gets none.

@@ -208,9 +208,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: unexpected-primary }
             exp_annotations:
-              summary: The standby cluster orders has a primary.
+              summary: orders and its other site may both accept writes.
               description: >-
-                orders replicates from another cluster, but one of its members accepts writes. If the source still runs,
+                orders has a primary although it is a standby cluster, or although its other site has one. If both run,
                 the data of the two sites diverges.
               runbook_url: http://primacy:9432/docs/paged#unexpected-primary
       - eval_time: 3m

@@ -2,6 +2,7 @@ using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Repair;
+using Primacy.Sites;
 using Primacy.Topology;
 
 namespace Primacy;
@@ -76,8 +77,15 @@ internal static class ClusterStateMachine
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
         };
-        var assessment = StandingRecommendation.Apply(Analyzer.Analyze(view, policy.Analysis), state.Incidents, view);
-        return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view));
+        var sites = observations.Sites is { } others
+            ? SiteAnalysis.Of(view, others, state.Incidents, policy.Analysis)
+            : null;
+        var found = Analyzer.Analyze(view, sites?.Policy ?? policy.Analysis);
+        var assessment = StandingRecommendation.Apply(sites?.Apply(found, view) ?? found, state.Incidents, view);
+        return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view))
+        {
+            Sites = sites,
+        };
     }
 
     /// <summary>Adds the finding about protection if it can open or continue an incident.</summary>
@@ -140,6 +148,9 @@ internal sealed record ClusterStep(
     EquatableArray<EvidenceRequest> EvidenceRequests
 )
 {
+    /// <summary>The analysis together with the other sites of the database; null if it never had any.</summary>
+    public SiteAnalysis? Sites { get; init; }
+
     /// <summary>The interval during fast polling; otherwise null.</summary>
     public TimeSpan? FastInterval { get; init; }
 

@@ -52,4 +52,7 @@ internal sealed record AnalysisPolicy
 
     /// <summary>True if the cluster replicates from another one and has no primary of its own.</summary>
     public bool IsStandbyCluster { get; init; }
+
+    /// <summary>True if it is configured as a standby cluster, but has taken over from the other site.</summary>
+    public bool HasTakenOver { get; init; }
 }

@@ -41,6 +41,42 @@ internal static class FailoverRecord
         };
     }
 
+    /// <summary>Describes the promotion of a site.</summary>
+    /// <param name="view">The members of all sites.</param>
+    /// <param name="loss">The branch of the other site's primary.</param>
+    public static Incident OfSite(ClusterView view, Member successor, Loss loss)
+    {
+        var at = successor.LastKnown!.RoleSince;
+        var since = loss.SeenAt < at ? loss.SeenAt.Value : at;
+        return new Incident
+        {
+            Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
+            Cluster = view.Cluster,
+            Phase = IncidentPhase.Resolved,
+            Since = since,
+            FiredAt = at,
+            LastSeen = at,
+            ResolvedAt = at,
+            Verdict = new Verdict
+            {
+                Code = VerdictCode.Failover,
+                Summary =
+                    $"The site {view.Cluster} was promoted at {at:HH:mm:ss} UTC, and {successor.Id} took over from "
+                    + $"{loss.Instance}; {DescribeLoss(loss)}. Start the other site only as a standby.",
+                Primaries = [successor.Id],
+                Subjects = [loss.Instance],
+                Evidence =
+                [
+                    MemberEvidence.Primary(view, successor),
+                    .. view.Members.Where(one => one.State is null).Select(MemberEvidence.Unanswered),
+                ],
+            },
+        };
+    }
+
+    public static bool IsOfSite(Verdict record) =>
+        record.Subjects is [var former] && RemoteMembers.Split(former) is { };
+
     /// <summary>The former primary may have written more after its last answer, so positions prove nothing.</summary>
     static string DescribeLoss(Loss loss) =>
         loss switch

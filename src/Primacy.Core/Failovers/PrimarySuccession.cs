@@ -103,6 +103,9 @@ internal sealed record PrimarySuccession
         return (next with { Failovers = Failovers + 1, Latest = latest }, failover);
     }
 
+    /// <summary>Forgets the last primary, because the next one takes over from another site.</summary>
+    public PrimarySuccession AsStandbySite() => new() { Failovers = Failovers };
+
     (PrimarySuccession Next, IncidentEvent? Change) WithCause(ClusterView view) =>
         Latest?.After(view) is { } latest && latest.Cause != Latest.Cause
             ? (this with { Latest = latest }, new IncidentEvent(IncidentEventKind.Changed, view.At, latest.Record))

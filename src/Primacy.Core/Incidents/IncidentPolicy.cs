@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
 namespace Primacy.Incidents;
@@ -11,6 +12,9 @@ internal sealed record IncidentPolicy
     /// standbys try that every 5 seconds.
     /// </summary>
     static TimeSpan StandbyReconnectTime => TimeSpan.FromSeconds(7);
+
+    /// <summary>Another site is not read a second time, so its next polls confirm its primary.</summary>
+    static TimeSpan SiteConfirmationTime => TimeSpan.FromSeconds(2);
 
     static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
 
@@ -76,6 +80,8 @@ internal sealed record IncidentPolicy
             return configured;
         if (incident.Verdict is { Code: VerdictCode.OutdatedPrimary, SubKind: SubKind.Empty })
             return StandbyReconnectTime;
+        if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
+            return SiteConfirmationTime;
         return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
             ? PlannedOutageMax
             : incident.Code.Descriptor.FiresAfter;

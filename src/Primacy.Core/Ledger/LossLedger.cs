@@ -118,9 +118,11 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     public LossLedger WithCopies(IReadOnlyList<SavedCopy> copies, ClusterView view, BranchTracker branches)
     {
         var ledger = this;
-        if (branches is { Undisputed: { } id, WaitingSince: null } && view[id] is { } primary)
+        if (branches is { Undisputed: { } id, WaitingSince: null } && view[id] is { } primary && !view.IsRemote(id))
         {
-            foreach (var wal in copies.Where(one => one.Kind is CopyKind.Wal && Now - one.At < OrphanAgeMax))
+            // A site that is no longer in the view may be a separate database.
+            var related = copies.Where(one => view[one.Instance] is { } || RemoteMembers.Split(one.Instance) is null);
+            foreach (var wal in related.Where(one => one.Kind is CopyKind.Wal && Now - one.At < OrphanAgeMax))
             {
                 var fork = wal.Lineage?.FindFork(Lineage.Of(view, primary));
                 if (wal.System == view.System && wal.LastCommit > fork && !ledger.Losses.Any(wal.IsOf))

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Detectors;
+using Primacy.Sites;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -74,6 +75,9 @@ internal sealed record ProtectionFacts(
 {
     public AnalysisPolicy Policy { get; init; } = new();
 
+    /// <summary>The analysis together with the other sites of the database; null if it never had any.</summary>
+    public SiteAnalysis? Sites { get; init; }
+
     /// <summary>The reason why the journal, WAL or rows cannot be written; null if none is known.</summary>
     public string? StorageFault { get; init; }
 
@@ -121,6 +125,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     public IEnumerable<ProtectionGap> Find() =>
         [
+            .. OfSites(),
             .. OfStorage(),
             .. OfCheck(),
             .. OfMembers(),
@@ -146,6 +151,15 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
             : null;
     }
+
+    /// <summary>A conflict of sites has an alert of its own.</summary>
+    IEnumerable<ProtectionGap> OfSites() =>
+        facts.Sites switch
+        {
+            { Conflict: { } found } => [new("sites", $"No fence acts between sites. {found.Summary}")],
+            { Doubt: { } doubt } => [new(Unverified, $"The state of the database is unknown: {doubt}.")],
+            _ => [],
+        };
 
     IEnumerable<ProtectionGap> OfStorage() =>
         facts.StorageFault is { } fault ? [new("space", fault, CheckDelay, View.At)] : [];

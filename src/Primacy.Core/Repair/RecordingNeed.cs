@@ -46,6 +46,8 @@ internal sealed record RecordingNeed(Lsn From)
         bool isContinuous = false
     )
     {
+        if (wal is not null && FindForkOfSites(view, primary) is { } start)
+            return new(start) { IsFork = true };
         // The recording of a kept primary ends with the split. If it lacks a standby, the next decision starts another.
         if (current is { IsSplit: true })
             return split is null ? null : current;
@@ -68,6 +70,14 @@ internal sealed record RecordingNeed(Lsn From)
     public static int CountSpareSenders(ClusterView view) =>
         SpareSenders
         + view.Members.Except(view.Primaries).Count(one => one.State is not { Upstream.IsStreaming: true });
+
+    /// <summary>Returns the start of another site's WAL that a primary of this site lacks; null if none does.</summary>
+    static Lsn? FindForkOfSites(ClusterView view, InstanceId primary) =>
+        view.IsRemote(primary)
+            ? view
+                .DivergedMembers.Where(one => one.Instance == primary && !view.IsRemote(one.OtherPrimary))
+                .Min(one => one.Fork)
+            : null;
 
     static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal, bool isContinuous) =>
         wal is not null && (wal.IsEndangered || isContinuous)

@@ -33,6 +33,9 @@ internal sealed class ClusterView(
     /// <summary>Declared names that lead to the server of another member. They are not members themselves.</summary>
     public EquatableArray<ServerAlias> Aliases { get; init; }
 
+    /// <summary>The members that belong to other sites of the database; empty in the view of one cluster.</summary>
+    public EquatableArray<InstanceId> Remote { get; init; }
+
     /// <summary>Timeline histories, WAL comparisons and manager reports.</summary>
     public SupplementaryEvidence Evidence { get; } = evidence;
 
@@ -131,6 +134,8 @@ internal sealed class ClusterView(
     public InstanceId Resolve(string name) =>
         this[new(name)] is null && Filter(m => m.Instance.Host == name) is [var only] ? only.Id : new(name);
 
+    public bool IsRemote(InstanceId member) => Remote.Count > 0 && Remote.Contains(member);
+
     /// <summary>Returns the members that are known to follow this primary, directly or through others.</summary>
     public IEnumerable<Member> FollowersOf(Member primary) =>
         Members.Where(m =>
@@ -161,6 +166,7 @@ internal sealed class ClusterView(
         new(Cluster, At, System, Members, Evidence, divergedMembers)
         {
             Aliases = Aliases,
+            Remote = Remote,
             Replication = Replication,
             Pairs = Pairs,
         };

@@ -40,7 +40,7 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
     /// <param name="before">The state of the same postmaster; null if it is new.</param>
     public static UnreplicatedWal? Step(UnreplicatedWal? before, ClusterView view, ServerState primary)
     {
-        if (view.Members.Count < 2)
+        if (!view.Members.Any(one => IsOther(view, one, primary)))
             return null;
         var state = before ?? new(primary.Lsn, primary.Lsn, view.At);
         state = state with
@@ -70,9 +70,13 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
     /// CloudNativePG starts a smart shutdown of such a primary, which refuses new connections.
     /// </summary>
     static bool IsCutOff(ClusterView view, ServerState primary) =>
-        view.Standbys.Count > 0
+        view.Standbys.Any(standby => !view.IsRemote(standby.Id))
         && view.Standbys.All(standby => standby.State is not { Upstream.IsStreaming: true })
         && primary.Standbys.All(link => link.IsLogical || link.ReplayLsn is null);
+
+    /// <summary>Each site records the WAL that its own members lack.</summary>
+    static bool IsOther(ClusterView view, Member member, ServerState primary) =>
+        !ReferenceEquals(member.State, primary) && !view.IsRemote(member.Id);
 
     bool HaveAll(Lsn position) => Candidates.All(one => one.Received >= position);
 
@@ -84,7 +88,7 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
     {
         var others = view
             .Members.Where(one =>
-                !ReferenceEquals(one.State, primary) && (one.LastKnown?.System ?? primary.System) == primary.System
+                IsOther(view, one, primary) && (one.LastKnown?.System ?? primary.System) == primary.System
             )
             .ToList();
         var eligible = others.FindAll(one => !view.ReportsOn(one).Any(report => report.Entry.Priority == 0));

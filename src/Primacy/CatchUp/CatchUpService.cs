@@ -142,7 +142,11 @@ internal sealed class CatchUpService(
             standby,
             [.. others.Select(one => one.Holder)],
             view,
-            caller.Snapshot.Branches.Branches,
+            [
+                .. caller.Snapshot.Branches.Branches.Where(one =>
+                    caller.Snapshot.Sites?.View.IsRemote(one.Instance) is not true
+                ),
+            ],
             losses.LedgerOf(cluster).Losses
         );
         var members = decision.Sources.Select(holder => others.First(one => one.Holder == holder).Wal);

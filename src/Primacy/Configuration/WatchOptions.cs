@@ -9,6 +9,7 @@ using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Postgres;
+using Primacy.Sites;
 using Primacy.Web.Access;
 using Primacy.Web.Security;
 
@@ -31,6 +32,9 @@ internal sealed record WatchOptions
 
     /// <summary>Recurring maintenance windows.</summary>
     public EquatableArray<RecurringMaintenance> Maintenance { get; init; }
+
+    /// <summary>The clusters that are no longer sites of one database.</summary>
+    public EquatableArray<SiteSeparation> SeparateSites { get; init; }
 
     /// <summary>The metrics to collect from the monitored servers; null disables this.</summary>
     public ExporterOptions? Exporter { get; init; }

@@ -27,13 +27,15 @@ internal static class LossServices
                 FindLosses = () => losses.All.Select(one => one.Loss).OfType<Loss>(),
             };
         });
-        services.AddSingleton<CopyCatalog>();
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider)));
         services.AddSingleton<SplitRowExport>();
         services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<LoserRowExport>(provider, Path.Combine(state, "rows"))
         );
         services.AddSingleton<UnreplicatedWalTracker>();
-        services.AddSingleton<EndedRecordings>();
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<EndedRecordings>(provider, AllSites(provider))
+        );
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
         services.AddSingleton(new DecisionStore(state));
         services.AddSingleton(CreateRecorder);
@@ -43,8 +45,8 @@ internal static class LossServices
             return ActivatorUtilities.CreateInstance<WalRetainer>(provider, () => policy.IsLeader);
         });
         services.AddSingleton<LossEvidenceReader>();
-        services.AddSingleton<WalFetcher>();
-        services.AddSingleton<LossWorker>();
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<WalFetcher>(provider, AllSites(provider)));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LossWorker>(provider, AllSites(provider)));
         services.AddLoop<LossWorker>((worker, stop) => worker.RunAsync(stop));
         services.AddSingleton<ArchiveWatch>();
         services.AddSingleton<CatchUpService>();
@@ -52,12 +54,16 @@ internal static class LossServices
         services.AddLoop<CatchUpListener>((listener, stop) => listener.RunAsync(stop));
     }
 
+    /// <summary>A primary may lack the commits of another site.</summary>
+    static SnapshotFeed AllSites(IServiceProvider provider) => provider.GetRequiredService<SnapshotFeed>().AcrossSites;
+
     static SplitRecorder CreateRecorder(IServiceProvider provider)
     {
         var policy = provider.GetRequiredService<RepairPolicy>();
         var notifier = provider.GetRequiredService<RepairNotifier>();
         return ActivatorUtilities.CreateInstance<SplitRecorder>(
             provider,
+            AllSites(provider),
             () => policy.IsLeader,
             (Incident incident, RepairProgress progress) => notifier.Notify(incident.Cluster, incident.Key, progress)
         );

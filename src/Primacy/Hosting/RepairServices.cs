@@ -83,7 +83,9 @@ internal static class RepairServices
     {
         services.AddSingleton(new RepairTimeouts());
         services.AddSingleton<ServerLookup>();
-        services.AddSingleton<IServerLookup>(provider => provider.GetRequiredService<ServerLookup>());
+        services.AddSingleton<IServerLookup>(provider => new SiteServerLookup(
+            provider.GetRequiredService<ServerLookup>()
+        ));
         services.AddSingleton<RepairPolicy>();
         services.AddSingleton<RepairTools>();
         services.AddSingleton<AvailableActionsProvider>();

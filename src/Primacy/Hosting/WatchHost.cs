@@ -103,6 +103,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             Services.GetRequiredService<Authenticator>().Use(options.Access);
             Services.GetRequiredService<CatchUpListener>().Use(options);
             Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
+            Services.GetRequiredService<SiteRegistry>().Separations = options.SeparateSites;
             Discovery.Changed = ApplyDiscovered;
             ApplyClusters(areReceiversNew: true);
         }
@@ -317,6 +318,13 @@ internal sealed partial class WatchHost : IAsyncDisposable
         WebServices.Add(services);
         services.AddMetrics();
         services.AddSingleton<RemovedClusters>();
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<SiteRegistry>(
+                provider,
+                Path.GetDirectoryName(journal.File.Path)!,
+                (string cluster) => provider.GetRequiredService<DiscoveryService>().MayHave(cluster)
+            )
+        );
         services.AddSingleton<ClusterSupervisor>();
         services.AddSingleton<Func<ClusterOptions, ClusterWatcher>>(provider =>
             cluster => CreateWatcher(provider, cluster)
@@ -345,7 +353,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<ClusterWatcher>>(),
             provider.GetService<HealthyInterval>(),
-            provider.GetRequiredService<ProtectionMonitor>().Find
+            provider.GetRequiredService<ProtectionMonitor>().Find,
+            provider.GetRequiredService<SiteRegistry>()
         );
 
     /// <summary>

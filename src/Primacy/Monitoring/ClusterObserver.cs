@@ -32,6 +32,9 @@ internal sealed class ClusterObserver(
     SupplementaryEvidence _evidence = SupplementaryEvidence.None;
     Task _nextQuorum = Task.CompletedTask;
 
+    /// <summary>Returns the other sites of the database, given its system identifier; null without a service.</summary>
+    public Func<SystemIdentifier?, OtherSites?>? FindSites { get; init; }
+
     /// <summary>Whether every member has been probed.</summary>
     public bool IsComplete => _probes.IsComplete;
 
@@ -113,7 +116,11 @@ internal sealed class ClusterObserver(
             cluster.Name,
             _probes.Declared,
             state,
-            new ClusterObservations(_probes.Newest, _evidence) { IsStarting = _probes.IsStarting },
+            new ClusterObservations(_probes.Newest, _evidence)
+            {
+                IsStarting = _probes.IsStarting,
+                Sites = FindSites?.Invoke(state.LastKnown.System),
+            },
             time.GetUtcNow(),
             _policy
         );

@@ -17,7 +17,8 @@ internal sealed partial class ClusterWatcher(
     TimeProvider time,
     ILogger<ClusterWatcher> logger,
     HealthyInterval? healthyInterval = null,
-    ProtectionLookup? findProtection = null
+    ProtectionLookup? findProtection = null,
+    SiteRegistry? sites = null
 )
 {
     /// <summary>Held while the cluster is checked more often than usual.</summary>
@@ -38,7 +39,10 @@ internal sealed partial class ClusterWatcher(
 
     async Task WatchAsync(ProbeHandover handover, CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, admission, time, handover);
+        await using var observer = new ClusterObserver(cluster, admission, time, handover)
+        {
+            FindSites = system => sites?.Find(cluster.Name, system, journal.Branches),
+        };
         await handover.CloseAsync();
         using var timer = new PeriodicTimer(cluster.Interval, time);
         var (state, interval) = (journal.Load(), cluster.Interval);
@@ -50,6 +54,8 @@ internal sealed partial class ClusterWatcher(
             state = state with { ProtectionWarning = protection?.Warning };
             var step = await observer.ObserveAsync(state, interval, cancellation);
             state = step.State;
+            if (StandbyClusters.IsDeclared(step.View, cluster.Policy.Analysis))
+                sites?.Search(step.View);
             var isFast = UpdateFastPolling(isNeeded: step.FastInterval is not null);
             // Durable before it is visible. A view that still lacks first results is only worth storing for an event.
             if (observer.IsComplete || step.Events.Count > 0)
@@ -73,6 +79,7 @@ internal sealed partial class ClusterWatcher(
                     Succession = journal.Succession,
                     Branches = journal.Branches,
                     Protection = protection?.State,
+                    Sites = step.Sites,
                 }
             );
             Log(step.Events);

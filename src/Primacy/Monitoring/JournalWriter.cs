@@ -3,6 +3,7 @@ using Primacy.Analysis.Splits;
 using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Ledger;
+using Primacy.Sites;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -40,6 +41,9 @@ internal sealed partial class JournalWriter(
     LastKnownCluster _written = LastKnownCluster.Empty;
     BranchTracker _writtenBranches = BranchTracker.None;
     ClusterView? _view;
+
+    /// <summary>The members of all sites at the last observation; null if there are no other sites.</summary>
+    ClusterView? _sites;
     DateTimeOffset _writtenAt = DateTimeOffset.MinValue;
     EquatableArray<IncidentEvent> _waiting = [];
 
@@ -109,12 +113,17 @@ internal sealed partial class JournalWriter(
     public async ValueTask WriteAsync(ClusterStep step)
     {
         var before = _newest?.LastKnown ?? LastKnownCluster.Empty;
-        _newest = step.State;
+        var sitesBefore = _sites;
+        (_newest, _sites) = (step.State, step.Sites?.View);
         var isDue =
-            step.Events.Count > 0 || _waiting.Count > 0 || Error is not null || Branches.IsWaitOver(step.View.At);
+            step.Events.Count > 0
+            || _waiting.Count > 0
+            || Error is not null
+            || Branches.IsWaitOver(step.View.At)
+            || HaveSitesChanged(step, sitesBefore);
         if (isDue && step.Events.Any(one => one.Incident.Code is VerdictCode.MultiplePrimaries))
         {
-            Append(step, before);
+            Append(step, before, sitesBefore);
             return;
         }
         if (isDue || HasNews(step.State.LastKnown) || ViewChangeDetector.HasChanged(step.View, _view))
@@ -123,7 +132,7 @@ internal sealed partial class JournalWriter(
             return;
         try
         {
-            Append(step, before);
+            Append(step, before, sitesBefore);
         }
         finally
         {
@@ -148,7 +157,14 @@ internal sealed partial class JournalWriter(
         return isAbsent && isPromoted ? ForkDetection.UnobservedMax : PositionAgeMax;
     }
 
-    void Append(ClusterStep step, LastKnownCluster before)
+    /// <summary>The branches depend on the other sites, too.</summary>
+    bool HaveSitesChanged(ClusterStep step, ClusterView? before) =>
+        step.Sites is { View: var view }
+            ? ViewChangeDetector.HasChanged(view, before)
+                || SiteBranches.FindUndisputed(step, Succession.Undisputed) != Branches.Undisputed
+            : before is not null;
+
+    void Append(ClusterStep step, LastKnownCluster before, ClusterView? sitesBefore)
     {
         var (state, events) = (step.State, step.Events);
         (Succession, var failover) = Succession.After(step, Losses?.ReceiptsOf(cluster) ?? default);
@@ -158,9 +174,20 @@ internal sealed partial class JournalWriter(
             LogFailover(cluster, failover.Incident.Verdict.Summary);
         }
         // Before the state: after a crash in between, the same branch is found again.
-        (Branches, var abandoned) = Branches.After(before, step, Succession.Undisputed);
+        var undisputed = SiteBranches.FindUndisputed(step, Succession.Undisputed);
+        (Branches, var abandoned) = SiteBranches.After(Branches, before, sitesBefore, step, undisputed);
+        if (undisputed is { } primary && step.Sites?.View.IsRemote(primary) is true)
+            Succession = Succession.AsStandbySite();
         foreach (var loss in abandoned)
+        {
+            // The branch of a site that has returned is abandoned a second time.
+            if (SiteBranches.FindPromotion(step, loss) is { } promotion && Losses?.LedgerOf(cluster).Find(loss) is null)
+            {
+                events = [.. events, promotion];
+                LogFailover(cluster, promotion.Incident.Verdict.Summary);
+            }
             Losses?.AddAbandoned(cluster, loss);
+        }
         try
         {
             var isDeleted = state is { DeletedSystem: not null, LastKnown.Instances: [] };

@@ -5,6 +5,7 @@ using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Repair;
+using Primacy.Sites;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -23,10 +24,19 @@ internal sealed class SnapshotFeed
     /// <summary>Completed with the next change; null while no reader waits.</summary>
     TaskCompletionSource? _changed;
 
+    SnapshotFeed? _acrossSites;
+
     TaskCompletionSource _primary = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The newest snapshot of each cluster, by name.</summary>
     public ImmutableSortedDictionary<string, ClusterSnapshot> Newest => Volatile.Read(ref _newest);
+
+    /// <summary>The same snapshots as <see cref="ClusterSnapshot.AcrossSites"/>, for what saves lost commits.</summary>
+    public SnapshotFeed AcrossSites =>
+        LazyInitializer.EnsureInitialized(
+            ref _acrossSites,
+            () => new() { _newest = Newest.ToImmutableSortedDictionary(one => one.Key, one => one.Value.AcrossSites()) }
+        );
 
     /// <summary>Returns the newest snapshot of the same cluster; the given one if the cluster was removed.</summary>
     public ClusterSnapshot NewestOf(ClusterSnapshot snapshot) => Newest.GetValueOrDefault(snapshot.Cluster) ?? snapshot;
@@ -39,6 +49,7 @@ internal sealed class SnapshotFeed
             || (IsUndecided(last) && !IsUndecided(snapshot))
             || (last is { IsComplete: true } && snapshot.View.Primaries.Count > last.View.Primaries.Count);
         ImmutableInterlocked.Update(ref _newest, static (all, one) => all.SetItem(one.Cluster, one), snapshot);
+        Volatile.Read(ref _acrossSites)?.Publish(snapshot.AcrossSites());
         Signal();
         if (hasNewPrimary)
             Interlocked.Exchange(ref _primary, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
@@ -52,6 +63,7 @@ internal sealed class SnapshotFeed
     public void Remove(string cluster)
     {
         ImmutableInterlocked.Update(ref _newest, static (all, name) => all.Remove(name), cluster);
+        Volatile.Read(ref _acrossSites)?.Remove(cluster);
         Signal();
     }
 
@@ -135,6 +147,13 @@ internal sealed record ClusterSnapshot
 
     /// <summary>The protection; null in the first second of a service, and without a service.</summary>
     public ProtectionState? Protection { get; init; }
+
+    /// <summary>The analysis together with the other sites of the database; null if it never had any.</summary>
+    public SiteAnalysis? Sites { get; init; }
+
+    /// <summary>Returns the snapshot with the members of all sites. It must not reach a repair.</summary>
+    public ClusterSnapshot AcrossSites() =>
+        Sites is null ? this : this with { View = Sites.View, IsComplete = IsComplete && Sites.Doubt is null };
 
     /// <summary>Returns the firing incident of multiple primaries; null if there is none.</summary>
     public Incident? FindSplit() => Incidents.Count == 0 ? null : Incidents.FirstOrDefault(one => one.IsFiringSplit);

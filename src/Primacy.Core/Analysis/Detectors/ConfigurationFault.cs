@@ -81,6 +81,14 @@ internal static class ConfigurationFaults
         }
         if (!StandbyClusters.IsDeclared(view, policy) && DescribeOutsidePrimary(view) is { } outside)
             faults.Add(outside);
+        if (policy.HasTakenOver)
+            faults.Add(
+                new(
+                    null,
+                    "This site has the only primary, but is configured as a standby cluster, so a loss of its primary "
+                        + "would raise no critical alert. Remove 'standbyCluster' from it."
+                )
+            );
         return faults;
     }
 

@@ -11,11 +11,18 @@ internal static class UnexpectedPrimary
         {
             // HA managers change their configuration first when two sites swap their roles.
             FiresAfter = TimeSpan.FromSeconds(30),
-            Title = VerdictTitles.Fixed("unexpected-primary"),
-            NextStep = _ =>
-                "Make sure that the primary of the other site is stopped; after a planned change of sites, end the "
-                + "standby cluster in the configuration.",
+            Title = (verdict, _) => IsBetweenSites(verdict) ? "two sites accept writes" : "unexpected-primary",
+            NextStep = verdict =>
+                IsBetweenSites(verdict)
+                    ? "Choose the site to keep. At the other one, stop the HA manager and then all servers, and do not "
+                        + "rewind or clone them until 'primacy recover' has brought their commits back."
+                    : "Make sure that the primary of the other site is stopped; after a planned change of sites, end "
+                        + "the standby cluster in the configuration.",
         };
+
+    /// <summary>Checks whether the primary of another monitored site is among the subjects, which proves it.</summary>
+    public static bool IsBetweenSites(Verdict verdict) =>
+        verdict.Code is VerdictCode.UnexpectedPrimary && verdict.Subjects.Count > verdict.Primaries.Count;
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {

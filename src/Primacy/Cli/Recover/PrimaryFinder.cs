@@ -49,7 +49,7 @@ internal sealed class PrimaryFinder(
             var member = await service.FindPrimaryAsync();
             if (
                 layers.FindExplicit("user") is null
-                && await TryConfiguredAsync(service.Cluster, member.Name) is { } known
+                && await TryConfiguredAsync(service.LeadingSite, member.Name) is { } known
             )
                 return known;
             servers = [new(member.Name, member.Host, null, member.Port, new("CLUSTER"))];

@@ -5,7 +5,7 @@ using Primacy.Web.Api;
 namespace Primacy.Cli.Recover;
 
 /// <summary>The requests of a recovery to the service. A failure throws a <see cref="RecoveryException"/>.</summary>
-internal sealed class RecoveryService(CommandCall call, string cluster)
+internal sealed partial class RecoveryService(CommandCall call, string cluster)
 {
     /// <summary>The service reads every database before it answers.</summary>
     static readonly TimeSpan RefreshTimeout = TimeSpan.FromMinutes(2);
@@ -25,7 +25,7 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
         {
             // This checks the name of the cluster and the right to approve, before anything is asked.
             await service.ReadAnswersAsync();
-            return service;
+            return needsNoCopy ? service : await service.SelectSiteAsync();
         }
         catch (RecoveryException fault) when (needsNoCopy)
         {
@@ -44,7 +44,7 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
     /// <summary>Returns the only primary that is not fenced. A split could lose the rows again.</summary>
     public async Task<InstanceReport> FindPrimaryAsync()
     {
-        var report = await RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
+        var report = await ReadLeadingSiteAsync();
         var open = report.Instances.Where(one => report.Primaries.Contains(one.Name) && one.Fenced != true).ToArray();
         return open switch
         {
@@ -61,7 +61,7 @@ internal sealed class RecoveryService(CommandCall call, string cluster)
     /// <summary>The transactions of a split are not a loss yet, but "no open loss" would hide them.</summary>
     public async Task RequireNoSplitAsync()
     {
-        var report = await RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
+        var report = await ReadLeadingSiteAsync();
         if (report.Primaries.Count < 2)
             return;
         var kept = await FindPrimaryAsync();

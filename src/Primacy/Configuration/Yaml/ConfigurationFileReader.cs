@@ -49,6 +49,11 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
                 [.. clusters.Select(one => one.Name)],
                 isDiscoveryOn: discovery is not null
             ),
+            SeparateSites = SeparateSitesReader.Read(
+                reader,
+                [.. clusters.Select(one => one.Name)],
+                isDiscoveryOn: discovery is not null
+            ),
         };
         var access = WebReader.Read(reader);
         reader.ReportUnknownKeys();

@@ -49,7 +49,7 @@ internal static class MaintenanceReader
     }
 
     /// <summary>Accepts <c>shop.orders</c>, as in the web UI, and <c>shop/orders</c>, as in Kubernetes.</summary>
-    static string? DiscoveredName(string name) =>
+    public static string? DiscoveredName(string name) =>
         name.Split('/') switch
         {
             [var space, var own] when IsName(space) && IsName(own) => DiscoveredClusterOptions.NameOf(space, own),

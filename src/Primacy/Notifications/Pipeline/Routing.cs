@@ -1,5 +1,6 @@
 using System.IO.Enumeration;
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 
@@ -32,9 +33,12 @@ internal sealed class Routing(
     /// </param>
     public IReadOnlyList<string> ReceiversOf(IncidentEvent happened, IReadOnlySet<string> notified)
     {
-        // A failover is not an alert: only routes that name it apply.
-        if (happened.Incident.Code is VerdictCode.Failover)
-            return [.. Receivers.Where(name => RoutesTo(name, happened.Incident).Any())];
+        // A failover is not an alert: only routes that name it apply, unless a whole site was promoted.
+        if (happened.Incident is { Code: VerdictCode.Failover } record)
+        {
+            var warned = FailoverRecord.IsOfSite(record.Verdict) ? ReceiversOf(AsWarning(happened), notified) : [];
+            return [.. Receivers.Where(name => warned.Contains(name) || RoutesTo(name, record).Any())];
+        }
         var isEnd = happened.Incident.Phase is IncidentPhase.Resolved;
         return
         [
@@ -63,6 +67,12 @@ internal sealed class Routing(
 
     /// <summary>Returns the labels of a cluster; none if it is not monitored.</summary>
     public EquatableArray<ClusterLabel> LabelsOf(string cluster) => clusters.GetValueOrDefault(cluster);
+
+    static IncidentEvent AsWarning(IncidentEvent promotion)
+    {
+        var warning = promotion.Incident.Verdict with { Code = VerdictCode.UnexpectedPrimary, IsUnconfirmed = true };
+        return promotion with { Incident = promotion.Incident with { Verdict = warning } };
+    }
 
     bool IsFor(string receiver, Incident incident) =>
         routes.Count == 0 || _unnamed.Contains(receiver) || RoutesTo(receiver, incident).Any();

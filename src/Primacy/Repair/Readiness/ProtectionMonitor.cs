@@ -72,7 +72,8 @@ internal sealed partial class ProtectionMonitor(
             check.SavesRows(name)
         )
         {
-            Policy = cluster.Policy.Analysis,
+            Policy = snapshot.Sites?.Policy ?? cluster.Policy.Analysis,
+            Sites = snapshot.Sites,
             StorageFault = snapshot.JournalError ?? copies.FindDiskFault(),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));

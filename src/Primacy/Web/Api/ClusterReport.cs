@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
@@ -73,6 +74,10 @@ internal sealed record ClusterReport
     /// <summary>The protection; null without a service, in its first second, and from an older one.</summary>
     public ProtectionReport? Protection { get; init; }
 
+    /// <summary>The clusters that are other sites of the same database; missing if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<string>? Sites { get; init; }
+
     public static ClusterReport From(ClusterSnapshot snapshot, IncidentStatus? status = null)
     {
         var headline = snapshot.Assessment.Headline;
@@ -111,6 +116,7 @@ internal sealed record ClusterReport
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
             Protection = snapshot.Protection is { } protection ? ProtectionReport.Of(protection) : null,
+            Sites = snapshot.Sites?.Sites.Related is [_, ..] sites ? [.. sites.Select(site => site.Name)] : null,
         };
     }
 }

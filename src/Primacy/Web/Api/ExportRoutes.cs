@@ -58,7 +58,7 @@ internal sealed partial class ExportRoutes(
     /// <param name="loss">The key of one loss; null for all that is saved.</param>
     public async Task<IResult> DownloadAsync(HttpContext context, string cluster, Actor actor, string? loss = null)
     {
-        var snapshot = clusters.Get(cluster);
+        var snapshot = clusters.Get(cluster).AcrossSites();
         if (loss is not null && losses.Of(cluster).All(one => one.Key != loss))
             throw new RequestException(404, $"{cluster} has no loss '{loss}'. /api/v1/losses lists the open ones.");
         try
@@ -104,7 +104,7 @@ internal sealed partial class ExportRoutes(
     {
         try
         {
-            await evidence.RefreshAsync(clusters.Get(cluster), cancellation);
+            await evidence.RefreshAsync(clusters.Get(cluster).AcrossSites(), cancellation);
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {

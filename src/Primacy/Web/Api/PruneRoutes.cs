@@ -46,7 +46,7 @@ internal sealed class PruneRoutes(
     bool IsSettled(string cluster) =>
         lookup.FindCluster(cluster) is null
         || (
-            feed.Newest.GetValueOrDefault(cluster) is { IsComplete: true, View.Primaries.Count: 1 } snapshot
+            feed.AcrossSites.Newest.GetValueOrDefault(cluster) is { IsComplete: true, View.Primaries.Count: 1 } snapshot
             && snapshot.FindSplit() is null
             && snapshot.Branches is { Undisputed: not null, WaitingSince: null }
         );

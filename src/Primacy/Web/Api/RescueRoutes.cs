@@ -40,6 +40,7 @@ internal sealed class RescueRoutes(
         var rescue = Read(body);
         var view = FindCluster(body.System, rescue);
         authorization.RequireCluster(request.Context, view.Cluster);
+        view = feed.AcrossSites.Newest.GetValueOrDefault(view.Cluster)?.View ?? view;
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
         var result = rescue.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Commits}.";
