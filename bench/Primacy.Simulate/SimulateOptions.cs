@@ -26,7 +26,7 @@ internal sealed record SimulateOptions(
             10_000,
             Environment.ProcessorCount,
             ".",
-            ["wild", "storm", "split", "quiet", "protect", "partition"],
+            ["wild", "storm", "split", "quiet", "protect", "partition", "second"],
             false
         );
         for (var i = 0; i < arguments.Length; i += 2)
@@ -60,10 +60,11 @@ internal sealed record SimulateOptions(
             "--jobs" when Number(value) is { } jobs => this with { Jobs = Math.Max(jobs, 1) },
             "--keep" => this with { Keep = value },
             "--go-on" when value is "yes" or "no" => this with { ContinuesAfterFailure = value == "yes" },
-            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" or "partition" => this with
-            {
-                Kinds = [value],
-            },
+            "--kind" when value is "wild" or "storm" or "split" or "quiet" or "protect" or "partition" or "second" =>
+                this with
+                {
+                    Kinds = [value],
+                },
             _ => null,
         };
 

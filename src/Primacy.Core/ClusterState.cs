@@ -23,6 +23,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// </summary>
     public EquatableArray<ObservedFence> Fences { get; init; }
 
+    /// <summary>The fences that repairs have set. They are not persisted, because the incident keeps them.</summary>
+    public EquatableArray<ReportedFence> ReportedFences { get; init; }
+
     /// <summary>The system of a deleted cluster that had this name. It does not have to be persisted.</summary>
     public SystemIdentifier? DeletedSystem { get; init; }
 

@@ -76,12 +76,17 @@ internal static class ClusterStateMachine
             LastKnown = lastKnown,
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
+            Incidents = ReportedFence.Apply(state.Incidents, state.ReportedFences, view),
         };
         var sites = observations.Sites is { } others
             ? SiteAnalysis.Of(view, others, state.Incidents, policy.Analysis)
             : null;
         var found = Analyzer.Analyze(view, sites?.Policy ?? policy.Analysis);
         var assessment = StandingRecommendation.Apply(sites?.Apply(found, view) ?? found, state.Incidents, view);
+        assessment = SplitLoss.NoteFormerSides(
+            ContainedSplit.Apply(assessment, state.Incidents, view),
+            state.Incidents
+        );
         return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view))
         {
             Sites = sites,

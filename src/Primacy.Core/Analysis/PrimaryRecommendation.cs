@@ -79,6 +79,12 @@ internal enum RecommendationBasis
 
     /// <summary>An HA manager with a quorum.</summary>
     Quorum,
+
+    /// <summary>It was promoted during the split, and the others are fenced. It ends with their fences.</summary>
+    Remaining,
+
+    /// <summary>An operator has approved the fence of the others. It lasts as long as that fence.</summary>
+    Chosen,
 }
 
 /// <summary>Selects the primary to keep.</summary>

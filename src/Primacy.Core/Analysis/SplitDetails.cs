@@ -19,6 +19,12 @@ internal sealed record SplitDetails
 
     /// <summary>The votes of all declared members, followed by those of the HA managers.</summary>
     public EquatableArray<Vote> Votes { get; init; }
+
+    /// <summary>The standbys that have replayed a fence, as a list for people; null if there are none.</summary>
+    public string? ClosedStandbys { get; init; }
+
+    /// <summary>True if a primary that may have had client work was a side earlier in this incident.</summary>
+    public bool HasFormerSides { get; init; }
 }
 
 /// <summary>One of the conflicting primaries, with the data that exists only there.</summary>

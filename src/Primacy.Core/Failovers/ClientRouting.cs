@@ -61,7 +61,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         var keep = advice is { Basis: RecommendationBasis.IdleIncumbent } ? null : advice;
         if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
             return new(left, IsKnown: true);
-        var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, split.Divergences);
+        var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, Contenders.PairsOf(view, split));
         if (
             (keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id
             || view[id] is not { } member

@@ -21,7 +21,14 @@ internal static class SuccessorObstacles
                 $"{id} would refuse writes: default_transaction_read_only is on.",
                 $"Turn it off on {id}; a standby is read-only without it."
             );
-        if (
+        if (ReplayedFence.IsOn(candidate.Member) && primary.State!.ClosedDatabases is null)
+            yield return new(
+                "would-be-read-only",
+                id,
+                $"{id} has replayed a fence, and refuses connections to {state.ClosedDatabases}.",
+                $"Rebuild {id}, unless it is only behind {primary.Id}."
+            );
+        else if (
             state.ClosedDatabases is { }
             || primary.State!.Usage is { ReadOnlyDatabases: { } } or { WrappedDatabase: { } }
         )

@@ -111,14 +111,18 @@ internal static class IncidentStateMachine
     static bool IsDifferent(Verdict before, Verdict after) =>
         before.Subjects != after.Subjects
         || before.Primaries != after.Primaries
-        || RecommendedPrimary(before) != RecommendedPrimary(after)
+        || (IsLeaking(after) && !IsLeaking(before))
+        // An operator's choice is notified as the progress of its repair.
+        || (after.Recommendation is not { Basis: RecommendationBasis.Chosen } && IsAdviceDifferent(before, after));
+
+    static bool IsAdviceDifferent(Verdict before, Verdict after) =>
+        RecommendedPrimary(before) != RecommendedPrimary(after)
         || (before.Recommendation is { IsPending: true } && after.Recommendation is { IsPending: false })
         || (
             before.Recommendation is PrimaryRecommendation.Undecidable
             && after.Recommendation is PrimaryRecommendation.Keep
         )
         || (after.Split is { IsProven: true } && before.Split is { IsProven: false })
-        || (IsLeaking(after) && !IsLeaking(before))
         || IsLossDifferent(before, after);
 
     static bool IsLeaking(Verdict verdict) => verdict.Split?.Sides.Any(side => side.IsLeaking) is true;

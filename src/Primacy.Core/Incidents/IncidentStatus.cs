@@ -143,10 +143,8 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     {
         if (incident.IsClusterRemoved)
             return new("The cluster is no longer monitored. It may still be split.", NextAction.None);
-        var lost = (incident.Verdict.Split?.Sides ?? []).Where(side => side.Instance != incident.Kept).ToArray();
+        var (lost, count, isFinal) = SplitLoss.Of(incident.Verdict, incident.Kept);
         var names = HumanReadable.List(lost.Select(side => side.Instance));
-        var count = lost.Sum(side => side.ClientCommits ?? 0);
-        var isFinal = lost.All(side => side.IsCountFinal);
         var isLossless = incident.Kept is not null && lost.All(side => side.HasNoCommits);
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."

@@ -27,7 +27,9 @@ internal static class StandingRecommendation
             if (incident.Code is not VerdictCode.MultiplePrimaries || incident.Verdict.Primaries != split.Primaries)
                 continue;
             var isPromotedSince = split.Primaries.Any(id => view[id]!.LastKnown?.RoleSince > incident.LastSeen);
-            return isPromotedSince ? null : incident.Verdict.Recommendation;
+            var restsOnFence =
+                incident.Verdict.Recommendation?.Basis is RecommendationBasis.Remaining or RecommendationBasis.Chosen;
+            return isPromotedSince || restsOnFence ? null : incident.Verdict.Recommendation;
         }
         return null;
     }
@@ -48,8 +50,11 @@ internal static class StandingRecommendation
             || (now.Basis is RecommendationBasis.Returned && (now as PrimaryRecommendation.Keep)?.Instance == kept)
         )
             return null;
-        const string Reason = "the other side is fenced, and had no client work until a moment before that";
-        return new(kept, Reason, RecommendationBasis.Fenced);
+        var reason =
+            split.Primaries.Count > 2
+                ? "every other primary is fenced"
+                : "the other side is fenced, and had no client work until a moment before that";
+        return new(kept, reason, RecommendationBasis.Fenced);
     }
 
     static PrimaryRecommendation Select(

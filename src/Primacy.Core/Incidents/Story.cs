@@ -126,7 +126,8 @@ internal sealed class Story(
             VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable or VerdictCode.ReplicationBroken => IsSettling
                 || LacksPrimary,
             // A standby that streams looks healthy, so no manager will rewind it.
-            VerdictCode.StandbyOnLosingBranch => IsSettling && !finding.Subjects.Any(IsStreaming),
+            VerdictCode.StandbyOnLosingBranch => IsSettling
+                && !finding.Subjects.Any(one => IsStreaming(one) || StaysFenced(one)),
             // A host that reboots refuses connections first, and then becomes silent.
             VerdictCode.IsolatedPrimarySuspected => IsSettling && finding.Subjects.All(WasSeenStopped),
             _ => false,
@@ -147,6 +148,10 @@ internal sealed class Story(
     }
 
     bool IsStreaming(InstanceId member) => view[member] is { State.Upstream.IsStreaming: true };
+
+    /// <summary>An operator that only rewinds primaries keeps sending readers to such a standby.</summary>
+    bool StaysFenced(InstanceId member) =>
+        ReplayedFence.IsOn(view[member]) && ReplayedFence.FindRebuildCommand(view, member) is not null;
 
     bool WasSeenStopped(InstanceId member) => view[member] is { LastKnown.HasRefused: true };
 

@@ -16,11 +16,14 @@ internal static class UnsettledSplit
         TimeSpan restartTime
     )
     {
-        if (
-            open.Count == 0
-            || assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Absent
-            || open.FirstOrDefault(one => one.IsFiringSplit)?.Verdict is not { } split
-        )
+        if (open.Count == 0 || open.FirstOrDefault(one => one.IsFiringSplit)?.Verdict is not { } split)
+            return assessment;
+        if (assessment.Split is { } rest && FindSilentSide(split, rest, view) is { } silent)
+            return assessment.With(
+                VerdictCode.MultiplePrimaries,
+                new Detection.Undetermined($"{silent} may still accept writes")
+            );
+        if (assessment.Of(VerdictCode.MultiplePrimaries) is not Detection.Absent)
             return assessment;
         var awaitsKept =
             (view.Primaries.Count > 0 || split.Split?.Sides.Any(side => side.IsFenced) is true)
@@ -36,4 +39,17 @@ internal static class UnsettledSplit
         var unknown = new Detection.Undetermined($"{expected.Id} may start as a primary again");
         return assessment.With(VerdictCode.MultiplePrimaries, unknown);
     }
+
+    /// <summary>
+    /// Returns a side that has stopped answering, if only fenced losers make the rest a split. They must not reopen the
+    /// choice between it and the other open primary.
+    /// </summary>
+    static InstanceId? FindSilentSide(Verdict split, Verdict rest, ClusterView view) =>
+        rest.Split!.Sides.Count(side => !side.IsFenced) == 1 && rest.Primaries.All(split.Primaries.Contains)
+            ? split
+                .Split?.Sides.FirstOrDefault(side =>
+                    !side.IsFenced && view.PossiblyWritablePrimaries.Any(one => one.Id == side.Instance)
+                )
+                ?.Instance
+            : null;
 }

@@ -21,7 +21,7 @@ internal sealed record KeepDecision(InstanceId Keep, string Reason, bool IsOpera
         var recommended = (PrimaryRecommendation.Keep)split.Recommendation!;
         var rule = SplitDescription.Recommendation(recommended);
         if (keep is null)
-            return (new(recommended.Instance, rule, IsOperatorDecision: false), null);
+            return (new(recommended.Instance, rule, recommended.Basis is RecommendationBasis.Chosen), null);
         return keep == recommended.Instance.Name
             ? ByOperator($"{rule} The operator agrees.")
             : ByOperator($"The operator keeps {keep} against the recommendation. {rule}");

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Topology;
 
@@ -79,7 +80,11 @@ internal static class RepairCaseFinder
                 LockManager = view.FindLockManager(kept.Id),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
-                LoserSide = split.Split.Sides.First(side => side.Instance == loser.Id),
+                LoserSide = SplitImpact.Against(
+                    split.Split.Sides.First(side => side.Instance == loser.Id),
+                    kept.Id,
+                    split.Divergences
+                ),
             }
         );
     }

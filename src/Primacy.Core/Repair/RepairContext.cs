@@ -84,7 +84,13 @@ internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, b
 }
 
 /// <summary>The person who has approved a plan, and the server that it stops.</summary>
-internal sealed record ApprovedRepair(string By, InstanceId Loser);
+/// <param name="At">The time of the approval; null if it is unknown.</param>
+internal sealed record ApprovedRepair(string By, InstanceId Loser, DateTimeOffset? At = null)
+{
+    /// <summary>Checks for a later promotion, whose split the approval has not decided.</summary>
+    public bool IsBeforePromotion(ClusterView view) =>
+        view.Primaries.Any(one => one.LastKnown is { RoleChanged: true } known && known.RoleSince > At);
+}
 
 /// <summary>A plan that is being carried out.</summary>
 /// <param name="IsVerifying">True if it only waits for its result, and changes no server any more.</param>

@@ -132,8 +132,11 @@ internal static class RepairGate
             yield break;
         if (!context.Rules.IsAutomatic || (action is RepairAction.Rejoin && !context.Rules.Rejoins))
             yield return new(ObjectionCodes.NotConfigured, "Automatic repair is not configured.");
-        if (context.Approved is { By: var approver })
-            yield return new(ObjectionCodes.NotAllowed, $"{approver} has approved a repair of this incident.");
+        if (
+            context.Approved is { } approved
+            && !(action is RepairAction.UrgentFence && approved.IsBeforePromotion(view))
+        )
+            yield return new(ObjectionCodes.NotAllowed, $"{approved.By} has approved a repair of this incident.");
         if (context.OtherCluster is { } other && HasBrakes(action, context))
             yield return new(
                 ObjectionCodes.OtherCluster,

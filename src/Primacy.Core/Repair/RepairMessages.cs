@@ -62,10 +62,10 @@ internal static class RepairMessages
         return effect.Action switch
         {
             _ when effect.Authority is RepairAuthority.StandingOrder => Ordered(result, order),
-            RepairAction.UrgentFence or RepairAction.Fence => Fenced(result),
+            RepairAction.UrgentFence or RepairAction.Fence => Fenced(result, view),
             RepairAction.Lift => Lifted(result, view),
             _ when result.Status == last?.Status => null,
-            RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result),
+            RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
             RepairAction.MoveRouter => new(FenceAction, result.Text, isDone ? null : "Move pgpool by hand."),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
@@ -132,7 +132,7 @@ internal static class RepairMessages
                 )
             : $"Primacy does not repair this split by itself. {Reasons(decision)}";
 
-    static RepairLogEntry Fenced(EffectResult result)
+    static RepairLogEntry Fenced(EffectResult result, ClusterView view)
     {
         var (effect, cluster, loser) = (result.Effect, result.Effect.Server.Cluster, result.Effect.Server.Instance);
         if (result.Status is not EffectStatus.Done)
@@ -146,8 +146,8 @@ internal static class RepairMessages
         var text = $"Primacy has fenced {loser}. {effect.Reason} {result.Text}";
         return new(FenceAction, text, $"See what remains: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
         {
-            // The decision about the rejoin follows, and one notification reports both.
-            IsDelayed = true,
+            // The decision about the rejoin follows, and one notification reports both. A silent server gets none.
+            IsDelayed = view[loser]?.State is not null,
         };
     }
 

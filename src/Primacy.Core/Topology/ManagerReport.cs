@@ -33,6 +33,12 @@ internal sealed record ManagerReport
     /// </summary>
     public bool IsLock { get; init; }
 
+    /// <summary>
+    /// The command that rebuilds a standby, up to its name; null if the manager has none, or rewinds standbys.
+    /// This is not stored.
+    /// </summary>
+    public string? RebuildCommand { get; init; }
+
     /// <summary>True if the manager does not control the servers at the moment (Patroni, repmgrd).</summary>
     public bool IsPaused { get; init; }
 

@@ -74,7 +74,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             host.Restore(app.Services.GetRequiredService<MuteService>().Load);
             host.Apply(options);
             // After the receivers are known, which are notified, and before requests are served.
-            host.Restore(app.Services.GetRequiredService<RepairCoordinator>().CloseInterruptedRuns);
+            host.Restore(app.Services.GetRequiredService<RepairCoordinator>().RestoreRuns);
             await host.ListenAsync(options.Listen, cancellation);
             host.Address = options.Listen is null ? null : host.GetUrl();
             host.CreateLocalToken(options);

@@ -51,7 +51,11 @@ internal sealed partial class ClusterWatcher(
         {
             var started = time.GetTimestamp();
             var protection = findProtection?.Invoke(cluster.Name);
-            state = state with { ProtectionWarning = protection?.Warning };
+            state = state with
+            {
+                ProtectionWarning = protection?.Warning,
+                ReportedFences = feed.FencesOf(cluster.Name),
+            };
             var step = await observer.ObserveAsync(state, interval, cancellation);
             state = step.State;
             if (StandbyClusters.IsDeclared(step.View, cluster.Policy.Analysis))

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using Primacy.Analysis;
@@ -20,6 +21,8 @@ internal sealed class SnapshotFeed
         string,
         ClusterSnapshot
     >.Empty;
+
+    readonly ConcurrentDictionary<string, EquatableArray<ReportedFence>> _fences = new();
 
     /// <summary>Completed with the next change; null while no reader waits.</summary>
     TaskCompletionSource? _changed;
@@ -60,8 +63,20 @@ internal sealed class SnapshotFeed
     /// <summary>Completes when any cluster gets another primary, or its split fires or is decided.</summary>
     public Task NextPrimary() => Volatile.Read(ref _primary).Task;
 
+    /// <summary>Passes the result of a fence to the next check of its cluster.</summary>
+    public void Report(string cluster, ReportedFence fence) =>
+        _fences.AddOrUpdate(
+            cluster,
+            _ => [fence],
+            (_, known) => [.. known.Where(one => one.Instance != fence.Instance), fence]
+        );
+
+    /// <summary>Returns the last reported fence of each member.</summary>
+    public EquatableArray<ReportedFence> FencesOf(string cluster) => _fences.GetValueOrDefault(cluster);
+
     public void Remove(string cluster)
     {
+        _fences.TryRemove(cluster, out _);
         ImmutableInterlocked.Update(ref _newest, static (all, name) => all.Remove(name), cluster);
         Volatile.Read(ref _acrossSites)?.Remove(cluster);
         Signal();

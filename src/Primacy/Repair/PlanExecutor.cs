@@ -29,6 +29,8 @@ internal sealed class PlanExecutor(
         {
             await RunStepsAsync(stop);
         }
+        // It stays unfinished in the journal, and the next start resumes it.
+        catch (OperationCanceledException) when (Run.IsVerifying && stop.IsCancellationRequested) { }
         catch (OperationCanceledException)
         {
             Run = Run.AsInterrupted(time.GetUtcNow());
@@ -49,7 +51,7 @@ internal sealed class PlanExecutor(
     {
         var guard = new StepGuard(approved, _progress, tools, policy, timeouts, time);
         var actions = new StepActions(approved, _progress, guard, tools, log, timeouts, time);
-        for (var number = 0; number < Plan.Steps.Count; number++)
+        for (var number = Run.IsVerifying ? Resume() : 0; number < Plan.Steps.Count; number++)
         {
             var step = Plan.Steps[number];
             var isChange = step.Kind is not PlanStepKind.KeepBranch && guard.IsGuarded(step);
@@ -67,7 +69,8 @@ internal sealed class PlanExecutor(
                 Stop($"Stopped before {NameOf(number)}: {objection}");
                 return;
             }
-            BeginStep(number);
+            if (!Run.IsVerifying)
+                BeginStep(number);
             var result = await actions.ExecuteAsync(step, stop);
             FinishStep(number, result);
             if (result.IsDone)
@@ -87,6 +90,14 @@ internal sealed class PlanExecutor(
                 RepairRunState.NotVerified,
                 $"Not verified: {_progress.Unconfirmed}{Run.RemainingEffects}{RecordingSummary}"
             );
+    }
+
+    /// <summary>Restores the results of the steps before a restart, and returns the index of the last step.</summary>
+    int Resume()
+    {
+        _progress.Fences.AddRange(Run.Fences.Select(step => tools.FindFence(step.Method)).OfType<IFence>());
+        _progress.Unconfirmed = Run.FailedStep?.Outcome;
+        return Plan.Steps.Count - 1;
     }
 
     string RecordingSummary =>

@@ -29,15 +29,30 @@ internal sealed class PlanProgress(RepairPlan plan, SnapshotFeed feed, TimeProvi
     public Task<long?> CountLossAsync(Lsn position, TimeSpan timeout, CancellationToken stop) =>
         WaitForAsync(snapshot => PlanValidator.CountLoss(Plan.Case, snapshot.View, position), timeout, stop);
 
+    /// <inheritdoc cref="SnapshotWait.WaitForAsync"/>
+    public Task<T?> WaitForAsync<T>(Func<ClusterSnapshot, T?> find, TimeSpan timeout, CancellationToken stop) =>
+        feed.WaitForAsync(Cluster, find, timeout, time, stop);
+}
+
+/// <summary>Waits for observations of a cluster.</summary>
+internal static class SnapshotWait
+{
     /// <summary>Waits for the first observation in which something is found; null if there is none in time.</summary>
-    public async Task<T?> WaitForAsync<T>(Func<ClusterSnapshot, T?> find, TimeSpan timeout, CancellationToken stop)
+    public static async Task<T?> WaitForAsync<T>(
+        this SnapshotFeed feed,
+        string cluster,
+        Func<ClusterSnapshot, T?> find,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken stop
+    )
     {
         using var limit = new Deadline(timeout, time, stop);
         try
         {
             await foreach (var all in feed.ReadAllAsync(limit.Token))
             {
-                if (all.GetValueOrDefault(Cluster) is { } snapshot && find(snapshot) is { } found)
+                if (all.GetValueOrDefault(cluster) is { } snapshot && find(snapshot) is { } found)
                     return found;
             }
         }

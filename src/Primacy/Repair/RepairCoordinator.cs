@@ -7,7 +7,7 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// Proposes plans for split clusters, and carries them out once an operator has approved them by hash. A cluster has
-/// one run at a time; a run that was interrupted is shown as such and never resumed.
+/// one run at a time; after a restart, only its wait for the result is resumed.
 /// </summary>
 internal sealed class RepairCoordinator(
     SnapshotFeed feed,
@@ -22,6 +22,7 @@ internal sealed class RepairCoordinator(
     readonly ConcurrentDictionary<string, ActiveRun> _running = new();
     readonly RecentPlans _recentPlans = new();
     readonly Lock _gate = new();
+    Task _resuming = Task.CompletedTask;
 
     public RepairPolicy Policy => policy;
 
@@ -29,11 +30,19 @@ internal sealed class RepairCoordinator(
     public IEnumerable<RepairRun> Running =>
         _running.Values.Select(one => one.Executor.Run).Where(run => run.State is RepairRunState.Running);
 
-    /// <summary>Marks runs as interrupted that were in progress when the process ended.</summary>
-    public void CloseInterruptedRuns()
+    /// <summary>Resumes the runs that only waited when the process ended, and interrupts the others.</summary>
+    public void RestoreRuns()
     {
         actions.Tools.Recorder?.CloseInterrupted();
-        log.CloseInterruptedRuns();
+        List<Task> resuming = [];
+        foreach (var run in log.GetUnfinishedRuns())
+        {
+            if (run.IsVerifying)
+                resuming.Add(ResumeAsync(run));
+            else
+                log.CloseInterrupted(run);
+        }
+        _resuming = Task.WhenAll(resuming);
     }
 
     /// <summary>Returns the current plan; null if the cluster has not been observed.</summary>
@@ -93,6 +102,7 @@ internal sealed class RepairCoordinator(
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
+        await _resuming;
         await Task.WhenAll(_running.Values.Select(run => run.Task));
         _stop.Dispose();
     }
@@ -206,6 +216,47 @@ internal sealed class RepairCoordinator(
         };
         var repeated = approval.Attempt > 1 ? $" (attempt {approval.Attempt} under the same approval)" : "";
         log.Write(run, "repair.approve", $"plan {run.Hash}{repeated}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
+        Launch(run, plan, approval);
+        return run;
+    }
+
+    /// <summary>Waits for the first check of the cluster, which may have to be discovered first.</summary>
+    async Task ResumeAsync(RepairRun run)
+    {
+        try
+        {
+            var snapshot = await feed.WaitForAsync(
+                run.Cluster,
+                one => one.IsComplete ? one : null,
+                timeouts.Restart,
+                time,
+                _stop.Token
+            );
+            lock (_gate)
+            {
+                if (
+                    GetLatestRun(run.Cluster)?.Id != run.Id
+                    || snapshot is null
+                    || ResumedPlan.Of(run, snapshot.View) is not { } plan
+                )
+                {
+                    log.CloseInterrupted(run);
+                    return;
+                }
+                run = run with { RemainingWork = plan.RemainingWork };
+                log.Remember(run);
+                Launch(run, plan, new(run.Cluster, run.Hash, run.Keep, run.Reason, run.Actor));
+            }
+        }
+        catch (OperationCanceledException) when (_stop.IsCancellationRequested) { }
+        catch (JournalException fault)
+        {
+            log.LogFailed(fault, run.Cluster, run.Id);
+        }
+    }
+
+    void Launch(RepairRun run, RepairPlan plan, PlanApproval approval)
+    {
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         foreach (var other in _running.Values.Where(other => other.Executor.Run.Cluster == run.Cluster))
             other.Replaced.Cancel();
@@ -214,7 +265,6 @@ internal sealed class RepairCoordinator(
         var executor = new PlanExecutor(approved, feed, actions.Tools, policy, log, timeouts, time);
         _running[run.Id] = new(executor, replaced, RunAsync(executor, plan, approval, started.Task));
         started.SetResult();
-        return run;
     }
 
     async Task RunAsync(PlanExecutor executor, RepairPlan plan, PlanApproval approval, Task started)

@@ -93,6 +93,8 @@ internal sealed partial class RepairLog(
                 _instructions = Instructions.SetItem(cluster, changed);
         }
         LogWritten(cluster, entry.Action, entry.Text);
+        if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
+            feed.Report(cluster, new(new(fenced), time.GetUtcNow()));
         if (incident is not null && entry.Next is { } next)
             notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject), entry.IsDelayed);
     }
@@ -133,9 +135,9 @@ internal sealed partial class RepairLog(
             notifier.Notify(run);
     }
 
-    /// <summary>Makes the end of a run count even if it could not be saved, unless the next run has started.</summary>
-    public void Remember(RepairRun ended) =>
-        _latestRuns.AddOrUpdate(ended.Cluster, ended, (_, latest) => latest?.Id == ended.Id ? ended : latest);
+    /// <summary>Makes the state of a run count although it is not saved, unless the next run has started.</summary>
+    public void Remember(RepairRun run) =>
+        _latestRuns.AddOrUpdate(run.Cluster, run, (_, latest) => latest?.Id == run.Id ? run : latest);
 
     /// <summary>Returns the run that is in progress, or the last one; null if there was none.</summary>
     public RepairRun? GetLatestRun(string cluster)
@@ -150,21 +152,21 @@ internal sealed partial class RepairLog(
 
     public RepairRun? GetLatestAutomaticRun(string cluster) => store.GetLatestAutomatic(cluster);
 
-    /// <summary>Marks runs as interrupted that were in progress when the process ended.</summary>
-    public void CloseInterruptedRuns()
+    /// <inheritdoc cref="IRepairStore.GetUnfinished"/>
+    public IReadOnlyList<RepairRun> GetUnfinishedRuns() => store.GetUnfinished();
+
+    /// <summary>Ends a run that was in progress when the process ended.</summary>
+    public void CloseInterrupted(RepairRun run)
     {
-        foreach (var run in store.GetUnfinished())
+        var ended = run.AsInterrupted(time.GetUtcNow());
+        try
         {
-            var ended = run.AsInterrupted(time.GetUtcNow());
-            try
-            {
-                Write(ended, "repair.interrupted", ended.Outcome!);
-            }
-            catch (JournalException)
-            {
-                // The disk is full. The next start saves it.
-                _latestRuns[run.Cluster] = ended;
-            }
+            Write(ended, "repair.interrupted", ended.Outcome!);
+        }
+        catch (JournalException)
+        {
+            // The disk is full. The next start saves it.
+            Remember(ended);
         }
     }
 

@@ -38,7 +38,10 @@ internal sealed class RepairNotifier(
     /// <summary>Sends a notification about an incident, if it is known.</summary>
     public void Notify(string cluster, string key, RepairProgress progress, bool isDelayed = false)
     {
-        var open = feed.Newest.GetValueOrDefault(cluster)?.Incidents.FirstOrDefault(one => one.Key == key);
+        var snapshot = feed.Newest.GetValueOrDefault(cluster);
+        var open = snapshot?.Incidents.FirstOrDefault(one => one.Key == key);
+        if (open is not null)
+            open = ReportedFence.Apply(open, feed.FencesOf(cluster), snapshot!.View);
         if ((open ?? find(key)) is not { } incident)
             return;
         var kind = incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;

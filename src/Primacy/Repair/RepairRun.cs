@@ -90,7 +90,8 @@ internal sealed record RepairRun
     /// <summary>The results of all fences, each in a sentence with a leading space.</summary>
     public string FenceOutcomes => string.Concat(Fences.Select(step => $" {step.Outcome}"));
 
-    IEnumerable<RepairRunStep> Fences => Steps.Where(step => step is { Slug: "fence", State: RepairStepState.Done });
+    public IEnumerable<RepairRunStep> Fences =>
+        Steps.Where(step => step is { Slug: "fence", State: RepairStepState.Done });
 
     public RepairRun WithStep(int step, Func<RepairRunStep, RepairRunStep> change) =>
         this with
@@ -163,7 +164,7 @@ internal enum RepairRunState
     /// <summary>A step was refused or failed, so the steps after it were not started.</summary>
     Stopped,
 
-    /// <summary>The process ended during the run. It is never resumed.</summary>
+    /// <summary>The process ended during the run, and it was not resumed.</summary>
     Interrupted,
 }
 

@@ -114,6 +114,8 @@ internal sealed class StepActions(
         {
             progress.StoppedAt = fenced.StoppedAt;
             progress.Fences.Add(fence);
+            if (fence.Effect is FenceEffect.BlocksWrites)
+                progress.Feed.Report(Run.Cluster, new(Plan.Case.Loser.Instance, time.GetUtcNow()));
         }
         return StepResult.Of(result);
     }

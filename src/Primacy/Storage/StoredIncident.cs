@@ -83,7 +83,9 @@ internal sealed record StoredSplit(
     [property: JsonPropertyName("why")] string Reason,
     string Since,
     IReadOnlyList<StoredSplitSide> Sides,
-    IReadOnlyList<StoredVote> Votes
+    IReadOnlyList<StoredVote> Votes,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? ClosedStandbys = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasFormerSides = false
 );
 
 /// <summary>Stored form of the recommendation which primary to keep; without an instance it is undecidable.</summary>

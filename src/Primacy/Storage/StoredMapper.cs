@@ -156,6 +156,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ManagerReport.SilentMembers))]
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
+    [MapperIgnoreTarget(nameof(ManagerReport.RebuildCommand))]
     [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsStuck))]
     [MapperIgnoreTarget(nameof(ManagerReport.AcceptsNoClients))]

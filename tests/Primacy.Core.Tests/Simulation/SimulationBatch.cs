@@ -24,7 +24,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _repairs;
     int _completed;
 
-    /// <summary>Creates a batch of a kind: "wild", "storm", "split", "quiet", "protect" or "partition".</summary>
+    /// <summary>Creates a batch of a kind: wild, storm, split, quiet, protect, partition or second.</summary>
     public static SimulationBatch Of(
         string kind,
         string directory,
@@ -39,6 +39,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "split" => SimulatedHistory.Split,
                 "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
                 "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
+                "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
                 _ => SimulatedHistory.Wild,
             },
             kind

@@ -32,6 +32,9 @@ public sealed class SimulationTests
     public void Repairs_outlast_their_partitions() => Run("partition", Seed, Count / 8);
 
     [Fact]
+    public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
+
+    [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();

@@ -80,8 +80,9 @@ internal static class MultiplePrimaries
         var sides = candidates
             .Select(m => SplitImpact.Of(m, divergences) with { IsPatroniSilent = silent.Contains(m.Id) })
             .ToEquatableArray();
-        var recommendation = new PrimarySelection(view, candidates, divergences, votes).Choose();
-        var situation = DescribeSituation(sides, divergences);
+        var recommendation = Contenders.Choose(view, candidates, divergences, votes);
+        var closed = ReplayedFence.FindNames(view.Standbys);
+        var situation = DescribeSituation(sides, divergences, closed);
         return new Verdict
         {
             Code = VerdictCode.MultiplePrimaries,
@@ -99,6 +100,7 @@ internal static class MultiplePrimaries
                 Since = SplitImpact.Since(view, candidates),
                 Sides = sides,
                 Votes = votes,
+                ClosedStandbys = closed,
             },
             LazyEvidence = () =>
                 [
@@ -127,15 +129,20 @@ internal static class MultiplePrimaries
     {
         if (split is not { Split: { } details, Recommendation: { } recommendation })
             return split;
-        var situation = DescribeSituation(sides, split.Divergences);
+        var situation = DescribeSituation(sides, split.Divergences, details.ClosedStandbys);
         return With(split with { Split = details with { Sides = sides }, Situation = situation }, recommendation);
     }
 
-    static string DescribeSituation(EquatableArray<SplitSide> sides, EquatableArray<Divergence> divergences) =>
+    static string DescribeSituation(
+        EquatableArray<SplitSide> sides,
+        EquatableArray<Divergence> divergences,
+        string? closed
+    ) =>
         $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}."
         + string.Concat(
             sides.Where(side => side.IsPatroniSilent).Select(side => $" Patroni on {side.Instance} does not answer.")
-        );
+        )
+        + (closed is null ? "" : $" The fence was replayed on {closed}, where connections are refused, too.");
 
     static string Summarize(string situation, PrimaryRecommendation recommendation) =>
         $"{situation} {SplitDescription.Recommendation(recommendation)}";

@@ -122,7 +122,8 @@ internal static class StandbyOnLosingBranch
             Summary =
                 $"{HumanReadable.List(names)} {(isProven ? "" : "perhaps ")}"
                 + $"{(names.Count == 1 ? "is" : "are")} on the losing branch: reads return data that the primary "
-                + "does not have, and a promotion would bring it back.",
+                + "does not have, and a promotion would bring it back."
+                + ReplayedFence.Describe(view, [.. found.Select(f => f.Member)]),
             Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
             Subjects = names,
             LazyEvidence = () =>

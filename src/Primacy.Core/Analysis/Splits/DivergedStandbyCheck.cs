@@ -32,6 +32,8 @@ internal static class DivergedStandbyCheck
             return null;
         if (state.StartedAt == diverged.StartedAt)
             return new(member, diverged, true, "it has not been restarted since, so it still has that branch");
+        if (ReplayedFence.IsOn(member) && head?.State?.ClosedDatabases is null)
+            return new(member, diverged, true, "it still has the fence of that branch");
         if (diverged.HistoryWrittenAt is { } previous && HistoryOf(view, member, diverged) == previous)
             return new(
                 member,

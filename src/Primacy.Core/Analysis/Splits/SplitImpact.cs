@@ -29,6 +29,28 @@ internal static class SplitImpact
         };
     }
 
+    /// <summary>
+    /// Limits a side to what one other primary lacks. Among three, its earliest fork may be from a third one.
+    /// </summary>
+    public static SplitSide Against(SplitSide side, InstanceId? other, EquatableArray<Divergence> pairs) =>
+        pairs
+            .Where(pair => pair.Older == other || pair.Newer == other)
+            .Select(pair => Side.Of(pair, side.Instance))
+            .FirstOrDefault(one => one is not null)
+            is { } own
+        && pairs.Count > 1
+            ? side with
+            {
+                Fork = own.Fork,
+                IsExact = own.IsExact,
+                Bytes = own.Fork is null ? null : own.Bytes,
+                Commits = own.Wrote?.Commits,
+                ClientCommits = own.Wrote?.ClientCommits,
+                LastCommitAt = own.Wrote?.LastCommitAt,
+                NothingLost = own.IsNothing,
+            }
+            : side;
+
     /// <summary>Returns the second-earliest time at which one of the running servers became a primary.</summary>
     public static DateTimeOffset Since(ClusterView view, IReadOnlyList<Member> candidates) =>
         candidates.Select(m => Since(view, m)).Order().ElementAt(1);

@@ -138,6 +138,7 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
             {
                 IsLock = leader.IsLock,
                 CanHaveQuorum = leader.IsLock,
+                RebuildCommand = preset.GetRebuildCommand(item.Namespace),
                 IsPaused = LeaderObjects.Any(preset.IsPaused),
                 // The operator writes synchronous_standby_names for the instances that are left.
                 Rules = item is CnpgCluster ? new(RequiredStandbys: 0) : null,

@@ -62,6 +62,9 @@ internal sealed class CloudNativePgPreset(string name, string manager, string pr
             _ => null,
         };
 
+    /// <summary>The label also selects the claims for WAL and tablespaces. A new copy follows.</summary>
+    public string? GetRebuildCommand(string ns) => $"kubectl delete pvc,pod -n {ns} -l {prefix}/instanceName=";
+
     public bool IsStandbyCluster(KubernetesObject item) => item is CnpgCluster { IsReplicaCluster: true };
 
     /// <summary>Exists only if enableSuperuserAccess is set, which is not the default.</summary>

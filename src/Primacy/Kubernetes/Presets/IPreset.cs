@@ -66,6 +66,9 @@ internal interface IPreset
 
     LeaderRecord? GetLeader(KubernetesObject item) => null;
 
+    /// <inheritdoc cref="ManagerReport.RebuildCommand"/>
+    string? GetRebuildCommand(string ns) => null;
+
     /// <summary>
     /// Returns true if the object declares a standby cluster, which replicates from another one and has no primary.
     /// </summary>

@@ -4,6 +4,7 @@ using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Rows;
+using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;
 
@@ -27,7 +28,7 @@ internal sealed class LoserRowExport(
     static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(2);
     static readonly TimeSpan Deadline = TimeSpan.FromMinutes(30);
 
-    readonly Dictionary<string, Export> _latest = [];
+    readonly Dictionary<(string Cluster, InstanceId Loser), Export> _latest = [];
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
 
@@ -41,14 +42,15 @@ internal sealed class LoserRowExport(
         lock (_gate)
         {
             var former =
-                _latest.GetValueOrDefault(loser.Cluster) is { } one && (one.Loser, one.Keep) == (loser, keep)
+                _latest.GetValueOrDefault((loser.Cluster, loser.Instance)) is { } one
+                && (one.Loser, one.Keep) == (loser, keep)
                     ? one
                     : null;
             var isUseless = former?.Result is { IsCompletedSuccessfully: true, Result.IsComplete: false };
             if (former is not null && !isUseless && commits <= former.Commits)
                 return former.Result;
             var result = Task.Run(() => ExportAsync(loser, keep, former?.Result));
-            _latest[loser.Cluster] = new(loser, keep, commits, result);
+            _latest[(loser.Cluster, loser.Instance)] = new(loser, keep, commits, result);
             return result;
         }
     }

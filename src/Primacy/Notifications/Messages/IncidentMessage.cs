@@ -222,12 +222,12 @@ internal sealed record IncidentMessage
         if (verdict.Recommendation is { IsPending: true })
             return null;
         var kept = (verdict.Recommendation as PrimaryRecommendation.Keep)?.Instance;
-        var losses = (verdict.Split?.Sides ?? [])
-            .Where(side => side.Instance != kept)
-            .Take(SidesMax)
-            .Select(side =>
-                $"{(verdict.Recommendation is { LosesNothing: true } ? "nothing" : LossOf(side))} on {side.Instance.Name}"
-            )
+        // A recommendation does not consider the primaries that were fenced before it.
+        var isLossless = verdict is { Recommendation.LosesNothing: true, Split.Sides.Count: 2 };
+        var losses = SplitLoss
+            .Of(verdict, kept)
+            .Sides.Take(SidesMax)
+            .Select(side => $"{(isLossless ? "nothing" : LossOf(side))} on {side.Instance.Name}")
             .ToArray();
         return losses.Length == 0 ? null : string.Join(kept is null ? ", or " : ", ", losses);
     }

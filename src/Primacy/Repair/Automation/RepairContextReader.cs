@@ -53,7 +53,7 @@ internal sealed class RepairContextReader(
             VetoedBy = instructions.VetoedIncident == incident?.Key ? instructions.VetoedBy : null,
             Approved =
                 log.GetLatestRun(cluster) is { IsAutomatic: false } run && run.Incident == incident?.Key
-                    ? new(run.Actor.Name, new(run.Loser))
+                    ? new(run.Actor.Name, new(run.Loser), run.StartedAt)
                     : null,
             IsMuted = incident is not null && mutes.FindMute(incident, now) is not null,
             Order = instructions.Order,

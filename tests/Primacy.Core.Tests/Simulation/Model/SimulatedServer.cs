@@ -80,6 +80,12 @@ sealed class SimulatedServer
 
     public SimulatedFence Fence { get; set; }
 
+    /// <summary>True if an operator has approved its fence.</summary>
+    public bool IsFenceChosen { get; set; }
+
+    /// <summary>True if it has replayed the closing of the databases.</summary>
+    public bool HasReplayedFence { get; set; }
+
     /// <summary>True if recovery_min_apply_delay is set, which a promotion does not change.</summary>
     public bool HasDelaySetting { get; set; }
 

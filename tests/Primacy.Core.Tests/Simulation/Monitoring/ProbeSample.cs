@@ -43,8 +43,9 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
             ClockOffset = ObservationBuilder.ServerTime(server.ClockMilliseconds) - now,
             IsReadOnly = server.Fence is not SimulatedFence.None,
             SynchronousStandbyNames = server.Fence is SimulatedFence.None ? "" : FenceSettings.Mark,
-            ClosedDatabases = server.Fence is SimulatedFence.Closed ? "shop" : null,
-            HasMarkedDatabases = server.Fence is SimulatedFence.Closed,
+            ClosedDatabases = server.Fence is SimulatedFence.Closed || server.HasReplayedFence ? "shop" : null,
+            HasMarkedDatabases = server.Fence is SimulatedFence.Closed || server.HasReplayedFence,
+            IsFenceChosen = server.IsFenceChosen,
             Setup = new() { IsDelayed = server.HasDelaySetting },
         };
 

@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Scenarios;
 using Primacy.Simulation.Model;
 using Primacy.Topology;
@@ -24,6 +25,7 @@ sealed class SimulatedWatcher
     readonly Dictionary<string, ProbeSample> _newest = [];
     readonly HashSet<string> _lostBefore = [];
     ClusterState _persisted = ClusterState.Initial;
+    EquatableArray<ReportedFence> _fences;
     int _generation;
 
     public SimulatedWatcher(
@@ -59,11 +61,16 @@ sealed class SimulatedWatcher
     {
         _persisted = JournalRoundTrip.Of(_persisted);
         _newest.Clear();
+        _fences = [];
         _collector.Clear();
         var generation = ++_generation;
         _checker.Restarted();
         _scheduler.Within(downMilliseconds + 200, downMilliseconds + 1500, () => Poll(generation));
     }
+
+    /// <summary>Passes the result of a fence to the next poll.</summary>
+    public void Report(ReportedFence fence) =>
+        _fences = [.. _fences.Where(one => one.Instance != fence.Instance), fence];
 
     void Poll(int generation)
     {
@@ -94,7 +101,7 @@ sealed class SimulatedWatcher
     {
         if (generation != _generation)
             return;
-        var first = Step(_persisted, isSecondRead: false);
+        var first = Step(_persisted with { ReportedFences = _fences }, isSecondRead: false);
         if (first.InstancesToConfirm.Count == 0)
         {
             Complete(first, started);

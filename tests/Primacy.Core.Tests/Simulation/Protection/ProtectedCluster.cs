@@ -10,11 +10,11 @@ sealed class ProtectedCluster : ISimulatedManager
 {
     readonly ProtectionHistory _history;
 
-    public ProtectedCluster(ProtectionHistory history, string name)
+    public ProtectedCluster(ProtectionHistory history, string name, int? members = null)
     {
         var scheduler = history.Scheduler;
         (_history, Name) = (history, name);
-        Model = new(scheduler, scheduler.Random.Next(2, 5)) { HasReplicationRight = true, Activity = 0.02 };
+        Model = new(scheduler, members ?? scheduler.Random.Next(2, 5)) { HasReplicationRight = true, Activity = 0.02 };
         Leader = Target = Model.Servers[0];
         foreach (var server in Model.Servers)
             (server.Sessions, server.Delay, server.Upstream) = (0, null, server == Leader ? null : Leader);
@@ -48,6 +48,21 @@ sealed class ProtectedCluster : ISimulatedManager
             Configuration = new(RepairMode.Protect, new() { RouterTime = TimeSpan.FromSeconds(4) })
             {
                 Managers = new(true, HaManagers.Repmgr, 1) { InPods = true },
+            },
+        };
+
+    /// <summary>Creates a cluster whose losers stay fenced, because it has no manager and may lose no commit.</summary>
+    public static ProtectedCluster WithoutRejoins(ProtectionHistory history) =>
+        new(history, "orders", history.Scheduler.Random.Next(3, 6))
+        {
+            Stack = SimulatedStack.Plain,
+            HasHeartbeat = false,
+            Configuration = new(
+                RepairMode.Protect,
+                new() { MaxLostTransactions = 0, RouterTime = TimeSpan.FromSeconds(4) }
+            )
+            {
+                Managers = new(true, HaManagers.None),
             },
         };
 
@@ -117,7 +132,7 @@ sealed class ProtectedCluster : ISimulatedManager
         Episode.LostCommits += server.IsPrimaryOnDisk ? server.CountCommitsNotIn(source) : 0;
         server.CloneFrom(source);
         server.Fence = server.Fence is SimulatedFence.None ? SimulatedFence.None : SimulatedFence.Settings;
-        server.HasDelaySetting = false;
+        (server.HasDelaySetting, server.IsFenceChosen, server.HasReplayedFence) = (false, false, false);
         new PlannedOperations(_history.Scheduler, Model).Start(server, afterCrash: false);
     }
 
@@ -204,6 +219,9 @@ sealed class Episode
 
     /// <summary>The plans that will still fail for a passing reason; null if any may.</summary>
     public int? FailingPlans { get; set; }
+
+    /// <summary>The fault that follows a fence before the next probe; null if none does.</summary>
+    public Action<SimulatedServer>? AfterFence { get; set; }
 
     /// <summary>The attempts to fence that will still fail.</summary>
     public int FailingFences { get; set; }

@@ -5,6 +5,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Simulation.Model;
+using Primacy.Topology;
 using static Primacy.Simulation.Checks.Invariant;
 
 namespace Primacy.Simulation.Protection;
@@ -58,14 +59,14 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             CheckResolution(change.Incident);
         if (step.Assessment.Split is not { } split)
             return;
-        CheckRouting(ClientRouting.Of(step.View, step.State.Incidents, succession));
+        CheckRouting(ClientRouting.Of(step.View, step.State.Incidents, succession), step.View);
         var isKnownLeak =
             Now - Cluster.LeakingSince > ReactionMilliseconds && Now - _observedSince > ReactionMilliseconds;
         Require(
             !isKnownLeak || !IncidentStatus.Of(Cluster.Name, split).IsContained,
             $"7: a fence that leaks since {Cluster.LeakingSince} ms is reported as holding"
         );
-        var outlook = new AutomationOutlook(worker.Context, step.View, [])
+        var outlook = new AutomationOutlook(worker.Context with { Approved = null }, step.View, [])
             .Describe()
             .First(one => one.Kind == "returned");
         Require(outlook.Acts == IsAllowed, $"9: readiness reports '{outlook.Detail}'");
@@ -163,11 +164,15 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             || (Episode.IsBusy && Cluster.Target == successor && old.CountCommitsNotIn(successor) < 100)
         );
 
-    void CheckRouting(ClientRouting routing)
+    void CheckRouting(ClientRouting routing, ClusterView view)
     {
         var routed = routing is { IsKnown: true, Primary: { } primary } ? Cluster[primary.Id] : null;
         if (Episode is { IsUninterrupted: true, Incumbent: { } incumbent })
-            Require(routed == incumbent, $"3: the incumbent has lost its route to {routed?.Name ?? "no server"}");
+            // Among three primaries, the split is also present in a poll that has missed one, and the route is unknown.
+            Require(
+                routed == incumbent || (routed is null && view.UnreachablePrimaries.Count > 0),
+                $"3: the incumbent has lost its route to {routed?.Name ?? "no server"}"
+            );
         if (Cluster.Stack is not SimulatedStack.Quorum && HasClearLoser())
             Require(routed != Episode.Superseded, $"4: clients are sent to the superseded {routed?.Name}");
     }

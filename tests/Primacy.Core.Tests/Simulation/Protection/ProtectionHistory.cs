@@ -47,6 +47,16 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, PartitionEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="SecondFailureEpisode"/>.</summary>
+    public static ProtectionHistory RunSecondFailure(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.WithoutRejoins(history);
+        history.Services.Add(new(history, "first", [cluster]));
+        new SecondFailureEpisode(history, cluster).Begin();
+        return Run(history, SecondFailureEpisode.LengthMilliseconds);
+    }
+
     static ProtectionHistory Run(ProtectionHistory history, long milliseconds)
     {
         try

@@ -23,6 +23,7 @@ sealed class SimulatedWorker : IWatchObserver
     ClusterStep? _newest;
     RunningPlan? _running;
     string? _vetoed;
+    (string? Incident, ApprovedRepair? Repair) _approved;
     int _generation;
 
     public SimulatedWorker(ProtectionHistory history, SimulatedService service, ProtectedCluster cluster)
@@ -51,6 +52,7 @@ sealed class SimulatedWorker : IWatchObserver
             IsFollower = !Service.IsLeader,
             Incident = Incident,
             VetoedBy = _vetoed is not null && _vetoed == Incident ? "the operator" : null,
+            Approved = _approved.Incident == Incident ? _approved.Repair : null,
             Running = _running,
             LastRun = LastRun,
             OtherCluster = Service.Workers.FirstOrDefault(one => one != this && one.Incident is not null)?.Cluster.Name,
@@ -92,7 +94,17 @@ sealed class SimulatedWorker : IWatchObserver
             Rejoins = [new("command", null, Possible)],
         };
 
+    /// <summary>Occurs after each poll.</summary>
+    public event Action<ClusterStep>? Polled;
+
     public void Veto() => _vetoed = Incident;
+
+    /// <summary>Carries out an operator's plan up to its wait for the rejoin.</summary>
+    public void Approve(SimulatedServer loser)
+    {
+        _approved = (Incident, new("the operator", new(loser.Name), _clock.Now));
+        (loser.Fence, loser.IsFenceChosen) = (SimulatedFence.Settings, true);
+    }
 
     public void Restarted()
     {
@@ -113,6 +125,7 @@ sealed class SimulatedWorker : IWatchObserver
         foreach (var change in step.Events.Where(one => one.Incident.Verdict.Split is not null))
             Cluster.Trace($"{Service.Name}: {change.Kind}: {change.Incident.Verdict.Summary}");
         _checks.CheckPoll(step, _succession, seen.HasReliableEvidence);
+        Polled?.Invoke(step);
         var inputs = new RepairInputs(step.View, step.Assessment, step.State.Incidents, Context, _ => Actions)
         {
             Results = [.. _results],
@@ -122,7 +135,11 @@ sealed class SimulatedWorker : IWatchObserver
         _results.Clear();
         _history.Phases.UnionWith(_state.Servers.Select(server => server.Phase));
         foreach (var entry in entries)
+        {
             Cluster.Trace($"{Service.Name}: {entry.Text}");
+            if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
+                Watcher.Report(new(new(fenced), _clock.Now));
+        }
         _checks.CheckStep(_state, entries, effects);
         foreach (var effect in effects)
             Later(effect.Action is RepairAction.Export ? 2000 : 200, () => Complete(effect));
@@ -176,6 +193,7 @@ sealed class SimulatedWorker : IWatchObserver
             return EffectStatus.Failed;
         if (loser.Fence is SimulatedFence.None)
             loser.Fence = SimulatedFence.Settings;
+        Cluster.Episode.AfterFence?.Invoke(loser);
         if (Cluster.Stack is not SimulatedStack.Pgpool || Cluster.Target == keep)
             return EffectStatus.Done;
         if (Scheduler.Chance(0.6))
