@@ -21,16 +21,26 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     /// <summary>True if the last result may lack files because a server was slow.</summary>
     public bool HasTimedOut { get; private set; }
 
+    /// <summary>True if a result may lack files for any reason.</summary>
+    public bool HasFailed { get; private set; }
+
+    /// <summary>
+    /// The files of another server, which were read earlier; null if there are none. Only their databases are read.
+    /// </summary>
+    public IReadOnlySet<RelationFile>? Known { get; init; }
+
     /// <summary>
     /// Returns the files that are bookkeeping on all servers. After the fork, a number may mean different tables.
     /// </summary>
     /// <param name="servers">Servers that are identified, and do not stream yet.</param>
     public async Task<IReadOnlySet<RelationFile>> ReadAsync(ComparedServer[] servers, CancellationToken cancellation)
     {
+        if (Known is { Count: 0 })
+            return Known;
         using var deadline = new Deadline(Timeout, time, cancellation);
         var sides = await Task.WhenAll(servers.Select(server => ReadAsync(server, deadline.Token)));
         HasTimedOut = deadline.HasExpired;
-        return sides.Aggregate(Enumerable.Intersect).ToHashSet();
+        return sides.Aggregate(Known ?? sides[0], Enumerable.Intersect).ToHashSet();
     }
 
     /// <summary>Uses the open connection: a fence waits for this, and a server gets one login at a time.</summary>
@@ -55,11 +65,14 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     string DatabasesSql =>
         $"""
             SELECT datname::text FROM pg_database AS d
-            WHERE NOT datistemplate AND datallowconn AND has_database_privilege(oid, 'CONNECT')
+            WHERE NOT datistemplate AND datallowconn AND has_database_privilege(oid, 'CONNECT') AND {IsKnownDatabase}
             ORDER BY datname IN ({string.Join(", ", NamedDatabases.Select(SqlLiteral.Of))})
                      OR oid IN (SELECT datid FROM pg_stat_activity WHERE {SessionQueries.IsRepmgr}) IS TRUE DESC, oid
             LIMIT {DatabasesMax + NamedDatabases.Count() - 1}
             """;
+
+    string IsKnownDatabase =>
+        Known is null ? "true" : $"oid IN ({string.Join(", ", Known.Select(file => file.Database).Distinct())})";
 
     IEnumerable<string> NamedDatabases =>
         tables.Select(one => one.Database).OfType<string>().Append("repmgr").Distinct();
@@ -92,7 +105,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
             """;
     }
 
-    static async Task<IReadOnlyList<string?[]>> OrNoneAsync(Task<IReadOnlyList<string?[]>> query)
+    async Task<IReadOnlyList<string?[]>> OrNoneAsync(Task<IReadOnlyList<string?[]>> query)
     {
         try
         {
@@ -100,6 +113,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
         }
         catch (Exception fault) when (ReplicationErrors.IsExpected(fault))
         {
+            HasFailed = true;
             return [];
         }
     }

@@ -28,6 +28,8 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     readonly Dictionary<InstanceId, ThrottledBackgroundTask<TimelineHistory>> _histories = [];
     readonly Dictionary<(InstanceId, InstanceId), ThrottledBackgroundTask<WalComparison>> _comparisons = [];
     readonly CancellationTokenSource _stop = new();
+    (InstanceId, DateTimeOffset?)? _prepared;
+    Task _preparation = Task.CompletedTask;
 
     public EquatableArray<TimelineHistory> Histories { get; private set; }
 
@@ -84,6 +86,26 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
             task.EndCycle();
     }
 
+    /// <summary>Prepares the comparison with a former primary that may return, once for each postmaster.</summary>
+    public void Prepare(ClusterView view)
+    {
+        if (
+            view.Primaries is not [var primary]
+            || _prepared == (primary.Id, primary.KnownStart)
+            || !_preparation.IsCompleted
+            || view.Standbys.Count + 1 == view.Members.Count
+            || !view.Members.Any(one => one.State is null && view.WasPrimary(one))
+            || routineReads.TryEnter() is not { } permit
+        )
+            return;
+        _prepared = (primary.Id, primary.KnownStart);
+        _preparation = Task.Run(async () =>
+        {
+            using (permit)
+                await reader.PrepareAsync(primary.Id, _stop.Token);
+        });
+    }
+
     /// <summary>Shortens the delay after a comparison that has found no fork, because the pair has one now.</summary>
     public void Hurry(InstanceId one, InstanceId other)
     {
@@ -110,6 +132,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
 
     Task Idle() =>
         Task.WhenAll([
+            _preparation,
             .. _histories.Values.Select(task => task.Completion),
             .. _comparisons.Values.Select(task => task.Completion),
         ]);

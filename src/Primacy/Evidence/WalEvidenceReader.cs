@@ -22,6 +22,9 @@ internal sealed class WalEvidenceReader(
 
     readonly ConcurrentDictionary<(InstanceId, InstanceId), ComparisonProgress> _progress = new();
 
+    /// <summary>The bookkeeping of the last promoted primary, which is read before its predecessor returns.</summary>
+    volatile PreparedServer? _prepared;
+
     /// <summary>The tables whose changes are not the work of clients, in addition to those of repmgr.</summary>
     public EquatableArray<TablePattern> Bookkeeping { get; init; }
 
@@ -30,6 +33,23 @@ internal sealed class WalEvidenceReader(
     /// <summary>Reads the history of an instance's timeline; null if that fails.</summary>
     public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
         new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
+
+    /// <summary>
+    /// Reads the bookkeeping of a primary in advance. That takes a login for each database, for which a fence would
+    /// wait. It stays valid, because only files from before the fork are on both sides.
+    /// </summary>
+    public async Task PrepareAsync(InstanceId primary, CancellationToken cancellation)
+    {
+        using var deadline = new Deadline(Deadline, time, cancellation);
+        await using var server = new ComparedServer(primary, instances[primary], Deadline, time);
+        await server.IdentifyAsync(deadline.Token);
+        if (server is not { Error: null, Info: { } info })
+            return;
+        var bookkeeping = new BookkeepingReader(Bookkeeping, time);
+        var files = await bookkeeping.ReadAsync([server], deadline.Token);
+        if (bookkeeping is { HasFailed: false, HasTimedOut: false })
+            _prepared = new(primary, info, files);
+    }
 
     /// <summary>
     /// Finds where two instances diverged and counts what each has written since, as far as the WAL can be read before
@@ -85,8 +105,10 @@ internal sealed class WalEvidenceReader(
     )
     {
         var (one, other) = (reader.One, reader.Other);
-        var bookkeeping = new BookkeepingReader(Bookkeeping, time);
-        var files = await bookkeeping.ReadAsync([one, other], cancellation);
+        var prepared = _prepared is { } known && (known.Is(one) || known.Is(other)) ? known : null;
+        var bookkeeping = new BookkeepingReader(Bookkeeping, time) { Known = prepared?.Files };
+        ComparedServer[] unread = prepared is null ? [one, other] : [prepared.Is(one) ? other : one];
+        var files = await bookkeeping.ReadAsync(unread, cancellation);
         reader.Bookkeeping = new(files, OperatorWrites);
         var comparer = await reader.StartAsync(fork, cancellation);
         var recycled =
@@ -140,6 +162,13 @@ internal sealed class WalEvidenceReader(
 
     static IEnumerable<MissingPrivilege> Missing(ComparedServer side) =>
         side.MissingPrivilege is { } missing ? [missing] : [];
+
+    sealed record PreparedServer(InstanceId Instance, WalServerInfo Info, IReadOnlySet<RelationFile> Files)
+    {
+        public bool Is(ComparedServer server) =>
+            (server.Instance, server.Info?.StartedAt, server.Info?.Timeline)
+            == (Instance, Info.StartedAt, Info.Timeline);
+    }
 }
 
 /// <summary>Progress of reading the WAL of a pair, kept between comparisons.</summary>

@@ -2,6 +2,7 @@ using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Evidence;
 using Primacy.Postgres;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
@@ -73,6 +74,9 @@ internal sealed class ClusterObserver(
             foreach (var pair in split.Divergences.Where(one => !one.IsCounted))
                 _evidenceCollector.Hurry(pair.Older, pair.Newer);
         }
+        // Only an urgent fence waits for a comparison.
+        if (cluster.Repair is RepairMode.Protect)
+            _evidenceCollector.Prepare(step.View);
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical

@@ -166,6 +166,33 @@ public sealed class WalTransactionCountTests
         Assert.Equal(0, second.OtherWrote?.ClientCommits);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Compare_AfterAPreparation_DoesNotReadTheCatalogOfThatServer()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, "CREATE TABLE sold (x int)");
+        await servers.SplitAsync(2);
+        var settings = Enumerable
+            .Range(1, 2)
+            .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
+        var reader = new WalEvidenceReader(settings, TimeProvider.System) { Bookkeeping = [new(null, "public", "t")] };
+        await reader.PrepareAsync(WalEvidenceLab.Id(2), Cancellation);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)", "INSERT INTO sold VALUES (1)");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (2)");
+        var fork = await servers.ForkByHistoryAsync(2);
+        await using var blocker = await servers.ConnectAsync(2);
+        await WalEvidenceLab.RunAsync(blocker, "BEGIN; LOCK pg_depend");
+
+        var found = await reader.CompareAsync(
+            new(WalEvidenceLab.Id(1), WalEvidenceLab.Id(2), fork),
+            null,
+            Cancellation
+        );
+
+        Assert.Equal((1, 0), (found.OneWrote?.ClientCommits, found.OtherWrote?.ClientCommits));
+    }
+
     static async Task<WalComparison> CompareUnderAsync(IPreset preset, WalEvidenceLab servers)
     {
         var settings = Enumerable

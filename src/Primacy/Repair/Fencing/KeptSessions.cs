@@ -79,13 +79,23 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         // The server may have room for an ordinary session again.
         if (slot.Connection is { IsWalSender: true })
             await slot.CloseAsync();
+        var isNew = slot.Connection is null;
         using (var deadline = new Deadline(StatementTimeout, time, stop))
         {
             // The readiness reports a login that fails.
-            Task check = UseInTurnAsync(slot, login, session => session.QueryAsync(NoIdleTimeout), deadline.Token);
+            Task check = UseInTurnAsync(slot, login, session => CheckAsync(session, login, isNew), deadline.Token);
             await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         await Task.Delay(RefreshInterval, time, stop);
+    }
+
+    /// <summary>A new session loads the catalogs that a fence reads, which takes longer than its statements.</summary>
+    static async Task<bool> CheckAsync(PostgresConnection session, ConnectionSettings login, bool isNew)
+    {
+        await session.QueryAsync(NoIdleTimeout);
+        if (isNew && !session.IsWalSender)
+            await DatabaseAccess.ReadAsync(session, login, []);
+        return true;
     }
 
     /// <summary>Uses a slot whose turn the caller has taken. A later cancellation leaves the session open.</summary>
