@@ -356,6 +356,17 @@ groups:
           description: A member lacks something that a repair needs, or automation is off after a failure.
           runbook_url: http://primacy:9432/docs/paged#primacycannotrepair
 
+      # Primacy has already waited, 15 minutes for a hook.
+      - alert: ProtectionReduced
+        expr: max by (job, cluster) (primacy_cluster_protection_reduced) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.cluster }} is less protected than before.'
+          description: A login, a privilege or a hook no longer works. 'primacy status' names the remedy.
+          runbook_url: http://primacy:9432/docs/paged#protection-reduced
+
       - alert: PrimacyCannotTell
         expr: |
           max by (job, instance, receiver) (primacy_deliveries_oldest_pending_seconds) > 60

@@ -33,3 +33,23 @@ tests:
               summary: A split of stock could not be repaired as configured.
               description: A member lacks something that a repair needs, or automation is off after a failure.
               runbook_url: http://primacy:9432/docs/paged#primacycannotrepair
+
+  - name: A hook of one cluster has stopped working
+    interval: 1m
+    input_series:
+      - series: primacy_cluster_protection_reduced{job="primacy",cluster="orders"}
+        values: 1x10
+      - series: primacy_cluster_protection_reduced{job="primacy",cluster="stock"}
+        values: 0x10
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: ProtectionReduced
+        exp_alerts: []
+      - eval_time: 6m
+        alertname: ProtectionReduced
+        exp_alerts:
+          - exp_labels: { severity: warning, job: primacy, cluster: orders }
+            exp_annotations:
+              summary: orders is less protected than before.
+              description: A login, a privilege or a hook no longer works. 'primacy status' names the remedy.
+              runbook_url: http://primacy:9432/docs/paged#protection-reduced

@@ -36,6 +36,7 @@ fi
 if [ ! -e /etc/primacy/primacy.yaml ]; then
     echo "Next, as root: primacy init 'host=PRIMARY user=postgres' --apply"
     echo "To write /etc/primacy/primacy.yaml yourself, see /usr/share/primacy/primacy.example.yaml"
+    echo "On a database server under Patroni or repmgr, run instead: primacy hooks install"
 fi
 
 %preun

@@ -144,9 +144,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
         // The default of the benchmark's timeout gives the default of the hook's, which a dead service is to measure.
         var timeout = one is Case.DeadService ? "" : $"--timeout {5 * _stack.Options.TimeoutSeconds}s";
         await _service.InstallCatchUpAsync(New, $"--manager-config {file} {timeout}");
-        const string Script = "data.rescue/hooks/before-promotion";
+        var script = $"{file}.hooks/before-promotion";
         _hosts.Write(New, "timed", "#!/bin/sh\ncd; date +%s.%N >began; ./hook >>hook.log; date +%s.%N >ended\n");
-        await _hosts.RunAsync(New, $"cp {Script} hook && cat timed >{Script}");
+        await _hosts.RunAsync(New, $"cp {script} hook && cat timed >{script}");
     }
 
     /// <summary>Returns the seconds from the start of the lag until the new primary is ready.</summary>

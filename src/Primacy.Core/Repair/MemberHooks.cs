@@ -6,32 +6,29 @@ namespace Primacy.Repair;
 /// <summary>The hooks on the host of a member.</summary>
 internal sealed record MemberHooks(InstanceId Instance, HookState Rewind, HookState CatchUp)
 {
+    public const string RewindName = "rewind";
+    public const string CatchUpName = "catch-up";
+
+    public static IEnumerable<string> Names => [RewindName, CatchUpName];
+
+    /// <summary>The names of the hooks that the operator has removed from it.</summary>
+    public EquatableArray<string> Removed { get; init; }
+
+    /// <summary>The digest of its token for catch-ups; null if it is unknown.</summary>
+    public string? TokenDigest { get; init; }
+
+    public HookState StateOf(string hook) => hook is RewindName ? Rewind : CatchUp;
+
     /// <summary>Returns a sentence for each hook that some member has; empty if none has one.</summary>
     public static string Describe(EquatableArray<MemberHooks> members) =>
-        $"{Describe(members, "rewind", one => one.Rewind)} {Describe(members, "catch-up", one => one.CatchUp)}".Trim();
-
-    /// <summary>Hooks are optional. One that is broken, or that only some members have, is a mistake.</summary>
-    public static IEnumerable<string> FindGaps(EquatableArray<MemberHooks> members)
-    {
-        if (FindLacking(members, one => one.Rewind) is { } rewind)
-            yield return $"The rewind hook is missing on {rewind}, so a rewind may discard commits. "
-                + "Run there: primacy hooks install";
-        if (FindLacking(members, one => one.CatchUp) is { } catchUp)
-            yield return $"The catch-up hook is missing on {catchUp}. Install it there as on the other members.";
-    }
-
-    static string? Describe(EquatableArray<MemberHooks> members, string hook, Func<MemberHooks, HookState> state) =>
-        NamesOf(members.Where(one => state(one) is HookState.Installed)) is { } names
-            ? $"The {hook} hook is installed on {names}."
-            : null;
-
-    static string? FindLacking(EquatableArray<MemberHooks> members, Func<MemberHooks, HookState> state) =>
-        members.Any(one => state(one) is HookState.Installed or HookState.Broken)
-            ? NamesOf(members.Where(one => state(one) is HookState.Missing or HookState.Broken))
-            : null;
-
-    static string? NamesOf(IEnumerable<MemberHooks> members) =>
-        members.Select(one => one.Instance).ToArray() is [_, ..] names ? HumanReadable.List(names) : null;
+        string.Join(
+            ' ',
+            from hook in Names
+            from member in members
+            where member.StateOf(hook) is HookState.Installed
+            group member.Instance by hook into same
+            select $"The {same.Key} hook is installed on {HumanReadable.List([.. same])}."
+        );
 }
 
 /// <summary>The state of one hook of a member.</summary>

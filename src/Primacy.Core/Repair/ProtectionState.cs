@@ -15,6 +15,8 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
     /// <inheritdoc cref="ProtectionFacts.Hooks"/>
     public EquatableArray<MemberHooks> Hooks { get; init; }
 
+    public EquatableArray<HookFault> HookFaults { get; init; }
+
     public string Title =>
         Level switch
         {
@@ -33,7 +35,11 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
                     + "For that, set 'repair: protect'."
             );
         EquatableArray<ProtectionGap> gaps = [.. new ProtectionGaps(facts).Find()];
-        return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps) { Hooks = facts.Hooks };
+        return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps)
+        {
+            Hooks = facts.Hooks,
+            HookFaults = [.. facts.Coverage.FindFaults()],
+        };
     }
 
     static ProtectionState Watched(string advice) => new(ProtectionLevel.Watched, [new("mode", advice)]);
@@ -81,11 +87,20 @@ internal sealed record ProtectionFacts(
     /// <summary>The reason why the journal, WAL or rows cannot be written; null if none is known.</summary>
     public string? StorageFault { get; init; }
 
+    /// <inheritdoc cref="ProtectionTracker.MetBefore"/>
+    public EquatableArray<string> MetBefore { get; init; }
+
+    /// <summary>Null if it is unknown.</summary>
+    public CatchUpAccess? CatchUp { get; init; }
+
+    public HookCoverage Coverage =>
+        new([.. (Readiness?.Members ?? []).Select(one => one.Hooks).OfType<MemberHooks>()], MetBefore, CatchUp);
+
     /// <summary>The hooks of each member at the last check.</summary>
     public EquatableArray<MemberHooks> Hooks =>
         [
             .. (Readiness?.Members ?? []).Select(one =>
-                one.Hooks ?? new(one.Instance, HookState.Unknown, HookState.Unknown)
+                one.Hooks is { } hooks ? Coverage.Judge(hooks) : new(one.Instance, HookState.Unknown, HookState.Unknown)
             ),
         ];
 
@@ -241,7 +256,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
 
     IEnumerable<ProtectionGap> OfHooks() =>
-        MemberHooks.FindGaps(facts.Hooks).Select(gap => new ProtectionGap("hook", gap, HookDelay, facts.Readiness!.At));
+        facts
+            .Coverage.FindFaults()
+            .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At));
 
     IEnumerable<ProtectionGap> OfSenders() =>
         from primary in View.Primaries

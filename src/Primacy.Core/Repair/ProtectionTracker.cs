@@ -6,7 +6,7 @@ namespace Primacy.Repair;
 /// Decides when protection has become worse: a requirement that was met once is no longer met, and that lasts. A
 /// cluster that never met it gets no warning.
 /// </summary>
-/// <param name="MetBefore">The names of the requirements that were ever met. Only they are stored.</param>
+/// <param name="MetBefore">The requirements that were ever met, and the expected hooks. Only they are stored.</param>
 internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
 {
     /// <summary>Stands for every requirement, including future ones, once the cluster was protected.</summary>
@@ -25,12 +25,14 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
 
     public ProtectionTracker Step(ProtectionFacts facts)
     {
+        facts = facts with { MetBefore = MetBefore };
         var state = ProtectionState.Of(facts);
         var worse = state.Gaps.Where(IsWorsening).ToArray();
         var suspected = worse.Where(gap => !MayBeEffectOfIncident(gap, facts)).ToArray();
         var confirmed = suspected.FirstOrDefault(gap => gap.ObservedAt - SinceOf(gap, facts) >= gap.WarnsAfter);
         var isOpen = worse.Length > 0 || state.Gaps.Any(gap => gap.Name is ProtectionGaps.Unverified);
-        return new([.. MetBefore.Union(FindMet(state, facts)).Order(StringComparer.Ordinal)])
+        var met = MetBefore.Where(one => !HookCoverage.IsHook(one)).Union(FindMet(state, facts));
+        return new([.. met.Concat(facts.Coverage.Remembered).Order(StringComparer.Ordinal)])
         {
             State = state,
             Suspicions = [.. suspected.Select(gap => new Suspicion(gap.Name, SinceOf(gap, facts))).Distinct()],

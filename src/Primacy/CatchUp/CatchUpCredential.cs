@@ -25,6 +25,22 @@ internal sealed record CatchUpCredential(Uri Url, string Fingerprint, string Sec
     const string Prefix = "primacy-catch-up";
     const int HexDigits = 64;
 
+    /// <summary>Shows whether two files have the same certificate and secret, and reveals neither.</summary>
+    public string Digest => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(Fingerprint + Secret)), 0, 8);
+
+    /// <summary>Reads the file each time, so that deleting it revokes the credential. Returns null then.</summary>
+    public static CatchUpCredential? Read(string file)
+    {
+        try
+        {
+            return Parse(File.ReadAllText(file));
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     public static CatchUpCredential Create(Uri url, X509Certificate certificate) =>
         new(url, FingerprintOf(certificate), RandomNumberGenerator.GetHexString(HexDigits));
 

@@ -84,12 +84,11 @@ internal static class CatchUpCommand
 
     public static CatchUpHook CreateHook(CommandCall call)
     {
-        List<string> command = [.. LabProgram.CommandOf("primacy"), "hooks", "catch-up"];
-        if (call.GetValue(RefuseIncomplete))
-            command.Add(RefuseIncomplete.Name);
+        List<string> options = call.GetValue(RefuseIncomplete) ? [RefuseIncomplete.Name] : [];
         if (call.GetValue(Timeout) is { } timeout)
-            command.AddRange(Timeout.Name, timeout);
-        return new(command, call.GetValue(TokenFile));
+            options.AddRange(Timeout.Name, timeout);
+        string[] command = [.. LabProgram.CommandOf("primacy"), "hooks", "catch-up"];
+        return new(command, call.GetValue(Install) ? options : null, call.GetValue(TokenFile));
     }
 
     public static void ValidateInstall(CommandResult result)

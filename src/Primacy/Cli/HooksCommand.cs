@@ -2,6 +2,7 @@ using System.CommandLine;
 using Primacy.Analysis;
 using Primacy.DataDirectory;
 using Primacy.Hooks;
+using Primacy.Losses.Fetching;
 using Primacy.Programs;
 
 namespace Primacy.Cli;
@@ -46,12 +47,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         """;
 
     readonly ConsoleOutput _screen = call.Screen;
-    readonly RewindHook _rewind = new();
 
-    IHook[] All => [_rewind, CatchUpCommand.CreateHook(call)];
-
-    /// <summary>The hooks that the command line asks to install.</summary>
-    IHook[] Requested => call.GetValue(CatchUpCommand.Install) ? All : [_rewind];
+    IHook[] All => [new RewindHook(), CatchUpCommand.CreateHook(call)];
 
     public static Command Create(CliServices services) =>
         new CliCommand("hooks", "Make a member save its WAL before it is rewound.", InstallExample)
@@ -108,7 +105,9 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     async Task InstallAsync()
     {
         var changes = await member.PlanDirectoryAsync(call.Cancellation);
-        foreach (var hook in Requested)
+        if (member.HookDirectory != member.MarkerDirectory)
+            changes.AddRange(await member.PlanCreateAsync(member.HookDirectory, call.Cancellation));
+        foreach (var hook in All.Where(one => call.GetValue(CatchUpCommand.Install) || one.IsExpected(member)))
             changes.AddRange(await hook.PlanInstallAsync(member, call.Cancellation));
         await ApplyAsync(changes);
         if (!call.GetValue(DryRun))
@@ -117,8 +116,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
 
     async Task CheckAsync()
     {
-        foreach (var hook in All.Where(one => one == _rewind || member.IsMarked(one.Name)))
-            _screen.Line($"The {hook.Name} hook works. {await hook.TestAsync(member, call.Cancellation)}");
+        foreach (var hook in All.Where(one => one.IsExpected(member)))
+            _screen.Line($"The {hook.Name} hook {await hook.TestAsync(member, call.Cancellation)}");
         foreach (var kept in KeptRescue.List(member))
             _screen.Line($"Saved: {kept.Path}, {HumanReadable.Bytes(kept.Bytes)}");
     }
@@ -129,16 +128,46 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         foreach (var hook in All)
             changes.AddRange(await hook.PlanRemoveAsync(member, call.Cancellation));
         var stays = KeptRescue.List(member).ToLookup(one => !one.HasNoCommits && !call.GetValue(Purge));
+        var isConfirmed = call.GetValue(Yes) || call.GetValue(DryRun) || call.Services.ReadLine is not null;
+        if (!isConfirmed && stays[false].FirstOrDefault(one => !one.HasNoCommits) is { } only)
+            throw new HookException($"{only.Path} may be the only copy of lost commits: add --yes to delete it");
         // With PRIMACY_RESCUE_DIR, the entries are links.
         var paths = stays[false].SelectMany(one => new[] { RejoinDirectories.ResolveLinks(one.Path), one.Path });
         changes.AddRange(paths.Distinct().Select(member.Delete));
-        changes.Add(member.Delete(member.HookDirectory));
+        changes.Add(
+            member.Run(
+                $"Delete {member.HookDirectory}",
+                """find "$1/" -mindepth 1 -delete""",
+                member.HookDirectory
+            ) with
+            {
+                IsDone =
+                    !Directory.Exists(member.HookDirectory)
+                    || Directory.GetFileSystemEntries(member.HookDirectory) is [],
+            }
+        );
+        changes.Add(member.Delete(member.MarkerDirectory));
+        changes.AddRange(await PlanRemovalNotesAsync());
         await ApplyAsync(changes);
-        // That fails while the directory has content, which may be a person's.
+        // The parents may be root's. That fails while a directory has content, which may be a person's.
         if (!call.GetValue(DryRun))
-            await Account.Current.RunAsync("rmdir", [member.KeptDirectory], call.Cancellation);
+            await Account.Current.RunAsync("rmdir", [member.HookDirectory, member.KeptDirectory], call.Cancellation);
         foreach (var kept in stays[true])
             _screen.Line($"{kept.Path} stays, because it may be the only copy of lost commits. --purge deletes it.");
+    }
+
+    /// <summary>The service expects the hooks that a cluster has had, until it sees these notes.</summary>
+    async Task<List<HookChange>> PlanRemovalNotesAsync()
+    {
+        if (call.GetValue(Purge))
+            return [.. member.SetNote(HookNotes.Removed, null)];
+        if (!member.HasServer && !Directory.Exists(member.KeptDirectory))
+            return [];
+        return
+        [
+            .. await member.PlanDirectoryAsync(call.Cancellation),
+            .. All.SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
+        ];
     }
 
     /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>

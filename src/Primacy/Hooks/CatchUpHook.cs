@@ -1,67 +1,115 @@
+using System.Text.RegularExpressions;
 using Primacy.CatchUp;
 using Primacy.Files;
+using Primacy.Losses.Fetching;
 using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;
 
 /// <summary>Makes the manager run <c>primacy hooks catch-up</c> before it promotes the member.</summary>
-/// <param name="command">That command with its options, except for the data directory and the token file.</param>
+/// <param name="command">That command without options.</param>
+/// <param name="options">Its options; null to renew a hook that is installed, with those that it has.</param>
 /// <param name="tokenFile">The file to copy; null to keep the installed one.</param>
-internal sealed class CatchUpHook(IEnumerable<string> command, string? tokenFile) : IHook
+internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>? options, string? tokenFile) : IHook
 {
+    const string Script = "before-promotion";
+    const string DynamicScript = "dynamic-pre-promote";
+    const string Token = "catch-up.token";
+
     /// <summary>Only a refusal stops the promotion, and not a program that is missing or was killed.</summary>
     const string IsNotRefused = "[ $? != 2 ]";
 
-    /// <summary>
-    /// The service's certificate is pinned. .NET would still load all of the system's, which on a busy host takes
-    /// longer than the hook waits for an answer.
-    /// </summary>
-    const string NoSystemCertificates = "export SSL_CERT_FILE=/dev/null SSL_CERT_DIR=/dev/null";
+    public string Name => MemberHooks.CatchUpName;
 
-    public string Name => "catch-up";
+    public bool IsExpected(ManagedMember member) =>
+        member.IsMarked(Name) || FindScript(member.GetSetting(SettingOf(member))) is not null;
 
-    public Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
+    public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
-        var (setting, token) = (SettingOf(member), TokenOf(member));
-        var given = tokenFile is not (null or "") ? TextFile.Read(tokenFile) : null;
-        if (given is null ? !File.Exists(token) : CatchUpCredential.Parse(given) is null)
-            throw new HookException(
-                "--catch-up requires --token-file, with the file that 'primacy hooks allow-catch-up' has written"
-            );
-        var words = command.Concat(["-D", member.DataDirectory, "--token-file", token]).Select(RepairCommand.Quote);
-        var script = $"#!/bin/sh\n{NoSystemCertificates}\nexec {string.Join(' ', words)} \"$@\"\n";
-        List<HookChange> changes = given is null ? [] : [member.Write(token, given, ManagedMember.Private)];
-        changes.Add(member.Write(ScriptOf(member), script, ManagedMember.Executable));
-        // The manager only gets a hook that has passed a trial.
-        changes.Add(
-            new("Ask the service whether it knows this member", stop => AskServiceAsync(member, stop))
+        var (setting, directory) = (SettingOf(member), member.HookDirectory);
+        var token = tokenFile is null or "" ? await ReadAsync(member, Token, cancellation) : TextFile.Read(tokenFile);
+        var isManual = FindScript(member.Configuration.GetFormerLocal(setting)?.ToString()) is not null;
+        // The check after the installation reports a hook that cannot be renewed.
+        if (CatchUpCredential.Parse(token) is not { } credential || isManual)
+            return options is null
+                ? []
+                : throw new HookException(
+                    isManual
+                        ? $"{setting} was set to the hook by hand: restore its former value first"
+                        : "--catch-up requires --token-file, with the file of 'primacy hooks allow-catch-up'"
+                );
+        var chosen =
+            options
+            ?? Option().Matches(await ReadAsync(member, Script, cancellation)).SelectMany(one => one.Value.Split(' '));
+        var script = HookScripts.ForCatchUp(member, [.. command, .. chosen, "--token-file", $"{directory}/{Token}"]);
+        List<HookChange> changes =
+        [
+            member.Write($"{directory}/{Token}", token, ManagedMember.Private),
+            member.Write($"{directory}/{Script}", script, ManagedMember.Executable),
+        ];
+        if (member.Manager is HaManagers.Patroni)
+        {
+            var text = HookScripts.ForDynamicPrePromote(member);
+            changes.Add(member.Write($"{directory}/{DynamicScript}", text, ManagedMember.Executable));
+        }
+        return
+        [
+            .. changes,
+            // A running member only gets a hook that has passed a trial.
+            new("Ask the service whether it knows this member", stop => AskAsync(member, $"{directory}/{Script}", stop))
             {
-                IsDone = member.IsMarked(Name),
-            }
-        );
-        changes.Add(member.Set(setting, ValueOf(member)));
-        changes.Add(member.Mark(Name, ManagerConfiguration.SignatureOf(setting)));
-        return Task.FromResult(changes);
+                IsDone = IsExpected(member) || !member.IsRunning,
+            },
+            member.Set(setting, ValueOf(member)),
+            .. member.Forward(Script),
+            .. directory == member.MarkerDirectory
+                ? []
+                : (HookChange[])[member.Delete($"{member.MarkerDirectory}/{Token}")],
+            .. member.SetNote(HookNotes.Token, credential.Digest),
+            .. member.SetNote(HookNotes.Removed + Name, null),
+            .. member.Mark(Name, ManagerConfiguration.SignatureOf(setting)),
+        ];
     }
 
     public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
-        Task.FromResult<List<HookChange>>([member.Unmark(Name), member.Reset(SettingOf(member))]);
+        Task.FromResult<List<HookChange>>([
+            member.Unmark(Name),
+            member.Reset(SettingOf(member)),
+            .. member.SetNote(HookNotes.Token, null),
+        ]);
 
     public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
     {
-        if (member.GetSetting(SettingOf(member)) != ValueOf(member))
-            throw new HookException($"{SettingOf(member)} has changed: run 'primacy hooks install --catch-up' again");
-        return await AskServiceAsync(member, cancellation);
+        const string Remedy = "Run: primacy hooks install --catch-up --token-file FILE";
+        var value = member.GetSetting(SettingOf(member));
+        if (FindScript(value) is not { } script)
+            throw new HookException($"{SettingOf(member)} no longer names the catch-up hook. {Remedy}");
+        if (!File.Exists(script) || !member.IsMarked(Name))
+            throw new HookException($"the catch-up hook is not installed for {member.DataDirectory}. {Remedy}");
+        var result = member.IsRunning
+            ? $"works. {await AskAsync(member, script, cancellation)}"
+            : "is installed. 'primacy hooks check' tries it when the server runs.";
+        return script == $"{member.HookDirectory}/{Script}" ? result : $"{result} {ManagedMember.Outdated}";
     }
 
-    static async Task<string> AskServiceAsync(ManagedMember member, CancellationToken cancellation)
+    static async Task<string> AskAsync(ManagedMember member, string script, CancellationToken cancellation)
     {
-        var result = await member.Owner.RunAsync(ScriptOf(member), ["--dry-run"], cancellation);
+        var result = await member.Owner.RunAsync(script, ["--dry-run"], cancellation);
         var text = $"{result.Output}{result.Errors}".Replace("primacy: ", "", StringComparison.Ordinal).Trim();
         return result.IsSuccess
             ? text
             : throw new HookException($"{text} Check that the service runs and this host reaches it, and repeat this.");
+    }
+
+    /// <summary>Returns a file of the installed hook, wherever that is; empty if there is none.</summary>
+    static async Task<string> ReadAsync(ManagedMember member, string name, CancellationToken cancellation)
+    {
+        var named = Path.GetDirectoryName(FindScript(member.GetSetting(SettingOf(member))));
+        string[] places = [member.HookDirectory, named ?? member.HookDirectory, member.MarkerDirectory];
+        return Array.Find(places, one => File.Exists($"{one}/{name}")) is { } found
+            ? (await member.Owner.RunAsync("cat", [$"{found}/{name}"], cancellation)).Output
+            : "";
     }
 
     /// <summary>
@@ -70,18 +118,31 @@ internal sealed class CatchUpHook(IEnumerable<string> command, string? tokenFile
     /// </summary>
     static string ValueOf(ManagedMember member)
     {
-        var (script, former) = (RepairCommand.Quote(ScriptOf(member)), member.GetFormerSetting(SettingOf(member)));
-        if (member.Manager is HaManagers.Patroni)
-            return $"""/bin/sh -c '"$@" || exit; "$0"; {IsNotRefused}' {script} {former}""".TrimEnd();
-        return former is null
-            ? throw new HookException($"{member.Configuration.Path} has no promote_command, so repmgrd never promotes")
-            : $"{script} >&2; {IsNotRefused} || exit 2; {former}";
+        var script = RepairCommand.Quote($"{member.HookDirectory}/{Script}");
+        var former = member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
+        if (member.Manager is HaManagers.Repmgr)
+            return former is null
+                ? throw new HookException(
+                    $"{member.Configuration.Path} has no promote_command, so repmgrd never promotes"
+                )
+                : $"{script} >&2; {IsNotRefused} || exit 2; {former}";
+        var guard = former is null ? """[ ! -e "$1" ] || """ : "";
+        former ??= RepairCommand.Quote($"{member.HookDirectory}/{DynamicScript}");
+        var steps = $"""export {HookScripts.ManagerVariable}=$PPID; {guard}"$@" || exit; "$0"; {IsNotRefused}""";
+        return $"/bin/sh -c '{steps}' {script} {former}";
     }
 
     static string SettingOf(ManagedMember member) =>
         member.Manager is HaManagers.Patroni ? "pre_promote" : "promote_command";
 
-    static string ScriptOf(ManagedMember member) => $"{member.HookDirectory}/before-promotion";
+    static string? FindScript(string? setting) =>
+        ScriptPath().Match(setting ?? "") is { Success: true } match
+            ? match.Groups["path"].Value.Replace(@"'\''", "'", StringComparison.Ordinal)
+            : null;
 
-    static string TokenOf(ManagedMember member) => $"{member.HookDirectory}/catch-up.token";
+    [GeneratedRegex($@"(^|\s)((?<path>/[^\s']*/{Script})|'(?<path>/([^']|'\\'')*/{Script})')(\s|$)")]
+    private static partial Regex ScriptPath();
+
+    [GeneratedRegex(@"(?<= )(--refuse-incomplete|--timeout [\w.]+)(?= )")]
+    private static partial Regex Option();
 }

@@ -6,13 +6,16 @@ internal interface IHook
     /// <summary>The name of the hook and of its marker file.</summary>
     string Name { get; }
 
+    /// <summary>Checks whether the member should have the hook, so that it is renewed and checked.</summary>
+    bool IsExpected(ManagedMember member);
+
     /// <summary>Returns the changes in their order. After any part of them, the manager still works.</summary>
     Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation);
 
     /// <summary>Returns no change if the hook is not installed.</summary>
     Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation);
 
-    /// <summary>Tries the hook as the server's user, and returns what works, in sentences.</summary>
+    /// <summary>Tries the hook as the server's user, and returns the rest of "The hook …", in sentences.</summary>
     Task<string> TestAsync(ManagedMember member, CancellationToken cancellation);
 }
 

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Primacy.DataDirectory;
+using Primacy.Losses.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;
@@ -19,6 +20,11 @@ internal sealed record ManagedMember(
 
     public const UnixFileMode Executable = Private | UnixFileMode.UserExecute;
 
+    public const string Outdated = "The hook is from another version of Primacy; 'primacy hooks install' renews it.";
+
+    /// <summary>The end of the name of <see cref="HookDirectory"/>.</summary>
+    public const string HookSuffix = ".hooks";
+
     /// <summary>The data directory, without symbolic links.</summary>
     public string DataDirectory { get; } = RejoinDirectories.ResolveLinks(ConfiguredDirectory);
 
@@ -27,7 +33,22 @@ internal sealed record ManagedMember(
     /// <summary>The directory of all that the hooks keep. Neither a rewind nor a clone changes it.</summary>
     public string KeptDirectory => $"{DataDirectory}.rescue";
 
-    public string HookDirectory => $"{KeptDirectory}/hooks";
+    /// <summary>The directory of the markers, which the service reads. Version 0.4 had the hooks there, too.</summary>
+    public string MarkerDirectory => $"{KeptDirectory}/hooks";
+
+    /// <summary>
+    /// The directory of all that the manager's file names, which has to last as long as that file. A rewind would
+    /// delete it within the data directory.
+    /// </summary>
+    public string HookDirectory =>
+        Configuration.Path.StartsWith($"{DataDirectory}/", StringComparison.Ordinal)
+            ? MarkerDirectory
+            : Configuration.Path + HookSuffix;
+
+    /// <summary>False on a new volume, and until a clone has copied the control file, which comes last.</summary>
+    public bool HasServer => File.Exists($"{DataDirectory}/global/pg_control");
+
+    public bool IsRunning => HasServer && new LocalServer(DataDirectory, "", []).IsRunning;
 
     /// <summary>The directory in which the manager finds PostgreSQL's programs without the hooks.</summary>
     public string Programs =>
@@ -37,7 +58,11 @@ internal sealed record ManagedMember(
                 ?.Variables.GetValueOrDefault("PATH")
                 ?.Split(':')
                 .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
-                ?? Path.GetDirectoryName(LocalServer.Open(DataDirectory, null, null).Programs.PathOf("postgres"))!;
+                ?? FindPrograms();
+
+    /// <summary>Returns a path, or its nearest parent that exists.</summary>
+    public static string FindExisting(string path) =>
+        Path.Exists(path) || Path.GetDirectoryName(path) is not { } parent ? path : FindExisting(parent);
 
     /// <summary>Returns a setting of repmgr, or one in Patroni's section "postgresql"; null if it is empty.</summary>
     public string? GetSetting(string name) => Configuration.Get(name)?.ToString();
@@ -71,32 +96,69 @@ internal sealed record ManagedMember(
     public HookChange Run(string description, string script, params string[] values) =>
         new(description, cancellation => Owner.RunScriptAsync(script, values, cancellation));
 
-    /// <summary>Writes the marker by which the service knows a hook. It counts while a file contains a text.</summary>
+    /// <summary>
+    /// Writes the marker by which the service knows a hook. It counts while a file contains a text. It lies among the
+    /// hook's files and is only linked, so that it disappears with them.
+    /// </summary>
     /// <param name="file">That file; null for the manager's configuration.</param>
-    public HookChange Mark(string hook, string text, string? file = null) =>
-        Write(MarkerOf(hook), $"{file ?? Configuration.Path}\n{text}\n", Private) with
-        {
-            Description = $"Write {MarkerOf(hook)}, which shows the hook to Primacy's service",
-        };
+    public IEnumerable<HookChange> Mark(string hook, string text, string? file = null)
+    {
+        yield return Write($"{HookDirectory}/{hook}", $"{file ?? Configuration.Path}\n{text}\n", Private);
+        if (HookDirectory != MarkerDirectory)
+            yield return Link(MarkerOf(hook), $"{HookDirectory}/{hook}") with
+            {
+                Description = $"Link {MarkerOf(hook)}, which shows the hook to Primacy's service",
+            };
+    }
 
     public HookChange Unmark(string hook) => Delete(MarkerOf(hook));
 
     public bool IsMarked(string hook) => File.Exists(MarkerOf(hook));
 
+    /// <summary>Replaces the notes of a kind; see <see cref="HookNotes"/>.</summary>
+    /// <param name="value">The rest of the note's name; null for no note.</param>
+    public IEnumerable<HookChange> SetNote(string kind, string? value)
+    {
+        var path = $"{KeptDirectory}/{kind}{value}";
+        foreach (var former in Directory.Exists(KeptDirectory) ? Directory.GetFiles(KeptDirectory, $"{kind}*") : [])
+        {
+            if (value is null || former != path)
+                yield return Delete(former);
+        }
+        if (value is not null)
+            yield return Write(path, "", Private) with
+            {
+                Description = $"Write {path}, for Primacy's service",
+            };
+    }
+
+    /// <summary>Replaces a part of a hook of version 0.4 by a link, because a template may still name it.</summary>
+    public IEnumerable<HookChange> Forward(string name, bool isNeeded = false)
+    {
+        var (path, target) = ($"{MarkerDirectory}/{name}", $"{HookDirectory}/{name}");
+        if (path == target || !(isNeeded || Path.Exists(path)))
+            yield break;
+        if (new FileInfo(path).LinkTarget is null)
+            yield return Delete(path);
+        yield return Link(path, target);
+    }
+
+    /// <summary>Creates a directory that belongs to the server's user.</summary>
+    public async Task<List<HookChange>> PlanCreateAsync(string path, CancellationToken cancellation)
+    {
+        if (Directory.Exists(path))
+            return [];
+        var writer = await FindWriterAsync(FindExisting(Path.GetDirectoryName(path)!), cancellation);
+        const string Create = """(umask 022; mkdir -p "${1%/*}/"); mkdir "$1"; chown -h "$2": "$1" """;
+        return [new($"Create {path}", stop => writer.RunScriptAsync(Create, [path, Owner.Name], stop))];
+    }
+
     /// <summary>Creates <see cref="KeptDirectory"/>, under each name that the data directory has.</summary>
     public async Task<List<HookChange>> PlanDirectoryAsync(CancellationToken cancellation)
     {
-        var changes = new List<HookChange>();
+        var changes = await PlanCreateAsync(KeptDirectory, cancellation);
         var parent = RejoinDirectories.ResolveLinks(Path.GetDirectoryName(ConfiguredDirectory)!);
         var alias = Path.Combine(parent, $"{Path.GetFileName(ConfiguredDirectory)}.rescue");
-        if (!Directory.Exists(KeptDirectory))
-        {
-            var writer = await FindWriterAsync(Path.GetDirectoryName(KeptDirectory)!, cancellation);
-            const string Create = """mkdir "$1"; chown -h "$2": "$1" """;
-            changes.Add(
-                new($"Create {KeptDirectory}", stop => writer.RunScriptAsync(Create, [KeptDirectory, Owner.Name], stop))
-            );
-        }
         if (RejoinDirectories.ResolveLinks(alias) != RejoinDirectories.ResolveLinks(KeptDirectory))
         {
             var writer = await FindWriterAsync(parent, cancellation);
@@ -132,5 +194,27 @@ internal sealed record ManagedMember(
             IsDone = Process is null,
         };
 
-    string MarkerOf(string hook) => $"{HookDirectory}/{hook}";
+    string MarkerOf(string hook) => $"{MarkerDirectory}/{hook}";
+
+    /// <summary>Without a server, it takes those in PATH, or else those of the newest package.</summary>
+    string FindPrograms()
+    {
+        if (HasServer)
+            return Path.GetDirectoryName(LocalServer.Open(DataDirectory, null, null).Programs.PathOf("postgres"))!;
+        string[] packages =
+        [
+            .. Directory.Exists("/usr/lib/postgresql") ? Directory.GetDirectories("/usr/lib/postgresql") : [],
+            .. Directory.GetDirectories("/usr", "pgsql-*"),
+        ];
+        return (Environment.GetEnvironmentVariable("PATH") ?? "")
+                .Split(':')
+                .Concat(
+                    packages
+                        .OrderByDescending(one => one.Length)
+                        .ThenByDescending(one => one, StringComparer.Ordinal)
+                        .Select(one => $"{one}/bin")
+                )
+                .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
+            ?? throw new HookException($"pg_rewind was not found: set its directory in {Configuration.Path}");
+    }
 }

@@ -18,6 +18,12 @@ internal abstract class ManagerConfiguration(string path)
     /// <summary>The file that is edited.</summary>
     public string Path => path;
 
+    /// <summary>All files that the manager is given.</summary>
+    public virtual IReadOnlyList<string> Files => [path];
+
+    /// <summary>Returns the start of the comment that keeps a former line of a setting.</summary>
+    public static string FormerPrefixOf(string name) => $"# {name} before primacy hooks: ";
+
     /// <summary>Returns the comment that ends the line of a setting which Primacy has written.</summary>
     public static string SignatureOf(string name) => $" # {name} is set by primacy hooks";
 
@@ -25,6 +31,9 @@ internal abstract class ManagerConfiguration(string path)
 
     /// <summary>Returns the value that a setting would have without the hooks.</summary>
     public JsonNode? GetFormer(string name) => Find(Without(Read(), name), name);
+
+    /// <summary>Returns that value only if it is set on this host, and not for the whole cluster.</summary>
+    public JsonNode? GetFormerLocal(string name) => FindLocal(Without(Read(), name), name);
 
     /// <exception cref="HookException">The file has a form that cannot be edited.</exception>
     public HookChange Set(string name, JsonNode value) =>
@@ -39,13 +48,13 @@ internal abstract class ManagerConfiguration(string path)
     /// <summary>Returns the value that a setting has if the edited file has this text.</summary>
     protected abstract JsonNode? Find(string text, string name);
 
+    protected virtual JsonNode? FindLocal(string text, string name) => Find(text, name);
+
     /// <summary>Returns the line of a setting, without indentation.</summary>
     protected abstract string Format(string name, JsonNode value);
 
     /// <summary>Returns the indexes of the present lines of a setting, and the place for a new line.</summary>
     protected abstract (IEnumerable<int> Present, int Index, int Indent) Locate(string[] lines, string name);
-
-    static string FormerPrefixOf(string name) => $"# {name} before primacy hooks: ";
 
     string Read() => Decode(File.ReadAllBytes(_target));
 

@@ -7,6 +7,8 @@ namespace Primacy.Hooks;
 /// <summary>Finds the members on this host: by their managers' processes, and by the packages' usual files.</summary>
 internal sealed class MemberSearch(CancellationToken cancellation)
 {
+    const string UsualOwner = "postgres";
+
     readonly List<ManagerProcess> _processes = ManagerProcess.List();
 
     /// <summary>The reasons why a process or a given file has not led to a member.</summary>
@@ -20,6 +22,8 @@ internal sealed class MemberSearch(CancellationToken cancellation)
         var members = (await ListAsync(configFile)).FindAll(one => data is null || one.DataDirectory == Resolve(data));
         if (members.Exists(one => one.Process is not null))
             members.RemoveAll(one => one.Process is null);
+        if (members.Exists(one => one.HasServer))
+            members.RemoveAll(one => one is { HasServer: false, Process: null });
         return members switch
         {
             [var only] => only,
@@ -83,9 +87,7 @@ internal sealed class MemberSearch(CancellationToken cancellation)
                 : (new RepmgrConfiguration(file), "data_directory");
         var setting = configuration.Get(key) ?? throw new HookException($"{file} does not set {key}");
         var data = Path.GetFullPath(Path.Combine(process?.WorkingDirectory ?? "", $"{setting}"));
-        var owner =
-            await Account.OwnerOfAsync(data, cancellation)
-            ?? throw new HookException($"{data}, the {key} of {file}, does not exist for {Account.Current.Name}");
+        var owner = await FindOwnerAsync(data);
         if (owner.Name is "root" or "UNKNOWN")
             throw new HookException($"{data} must belong to a user with a name, and not to root");
         if (owner != Account.Current && !Environment.IsPrivilegedProcess)
@@ -93,8 +95,19 @@ internal sealed class MemberSearch(CancellationToken cancellation)
         // Any user can start a process with the name of a manager, and so would choose what runs as the owner.
         if (process is not null && await Account.OwnerOfAsync($"/proc/{process.Id}", cancellation) != owner)
             throw new HookException($"process {process.Id} uses {file}, but does not run as {owner.Name}");
-        return File.Exists(Path.Combine(data, "PG_VERSION"))
-            ? new(manager, configuration, Path.TrimEndingDirectorySeparator(data), owner, process)
-            : throw new HookException($"{data}, the {key} of {file}, has no server yet");
+        return new(manager, configuration, Path.TrimEndingDirectorySeparator(data), owner, process);
+    }
+
+    /// <summary>On a new volume, it is the user that can create the data directory, or else the usual one.</summary>
+    async Task<Account> FindOwnerAsync(string data)
+    {
+        var owner = await Account.OwnerOfAsync(ManagedMember.FindExisting(data), cancellation);
+        if (owner is not null && (owner.Name is not "root" || File.Exists(Path.Combine(data, "PG_VERSION"))))
+            return owner;
+        if (!Environment.IsPrivilegedProcess)
+            return Account.Current;
+        return await Account.Current.SucceedsAsync("""id "$1" """, UsualOwner, cancellation)
+            ? new(UsualOwner)
+            : throw new HookException($"{data} has no server yet: create that directory for the server's user");
     }
 }

@@ -18,6 +18,8 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
 
     static readonly JsonSerializerOptions Readable = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
+    public override IReadOnlyList<string> Files => files;
+
     /// <param name="path">A file, or a directory of files.</param>
     public static PatroniConfiguration Open(string path, ManagerProcess? process)
     {
@@ -31,13 +33,11 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
 
     public static bool IsYaml(string file) => System.IO.Path.GetExtension(file) is ".yml" or ".yaml";
 
+    protected override JsonNode? FindLocal(string text, string name) => ToJson(FindNode(text, name));
+
     protected override JsonNode? Find(string text, string name)
     {
-        if (process?.Variables.GetValueOrDefault($"PATRONI_POSTGRESQL_{name.ToUpperInvariant()}") is { } variable)
-            return variable;
-        var local = files
-            .Select(file => ChildOf(Parse(file, file == Path ? text : File.ReadAllText(file)), name))
-            .LastOrDefault(value => value is not null);
+        var local = FindNode(text, name);
         if (local is not null || name is "data_dir")
             return ToJson(local);
         var dynamic = System.IO.Path.Combine(
@@ -69,6 +69,13 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
         bool ContinuesValue(string line) =>
             line.Trim() is "" or ['#', ..] || line.Length - line.TrimStart().Length > indent;
     }
+
+    YamlNode? FindNode(string text, string name) =>
+        process?.Variables.GetValueOrDefault($"PATRONI_POSTGRESQL_{name.ToUpperInvariant()}") is { } variable
+            ? new YamlScalarNode(variable)
+            : files
+                .Select(file => ChildOf(Parse(file, file == Path ? text : File.ReadAllText(file)), name))
+                .LastOrDefault(value => value is not null);
 
     static YamlMappingNode? Parse(string file, string text)
     {

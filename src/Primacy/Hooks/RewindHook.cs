@@ -1,4 +1,6 @@
 using System.Text.Json.Nodes;
+using Primacy.Losses.Fetching;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;
@@ -10,12 +12,17 @@ namespace Primacy.Hooks;
 internal sealed class RewindHook : IHook
 {
     /// <summary>The end of the wrapper's directory, which needs no escapes in a manager's configuration.</summary>
-    const string BinSuffix = ".rescue/hooks/bin";
+    const string BinSuffix = "hooks/bin";
+
+    /// <summary>The script to which the other programs for repmgr link. The wrapper knows this name.</summary>
+    const string ProgramScript = "run-program";
 
     /// <summary>The first Patroni with the setting bin_name. None reads bin_dir again without a restart.</summary>
     static readonly Version BinNameSince = new(3, 0, 3);
 
-    public string Name => "rewind";
+    public string Name => MemberHooks.RewindName;
+
+    public bool IsExpected(ManagedMember member) => true;
 
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
@@ -25,17 +32,24 @@ internal sealed class RewindHook : IHook
             Environment.ProcessPath is { } own && Path.GetFileName(own) is "primacy"
                 ? [member.Link($"{BinOf(member)}/primacy", own)]
                 : [];
+        // In the place of the real program, the wrapper finds primacy through that link.
+        HookChange[] last =
+        [
+            .. member.Forward("bin", isNeeded: true),
+            .. member.SetNote(HookNotes.Removed + Name, null),
+        ];
         if (member.Manager is HaManagers.Repmgr)
-            return [.. changes, .. PlanForRepmgr(member)];
+            return [.. changes, .. PlanForRepmgr(member), .. member.Mark(Name, BinSuffix), .. last];
         var replaced = new ReplacedProgram(member);
         return replaced.IsReplaced || await ReadVersionAsync(member, cancellation) < BinNameSince
             ?
             [
                 .. changes,
                 .. await replaced.PlanAsync(cancellation),
-                member.Mark(Name, RewindWrapper.Signature, replaced.Path),
+                .. member.Mark(Name, RewindWrapper.Signature, replaced.Path),
+                .. last,
             ]
-            : [.. changes, .. PlanForPatroni(member)];
+            : [.. changes, .. PlanForPatroni(member), .. member.Mark(Name, BinSuffix), .. last];
     }
 
     public async Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation)
@@ -62,18 +76,32 @@ internal sealed class RewindHook : IHook
             member.Manager is HaManagers.Repmgr
                 ? Path.Combine(member.GetSetting("pg_bindir") ?? member.Programs, "pg_rewind")
                 : FindProgram(member, member.Configuration.Get("bin_name"));
-        if (!member.IsMarked(Name) || !RewindWrapper.IsAt(called))
+        if (!RewindWrapper.IsAt(called))
             throw new HookException(
                 $"{member.ManagerName} calls {called} without the hook. Run: primacy hooks install"
             );
+        if (!member.IsMarked(Name))
+            throw new HookException(
+                $"the rewind hook is not installed for {member.DataDirectory}. Run: primacy hooks install"
+            );
         RequireRewinds(member);
         var result = await RewindWrapper.TestAsync(member, called, cancellation);
+        foreach (var name in (string[])["rewind_failure", "diverged_timelines"])
+        {
+            if (member.Manager is HaManagers.Patroni && IsOn(member, $"remove_data_directory_on_{name}"))
+                result +=
+                    $" Warning: with remove_data_directory_on_{name}, Patroni can delete commits that the hook "
+                    + "could not save. Turn that setting off.";
+        }
         return await File.ReadAllTextAsync(called, cancellation) == RewindWrapper.Text
             ? result
-            : $"{result} The hook is from another version of Primacy; 'primacy hooks install' renews it.";
+            : $"{result} {ManagedMember.Outdated}";
     }
 
-    static string BinOf(ManagedMember member) => member.DataDirectory + BinSuffix;
+    static string BinOf(ManagedMember member) => $"{member.HookDirectory}/bin";
+
+    static bool IsOn(ManagedMember member, string setting) =>
+        member.GetSetting(setting)?.ToUpperInvariant() is not (null or "FALSE" or "OFF" or "NO" or "0");
 
     static string FindProgram(ManagedMember member, JsonNode? binNames) =>
         Path.Combine(member.Programs, (binNames as JsonObject)?["pg_rewind"]?.ToString() ?? "pg_rewind");
@@ -82,18 +110,17 @@ internal sealed class RewindHook : IHook
     static void RefuseManualSetting(ManagedMember member)
     {
         var name = member.Manager is HaManagers.Repmgr ? "pg_bindir" : "bin_name";
-        if (member.GetFormerSetting(name)?.Contains(BinSuffix, StringComparison.Ordinal) is true)
+        var former = member.GetFormerSetting(name) ?? "";
+        if (Array.Exists([".", ".rescue/"], one => former.Contains(one + BinSuffix, StringComparison.Ordinal)))
             throw new HookException(
                 $"{name} was set to the hook by hand: restore its former value in {member.Configuration.Path} first"
             );
     }
 
+    /// <summary>Without a server, the dynamic configuration is unknown.</summary>
     static void RequireRewinds(ManagedMember member)
     {
-        if (
-            member.Manager is HaManagers.Patroni
-            && member.GetSetting("use_pg_rewind")?.ToUpperInvariant() is null or "FALSE" or "OFF" or "NO" or "0"
-        )
+        if (member is { Manager: HaManagers.Patroni, HasServer: true } && !IsOn(member, "use_pg_rewind"))
             throw new HookException(
                 "Patroni never calls pg_rewind on this member. Allow it with: "
                     + "patronictl edit-config -s postgresql.use_pg_rewind=true"
@@ -113,30 +140,34 @@ internal sealed class RewindHook : IHook
         names["pg_rewind"] = wrapper;
         yield return member.Write(wrapper, RewindWrapper.Text, ManagedMember.Executable);
         yield return AfterTest(member, wrapper, member.Set("bin_name", names));
-        yield return member.Mark(Name, BinSuffix);
     }
 
     /// <summary>repmgr has one setting for all programs, so it gets a directory with links to the others.</summary>
     IEnumerable<HookChange> PlanForRepmgr(ManagedMember member)
     {
         var (bin, programs) = (BinOf(member), member.Programs);
-        var others = Array.FindAll(
-            Directory.GetFiles(programs),
-            one => Path.GetFileNameWithoutExtension(one) is not ("pg_rewind" or "primacy")
-        );
-        const string LinkAll = """mkdir -p "$1"; ln -sf -t "$@" """;
-        yield return member.Run($"Link the programs of {programs} into {bin}", LinkAll, [bin, .. others]) with
+        var script = $"{member.HookDirectory}/{ProgramScript}";
+        string[] names =
+        [
+            .. Directory
+                .GetFiles(programs)
+                .Select(one => Path.GetFileName(one))
+                .Where(one => Path.GetFileNameWithoutExtension(one) is not ("pg_rewind" or "primacy")),
+            .. RewindWrapper.IsAt($"{programs}/pg_rewind") ? [] : (string[])[$"pg_rewind{RewindWrapper.RealSuffix}"],
+        ];
+        yield return member.Write(script, HookScripts.ForPrograms(member), ManagedMember.Executable);
+        const string LinkAll =
+            """mkdir -p "$1"; cd "$1"; script=$2; shift 2; for one; do ln -sfT "$script" "./$one"; done""";
+        yield return member.Run($"Link the programs of {programs} into {bin}", LinkAll, [bin, script, .. names]) with
         {
-            IsDone = others.All(one => new FileInfo($"{bin}/{Path.GetFileName(one)}").LinkTarget == one),
+            IsDone = names.All(one => new FileInfo($"{bin}/{one}").LinkTarget == script),
         };
-        if (!RewindWrapper.IsAt($"{programs}/pg_rewind"))
-            yield return member.Link($"{bin}/pg_rewind{RewindWrapper.RealSuffix}", $"{programs}/pg_rewind");
+        yield return member.Link($"{bin}/programs", programs);
         yield return member.Write($"{bin}/pg_rewind", RewindWrapper.Text, ManagedMember.Executable);
         // In a switchover, repmgr would look for itself in the new pg_bindir on the other host, which may not have it.
         if (member.GetFormerSetting("repmgr_bindir") is null)
             yield return member.Set("repmgr_bindir", File.Exists($"{programs}/repmgr") ? programs : "/usr/bin");
         yield return AfterTest(member, $"{bin}/pg_rewind", member.Set("pg_bindir", bin));
-        yield return member.Mark(Name, BinSuffix);
     }
 
     /// <summary>A wrapper that does not run would keep the manager from rewinding.</summary>

@@ -37,7 +37,14 @@ internal static class RewindWrapper
             from variable in member.Process?.Variables ?? []
             where variable.Key is "PATH" || variable.Key.StartsWith("PRIMACY_RESCUE_", StringComparison.Ordinal)
             select $"{variable.Key}={variable.Value}";
-        string[] words = [.. variables, path, "--self-test", "-D", member.DataDirectory];
-        return (await member.Owner.RunScriptAsync("""env "$@" """, words, cancellation)).ReplaceLineEndings(" ");
+        string[] arguments = member.HasServer ? ["--self-test", "-D", member.DataDirectory] : ["--version"];
+        var output = await member.Owner.RunScriptAsync(
+            """env "$@" """,
+            [.. variables, path, .. arguments],
+            cancellation
+        );
+        return member.HasServer
+            ? $"works. {output.ReplaceLineEndings(" ")}"
+            : "is installed. 'primacy hooks check' tries it when the server exists.";
     }
 }

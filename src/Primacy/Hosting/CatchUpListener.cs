@@ -22,6 +22,7 @@ internal sealed partial class CatchUpListener(
     IServiceProvider services,
     WatchedClusters clusters,
     ArchiveWatch archive,
+    CatchUpListenerState state,
     DeniedRequestLog denied,
     TimeProvider time,
     ILogger<CatchUpListener> logger
@@ -48,7 +49,9 @@ internal sealed partial class CatchUpListener(
     {
         while (!stop.IsCancellationRequested)
         {
-            await ApplyAsync(_options?.CatchUp);
+            var options = _options?.CatchUp;
+            await ApplyAsync(options);
+            state.Set(options, _fault);
             await archive.UpdateAsync(stop);
             var isUsed = _options?.Clusters.Any(one => one.RepairOptions.AllowsCatchUp) is true;
             await _changed
@@ -135,18 +138,7 @@ internal sealed partial class CatchUpListener(
         await result.ExecuteAsync(context);
     }
 
-    /// <summary>Reads the file each time, so that deleting it revokes the credential.</summary>
-    static bool HasSecret(string file, string secret)
-    {
-        try
-        {
-            return CatchUpCredential.Parse(File.ReadAllText(file))?.Admits(secret) is true;
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            return false;
-        }
-    }
+    static bool HasSecret(string file, string secret) => CatchUpCredential.Read(file)?.Admits(secret) is true;
 
     [LoggerMessage(Level = LogLevel.Error, Message = "Listening for catch-ups failed, will retry: {Reason}")]
     partial void LogFailed(string reason);

@@ -50,6 +50,7 @@ internal static class LossServices
         services.AddLoop<LossWorker>((worker, stop) => worker.RunAsync(stop));
         services.AddSingleton<ArchiveWatch>();
         services.AddSingleton<CatchUpService>();
+        services.AddSingleton<CatchUpListenerState>();
         services.AddSingleton<CatchUpListener>();
         services.AddLoop<CatchUpListener>((listener, stop) => listener.RunAsync(stop));
     }

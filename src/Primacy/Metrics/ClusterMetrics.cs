@@ -30,6 +30,7 @@ internal sealed class ClusterMetrics(
         Verdicts();
         Diverged();
         Incidents();
+        new ProtectionMetrics(writer, clusters).Write();
         writer.Gauge("primacy_last_cycle_timestamp_seconds", "Unix time at which the last check of the cluster ended.");
         Each(s => (s.At - DateTimeOffset.UnixEpoch).TotalSeconds);
         writer.Gauge(

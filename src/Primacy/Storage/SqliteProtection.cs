@@ -8,10 +8,12 @@ internal sealed class SqliteProtection(JournalFile file) : IProtectionStore
     public EquatableArray<string> Load(string cluster) =>
         [.. file.Query($"SELECT met FROM protection WHERE cluster = {cluster} ORDER BY met", row => row.GetString(0))];
 
-    public void Add(string cluster, EquatableArray<string> met) =>
+    public void Change(string cluster, EquatableArray<string> met, EquatableArray<string> forgotten) =>
         file.Write(connection =>
         {
             foreach (var requirement in met)
                 connection.Execute($"INSERT OR IGNORE INTO protection VALUES ({cluster}, {requirement})");
+            foreach (var requirement in forgotten)
+                connection.Execute($"DELETE FROM protection WHERE cluster = {cluster} AND met = {requirement}");
         });
 }

@@ -15,6 +15,9 @@ public sealed class ProtectionTrackerTests
     bool _savesRows = true;
     string? _storageFault;
     HookState _hook;
+    HookState _catchUp = HookState.Missing;
+    EquatableArray<string> _removed;
+    CatchUpAccess? _access;
     RepairReadiness? _readiness;
     ProtectionTracker _tracker = new(MetBefore: []);
 
@@ -113,6 +116,37 @@ public sealed class ProtectionTrackerTests
 
         Assert.Equal("Partly Undetermined", Check(1));
         Assert.Equal("Partly Present", Check(901));
+    }
+
+    [Theory]
+    [InlineData("Missing", "primacy hooks install")]
+    [InlineData("Unknown", "primacy init")]
+    public void Hook_IsLostOnAllMembersDuringARestart_WarnsUntilItIsRemoved(string state, string advice)
+    {
+        _hook = HookState.Installed;
+        Check(0);
+        (_tracker, _readiness, _hook) = (new(_tracker.MetBefore), null, Enum.Parse<HookState>(state));
+        Poll(1);
+
+        Assert.Equal("Partly Undetermined", Check(2));
+        Assert.Equal("Partly Present", Check(902));
+        Assert.Contains(advice, _tracker.State!.Advice, StringComparison.Ordinal);
+        (_hook, _removed) = (HookState.Missing, ["rewind"]);
+        Assert.Equal("Protected Absent", Check(903));
+        _removed = [];
+        Assert.Equal("Protected Absent", Check(904));
+    }
+
+    [Theory]
+    [InlineData(null, "A", "Protected")]
+    [InlineData(null, "B", "Partly")]
+    [InlineData("The port is in use.", null, "Partly")]
+    public void CatchUpHook_ThatTheServiceWouldNotServe_IsBroken(string? fault, string? digest, string level)
+    {
+        (_hook, _catchUp, _access) = (HookState.Installed, HookState.Installed, new(fault, digest));
+
+        Assert.StartsWith(level, Check(0), StringComparison.Ordinal);
+        Assert.Equal(level is "Partly", _tracker.State!.Hooks[0].CatchUp is HookState.Broken);
     }
 
     [Fact]
@@ -234,7 +268,7 @@ public sealed class ProtectionTrackerTests
         var members = _cluster.Members.Select(one => new MemberRepairReadiness(one.Id, [.. requirements])
         {
             WasChecked = one.State is not null,
-            Hooks = new(one.Id, _hook, HookState.Missing),
+            Hooks = new(one.Id, _hook, _catchUp) { Removed = _removed, TokenDigest = "A" },
         });
         _readiness = new("orders", Noon.AddSeconds(second), [.. members]);
         return Poll(second);
@@ -248,6 +282,7 @@ public sealed class ProtectionTrackerTests
             new(view, new() { Code = _verdict, Summary = "" }, _context, _readiness, _savesRows)
             {
                 StorageFault = _storageFault,
+                CatchUp = _access,
             }
         );
         return $"{_tracker.State!.Level} {_tracker.Warning.GetType().Name}";

@@ -25,12 +25,16 @@ public sealed class WalFunctionsTests
             mkdir -m 0 rescue-closed && printf 'bin_name: hook\n # pre_promote: hook\n' >patroni.yml
             printf '%s\n' $PWD/patroni.yml bin_name >hooks/rewind
             printf '%s\n' $PWD/patroni.yml pre_promote >hooks/catch-up
+            touch {HookNotes.Token}0A {HookNotes.Removed}rewind
             """
         );
 
         var segment = $"/pg_wal/{(await files.ListAsync("/pg_wal")).Keys.Max()}";
         Assert.Equal(MemberFiles.PieceBytes, (await files.ReadAsync(segment, 0)).Length);
-        Assert.Equal(new(new("db"), HookState.Installed, HookState.Broken), await files.ReadHooksAsync(new("db")));
+        Assert.Equal(
+            new(new("db"), HookState.Installed, HookState.Broken) { TokenDigest = "0A", Removed = ["rewind"] },
+            await files.ReadHooksAsync(new("db"))
+        );
         Assert.Empty(await files.ListAsync(Assert.Single(await files.ListKeptAsync())));
         foreach (
             var path in (string[])["/PG_VERSION", "/pg_wal/../PG_VERSION", ".rescue/patroni.yml", $"/base/..{segment}"]

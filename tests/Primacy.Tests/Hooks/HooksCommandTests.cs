@@ -12,6 +12,9 @@ public sealed class HooksCommandTests : IAsyncLifetime
     /// <summary>dpkg has a database of its own.</summary>
     const string Variables = "export PATH=$PWD:$PATH:/usr/sbin DPKG_ADMINDIR=$PWD/dpkg";
 
+    /// <summary>No test here connects to it.</summary>
+    static readonly string Token = $"primacy-catch-up https://127.0.0.1:1/ {new string('A', 64)} {new string('B', 64)}";
+
     LabCluster _lab = null!;
     RejoinedServer _host = null!;
 
@@ -41,6 +44,9 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await _host.ShellAsync("linked.rescue/hooks/bin/pg_rewind --help");
         await HooksAsync("install", 0, "Nothing needs to be changed");
 
+        // The service must not see a hook whose files are gone.
+        await _host.ShellAsync("mv p.yml.hooks gone && [ ! -e linked.rescue/hooks/rewind ] && mv gone p.yml.hooks");
+
         await _host.ShellAsync("chmod -w linked.rescue/");
         await HooksAsync("check", 1, "must be writable");
         await _host.ShellAsync("chmod u+w linked.rescue/ && cp original.yml p.yml");
@@ -48,6 +54,95 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await _host.ShellAsync("sed -i 's/: on/: off/' p.yml");
         await HooksAsync("install", 1, "use_pg_rewind=true");
         await HooksAsync("install -D /other", 1, "found for /other");
+    }
+
+    [Fact]
+    public async Task Hooks_OnANewHost_AreInstalledAndRemoved_AndOutlastTheDataVolume()
+    {
+        await UseNewVolumeAsync();
+
+        await HooksAsync("install --catch-up --token-file token", 0, "The catch-up hook is installed");
+        await _host.ShellAsync("rm -r volume && p.yml.hooks/bin/pg_rewind --help");
+
+        await HooksAsync("check", 1, "Run: primacy hooks install");
+        await HooksAsync("remove", 0, "Restore pre_promote");
+        await _host.ShellAsync("cmp p.yml original.yml && [ ! -e p.yml.hooks ] && [ ! -e volume ]");
+    }
+
+    [Fact]
+    public async Task PrePromote_AfterAChangeOfTheDataDirectory_RunsThePresentDynamicScript()
+    {
+        await UseNewVolumeAsync();
+        await HooksAsync("install --catch-up --token-file token", 0, "The catch-up hook is installed");
+        await _host.ShellAsync(
+            "mkdir upgraded && touch upgraded/postmaster.pid && sed -i s,volume/data,upgraded, p.yml"
+        );
+        var command = $"{PatroniConfiguration.Open($"{_lab.Directory}/p.yml", null).Get("pre_promote")}";
+
+        Assert.Equal("promoted", await PromoteAsync("""{"postgresql": {}}"""));
+        Assert.Equal("cancelled", await PromoteAsync("""{"postgresql": {"pre_promote": "false"}}"""));
+        Assert.Equal("promoted", await PromoteAsync("""{"postgresql": {"pre_promote": "touch \"it ran\""}}"""));
+        await _host.ShellAsync("[ -e 'it ran' ]");
+
+        async Task<string> PromoteAsync(string dynamic)
+        {
+            await _host.ShellAsync($"printf %s '{dynamic}' >upgraded/patroni.dynamic.json");
+            return (await _host.ShellAsync($"{command} >log 2>&1 && echo promoted || echo cancelled")).Trim();
+        }
+    }
+
+    [Fact]
+    public async Task Install_OverHooksOfVersion04_MovesBothWithTheirOptions_AndKeepsTheirPaths()
+    {
+        await UseNewVolumeAsync();
+        await _host.ShellAsync(
+            """
+            old=$PWD/volume/data.rescue/hooks
+            mkdir -p $old/bin && cp token $old/catch-up.token && touch $old/rewind $old/catch-up $old/bin/pg_rewind
+            echo "exec primacy hooks catch-up --refuse-incomplete --timeout 1m -D data" >$old/before-promotion
+            echo "  bin_name: { pg_rewind: $old/bin/pg_rewind } # bin_name is set by primacy hooks" >>p.yml
+            echo "  pre_promote: sh -c true $old/before-promotion frozen # pre_promote is set by primacy hooks" >>p.yml
+            """
+        );
+
+        await HooksAsync("install", 0, "The catch-up hook is installed");
+
+        await _host.ShellAsync(
+            """
+            if grep -e rescue -e frozen p.yml; then exit 1; fi
+            cmp token p.yml.hooks/catch-up.token
+            grep -e '--refuse-incomplete --timeout 1m' volume/data.rescue/hooks/before-promotion
+            volume/data.rescue/hooks/bin/pg_rewind --help | grep -e --target-pgdata
+            """
+        );
+        await HooksAsync("install", 0, "Nothing needs to be changed");
+    }
+
+    [Fact]
+    public async Task Repmgr_WithoutItsDataVolume_FindsTheProgramsThatItsFileNamesNow()
+    {
+        await _host.ShellAsync(
+            """printf "data_directory = '%s'\npg_bindir = '%s'\n" $PWD/volume/data $PWD/programs >r.conf"""
+        );
+        await HooksAsync("install", 0, "The rewind hook is installed", "r.conf");
+
+        await _host.ShellAsync("rm -r volume && mv programs upgraded && sed -i s,/programs,/upgraded, r.conf");
+
+        Assert.StartsWith(
+            "pg_basebackup (PostgreSQL)",
+            await _host.ShellAsync("r.conf.hooks/bin/pg_basebackup --version"),
+            StringComparison.Ordinal
+        );
+        await HooksAsync("remove", 0, "Restore pg_bindir", "r.conf");
+    }
+
+    [Fact]
+    public async Task Check_IfPatroniMayDeleteTheData_Warns()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.ShellAsync("echo '  remove_data_directory_on_rewind_failure: true' >>p.yml");
+
+        await HooksAsync("install", 0, "Warning: with remove_data_directory_on_rewind_failure");
     }
 
     [Fact]
@@ -77,13 +172,19 @@ public sealed class HooksCommandTests : IAsyncLifetime
             {Variables}
             chown root p.yml
             {TestedProgram.Path} hooks install --manager-config p.yml >&2
-            find p.yml linked.rescue linked.rescue/ -user root
+            find p.yml p.yml.hooks linked.rescue linked.rescue/ -user root
             """,
             [],
             TestContext.Current.CancellationToken
         );
 
         Assert.Equal("p.yml", ofRoot);
+    }
+
+    async Task UseNewVolumeAsync()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.ShellAsync($"sed -i s,/linked,/volume/data, p.yml original.yml && echo '{Token}' >token");
     }
 
     Task<string> SetVersionAsync(string version) =>
@@ -102,11 +203,11 @@ public sealed class HooksCommandTests : IAsyncLifetime
             """
         );
 
-    async Task HooksAsync(string arguments, int exit, string expected) =>
+    async Task HooksAsync(string arguments, int exit, string expected, string file = "p.yml") =>
         Assert.Contains(
             expected,
             await _host.ShellAsync(
-                $"{Variables}; set +e; {TestedProgram.Path} hooks {arguments} --manager-config p.yml; [ $? = {exit} ]"
+                $"{Variables}; set +e; {TestedProgram.Path} hooks {arguments} --manager-config {file}; [ $? = {exit} ]"
             ),
             StringComparison.Ordinal
         );

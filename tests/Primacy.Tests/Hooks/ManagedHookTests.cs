@@ -56,7 +56,8 @@ public sealed class ManagedHookTests
             );
             Assert.Equal(configuration, hosts.Read("db1", file));
             Assert.NotNull(new FileInfo($"{hosts.ProgramDirectory}/pg_rewind").LinkTarget);
-            await HooksAsync($"remove --purge --manager-config {file}", 0);
+            await HooksAsync($"remove --purge --manager-config {file} </dev/null", 1);
+            await HooksAsync($"remove --purge --yes --manager-config {file}", 0);
             Assert.False(Directory.Exists($"{hosts.Home("db1")}/data.rescue"));
         }
         finally

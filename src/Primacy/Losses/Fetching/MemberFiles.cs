@@ -46,7 +46,9 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
     /// <summary>Returns the directories of WAL that a hook, a rescue or a rejoin may have kept.</summary>
     public async Task<List<string>> ListKeptAsync() =>
         [
-            .. (await ListAsync(".rescue")).Keys.Select(name => $".rescue/{name}/pg_wal"),
+            .. (await ListAsync(".rescue"))
+                .Keys.Where(name => !name.StartsWith(HookNotes.Prefix, StringComparison.Ordinal))
+                .Select(name => $".rescue/{name}/pg_wal"),
             .. (await ListAsync("/..")).Keys.Select(suffix => $"{suffix}/pg_wal"),
             .. (await ListAsync("/base")).Keys.Select(suffix => $"/base/pgsql_tmp{suffix}/old/pg_wal"),
         ];
@@ -70,8 +72,15 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
     public async Task<byte[]> ReadAsync(string path, ulong start) =>
         Convert.FromBase64String(await CallAsync(WalFunctions.Read, path, $"{start}", $"{PieceBytes}") ?? "");
 
-    public async Task<MemberHooks> ReadHooksAsync(InstanceId instance) =>
-        new(instance, await ReadHookAsync("rewind"), await ReadHookAsync("catch-up"));
+    public async Task<MemberHooks> ReadHooksAsync(InstanceId instance)
+    {
+        var notes = (await ListAsync(".rescue")).Keys.Order(StringComparer.Ordinal).ToArray();
+        return new(instance, await ReadHookAsync(MemberHooks.RewindName), await ReadHookAsync(MemberHooks.CatchUpName))
+        {
+            Removed = [.. HookNotes.Read(notes, HookNotes.Removed)],
+            TokenDigest = HookNotes.Read(notes, HookNotes.Token).FirstOrDefault(),
+        };
+    }
 
     public ValueTask DisposeAsync() => session.DisposeAsync();
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.CatchUp;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Muting;
@@ -12,8 +13,8 @@ internal interface IProtectionStore
 {
     EquatableArray<string> Load(string cluster);
 
-    /// <summary>Adds requirements to those that are stored.</summary>
-    void Add(string cluster, EquatableArray<string> met);
+    /// <summary>Adds requirements to those that are stored, and deletes others.</summary>
+    void Change(string cluster, EquatableArray<string> met, EquatableArray<string> forgotten);
 }
 
 /// <summary>Steps the <see cref="ProtectionTracker"/> of each cluster. It queries no server.</summary>
@@ -27,6 +28,7 @@ internal sealed partial class ProtectionMonitor(
     RepairReadinessCheck check,
     IProtectionStore store,
     SplitStore copies,
+    CatchUpListenerState catchUp,
     TimeProvider time,
     ILogger<ProtectionMonitor> logger
 )
@@ -75,6 +77,7 @@ internal sealed partial class ProtectionMonitor(
             Policy = snapshot.Sites?.Policy ?? cluster.Policy.Analysis,
             Sites = snapshot.Sites,
             StorageFault = snapshot.JournalError ?? copies.FindDiskFault(),
+            CatchUp = catchUp.GetAccess(cluster),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));
         if (before.State is { } former && after.State is { } state && state.Level != former.Level)
@@ -89,8 +92,8 @@ internal sealed partial class ProtectionMonitor(
             return tracker;
         try
         {
-            if (tracker.MetBefore.Count > 0)
-                store.Add(cluster.Name, tracker.MetBefore);
+            if (tracker.MetBefore.Count + stored.Count > 0)
+                store.Change(cluster.Name, tracker.MetBefore, [.. stored.Except(tracker.MetBefore)]);
             _stored[cluster.Name] = store.Load(cluster.Name);
             return tracker with { MetBefore = _stored[cluster.Name] };
         }

@@ -1,0 +1,83 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// Compares the hooks of the members with those that the cluster should have. Hooks are optional, but one that a member
+/// has ever had is expected on all, until the operator removes it.
+/// </summary>
+/// <param name="members">The members that have answered.</param>
+/// <param name="remembered">The stored names, among them the last <see cref="Remembered"/>.</param>
+internal sealed class HookCoverage(
+    IReadOnlyList<MemberHooks> members,
+    EquatableArray<string> remembered,
+    CatchUpAccess? access
+)
+{
+    const string Prefix = "hook:";
+
+    /// <summary>The names under which the expected hooks are stored.</summary>
+    public IEnumerable<string> Remembered => Expected.Select(hook => Prefix + hook);
+
+    IEnumerable<string> Expected =>
+        MemberHooks.Names.Where(hook =>
+            members.Any(one => one.StateOf(hook) is HookState.Installed or HookState.Broken)
+            || (remembered.Contains(Prefix + hook) && !members.Any(one => one.Removed.Contains(hook)))
+        );
+
+    public static bool IsHook(string storedName) => storedName.StartsWith(Prefix, StringComparison.Ordinal);
+
+    /// <summary>Counts a catch-up hook that the service would not serve as broken.</summary>
+    public MemberHooks Judge(MemberHooks member) =>
+        member.CatchUp is HookState.Installed && FindRefusal(member) is not null
+            ? member with
+            {
+                CatchUp = HookState.Broken,
+            }
+            : member;
+
+    /// <summary>Members with the same finding share a fault.</summary>
+    public IEnumerable<HookFault> FindFaults() =>
+        from hook in Expected
+        from member in members
+        where Judge(member).StateOf(hook) is not HookState.Installed
+        group member.Instance by (Hook: hook, Obstacle: FindObstacle(member, hook)) into same
+        select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle);
+
+    string? FindObstacle(MemberHooks member, string hook) =>
+        member.StateOf(hook) switch
+        {
+            HookState.Installed => FindRefusal(member),
+            HookState.Unknown => "Primacy's role may not see it. Run 'primacy init' again with --apply.",
+            _ => null,
+        };
+
+    string? FindRefusal(MemberHooks member) =>
+        access switch
+        {
+            { Fault: { } fault } => fault,
+            { TokenDigest: { } digest } when (member.TokenDigest ?? digest) != digest =>
+                "The service has another token. Copy its file, and run there: "
+                    + "primacy hooks install --catch-up --token-file FILE",
+            _ => null,
+        };
+}
+
+/// <summary>A hook that some members should have, and cannot use.</summary>
+/// <param name="Obstacle">The cause with its remedy; null if the hook is missing.</param>
+internal sealed record HookFault(string Hook, EquatableArray<InstanceId> Members, string? Obstacle)
+{
+    public string Detail =>
+        Obstacle is not null ? $"The {Hook} hook cannot be used on {Names}. {Obstacle}"
+        : Hook is MemberHooks.RewindName
+            ? $"The rewind hook is missing on {Names}, so a rewind may discard commits. "
+                + "Run there: primacy hooks install"
+        : $"The catch-up hook is missing on {Names}. Run there: primacy hooks install --catch-up --token-file FILE";
+
+    string Names => HumanReadable.List([.. Members]);
+}
+
+/// <summary>The service's side of the catch-ups of a cluster.</summary>
+/// <param name="Fault">The reason why it serves none, with the remedy; null if it does.</param>
+internal sealed record CatchUpAccess(string? Fault, string? TokenDigest);
