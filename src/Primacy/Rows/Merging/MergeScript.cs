@@ -140,7 +140,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
         );
         Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
-        Copy("merge_held", _held.Select(held => Line(held.Key, held.Value)));
+        Copy("merge_held (g, reason)", _held.Select(held => Line(held.Key, held.Value)));
         Copy(
             "merge_sequences (name, value)",
             sequences

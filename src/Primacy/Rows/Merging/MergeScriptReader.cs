@@ -23,6 +23,9 @@ internal static partial class MergeScriptReader
         for (var sql = first; !IsComment(sql); sql = Complete(ReadLine(reader, path), reader, path))
         {
             var isCopy = sql.StartsWith("COPY ", StringComparison.Ordinal);
+            // Up to release 0.4, that table had only these columns.
+            if (sql is "COPY merge_held FROM STDIN;")
+                sql = "COPY merge_held (g, reason) FROM STDIN;";
             yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
         }
         if (isOld)

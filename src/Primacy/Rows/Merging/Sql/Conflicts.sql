@@ -44,7 +44,7 @@ BEGIN
         RETURN;
     END IF;
     PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (', pairs, change) || condition || ')',
-                 format('%s a row of %s %s', verb, t.name, why))
+                 format('%s a row of %s %s', verb, t.name, why), 'row-changed', t.root)
        FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
             (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
                     (differences, 'that this server has updated')) AS w (condition, why)
@@ -54,7 +54,7 @@ BEGIN
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
                    'LATERAL (%3$s) AS v (col, number, fork, loser, kept) WHERE o."#change" = ''o'' '
                    'AND (v.fork IS DISTINCT FROM v.kept OR v.number = ANY (o."#unknown")) '
-                   'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.reason IS NULL)',
+                   'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = ''earlier'')',
                    t.staged, pairs, versions);
 END $$;
 
@@ -116,7 +116,7 @@ BEGIN
     END IF;
     INSERT INTO merge_held
     SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I; %s', c.root, c.name, advice)
-                   ELSE format('the value of %s.%I at the fork is unknown', c.root, c.name) END
+                   ELSE format('the value of %s.%I at the fork is unknown', c.root, c.name) END, 'conflict', c.root
       FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND rule IS NULL ON CONFLICT DO NOTHING;
 END $$;
 

@@ -17,7 +17,8 @@ BEGIN
       INTO proper, defaults
       FROM pg_partition_tree(t.root) LEFT JOIN pg_partitioned_table ON partdefid = relid WHERE isleaf;
     PERFORM hold_as_owner(t.rel, format('%s AND NOT (%s)', moved, coalesce(condition, 'false')),
-                          format('a row of %s has no partition%s; create one', t.root, ' but ' || defaults))
+                          format('a row of %s has no partition%s; create one', t.root, ' but ' || defaults),
+                          'no-partition')
        FROM ask_owner(t.rel, format(bounds, proper)) AS condition;
 END $$;
 
@@ -26,7 +27,7 @@ CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
     SELECT check_values(c, declared_type, sets(c) || ' AND NOT "#is_held"') FROM columns_of(t) AS c WHERE is_domain;
     SELECT hold_as_owner(t.rel, format('SELECT "#group" FROM (SELECT * FROM %s AS b OFFSET 0) AS b WHERE NOT (%s)',
                                        typed(t, '{i,u}'), pg_get_expr(conbin, conrelid)),
-                         format('a row of %s would violate %I', t.name, conname))
+                         format('a row of %s would violate %I', t.name, conname), 'check')
       FROM pg_constraint WHERE conrelid = t.rel AND contype = 'c';
     SELECT check_partition(t) WHERE t.rel <> t.root;
 $$;
@@ -37,7 +38,7 @@ CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUA
                       'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, typed(t, '{i,u}'), touches(t, i.columns),
                       i.condition, kept(t.rel, selected, i.condition),
                       matches(i.operators, i.collations, i.has_equal_nulls)),
-               format('a key of %s belongs to another row', i.name))
+               format('a key of %s belongs to another row', i.name), 'key-taken')
       FROM list('%s AS "#%s"', i.expressions) AS selected
 $$;
 
@@ -59,11 +60,11 @@ BEGIN
             || list('b."#%2$s" IS NOT NULL', f.child_columns, ' AND ')
             || ' AND ' || lacks(written, f.conpfeqop, f.collations)
             || ' AND ' || lacks(kept(f.parent, list('%I AS "#%s"', f.parent_columns)), f.conpfeqop, f.collations),
-        format('refers to a row of %s that does not exist (%I)', f.parent, f.name));
+        format('refers to a row of %s that does not exist (%I)', f.parent, f.name), 'parent-missing');
     PERFORM hold_as_owner(f.child,
         'SELECT g FROM ' || removed || ' AS a WHERE EXISTS (SELECT FROM ' || children || ' AS b WHERE '
             || matches(f.conpfeqop, f.collations) || ')',
-        format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name))
+        format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name), 'referred-to')
        FROM unnest(ARRAY[kept(f.child, list('%I AS "#%s"', f.child_columns)),
                          changes(f.child, f.child_columns, '{u}', false)]) AS children
       WHERE EXISTS (SELECT FROM merge_places);

@@ -40,15 +40,18 @@ BEGIN
     END LOOP;
 EXCEPTION WHEN data_exception THEN
     INSERT INTO merge_held
-    SELECT DISTINCT g, format('continues an earlier run, and a value of %s is not valid for its type', t.name)
+    SELECT DISTINCT g, format('continues an earlier run, and a value of %s is not valid for its type', t.name),
+           'invalid-value', t.root
       FROM merge_exported ON CONFLICT DO NOTHING;
 END $$;
 
 -- Two changes of one row mean that its versions in a journal and in the export were not recognised as the same.
 CREATE PROCEDURE hold_unpaired_rows() LANGUAGE sql AS $$
     INSERT INTO merge_held
-    SELECT unnest(array_agg(g)), 'changes a row that an earlier run has carried' FROM merge_places AS p
-     WHERE EXISTS (SELECT FROM merge_continued) AND NOT EXISTS (SELECT FROM merge_held WHERE g = p.g AND reason IS NULL)
+    SELECT unnest(array_agg(g)), 'changes a row that an earlier run has carried', 'not-continued'
+      FROM merge_places AS p
+     WHERE EXISTS (SELECT FROM merge_continued)
+       AND NOT EXISTS (SELECT FROM merge_held WHERE g = p.g AND state = 'earlier')
      GROUP BY rel, place HAVING count(*) > 1 ON CONFLICT DO NOTHING
 $$;
 
@@ -84,7 +87,7 @@ BEGIN
                               ELSE stage_saved((s).target, t.name, t.columns, t.matched) END, s, e
       FROM carried LEFT JOIN exported USING (g, is_new, key, n);
     INSERT INTO merge_held
-    SELECT g, format('continues an earlier run, whose export had other columns of %s', t.name)
+    SELECT g, format('continues an earlier run, whose export had other columns of %s', t.name), 'not-continued', t.root
       FROM merge_pairs AS p WHERE (p.saved).source = saved.rel AND t.columns <> saved.columns ON CONFLICT DO NOTHING;
 END $$;
 
@@ -122,10 +125,10 @@ END $$;
 -- may stand for an unknown value.
 CREATE PROCEDURE hold_unclear_pairs() LANGUAGE sql AS $$
     INSERT INTO merge_held
-    SELECT g, 'changes a row that an earlier run has carried' FROM merge_pairs
+    SELECT g, 'changes a row that an earlier run has carried', 'not-continued' FROM merge_pairs
      WHERE (saved).change = 'd' AND coalesce((exported).change, 'u') = 'u'
     UNION ALL
-    SELECT g, 'sets back a value that an earlier run has carried'
+    SELECT g, 'sets back a value that an earlier run has carried', 'not-continued'
       FROM merge_pairs, unnest((saved).changed) AS reset
      WHERE coalesce((exported).change, 'u') = 'u' AND (reset = ANY ((exported).changed)) IS NOT TRUE
        AND reset = ANY ((saved).ruled) AND (saved).fork ->> reset IS NULL
@@ -170,8 +173,9 @@ BEGIN
           FROM merge_transactions LEFT JOIN merge_carried AS c USING (id) GROUP BY g HAVING count(c.id) > 0),
     continued AS (INSERT INTO merge_continued SELECT g FROM groups WHERE has_journals AND NOT is_complete)
     INSERT INTO merge_held
-    SELECT g, CASE WHEN NOT is_complete THEN 'changes a row that an earlier run has carried' END FROM groups
-     WHERE is_complete OR NOT has_journals ON CONFLICT (g) DO UPDATE SET reason = excluded.reason;
+    SELECT g, CASE WHEN NOT is_complete THEN 'changes a row that an earlier run has carried' END,
+           CASE WHEN is_complete THEN 'carried' ELSE 'not-continued' END FROM groups
+     WHERE is_complete OR NOT has_journals ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code;
     INSERT INTO merge_bases
     SELECT id, committed FROM merge_carried JOIN merge_transactions USING (id) JOIN merge_continued USING (g);
     FOR earlier IN
@@ -187,6 +191,6 @@ BEGIN
     END LOOP;
     UPDATE merge_transactions SET g = carried_group() WHERE id IN (SELECT id FROM merge_carried);
     IF FOUND THEN
-        INSERT INTO merge_held VALUES (carried_group(), NULL);
+        INSERT INTO merge_held VALUES (carried_group(), NULL, 'carried');
     END IF;
 END $$;

@@ -14,10 +14,12 @@ BEGIN
         RETURN;
     END IF;
     PERFORM hold('SELECT g FROM merge_transactions WHERE changes_definitions',
-                 'changed definitions; repeat that, then use -v definitions_applied=1');
-    IF EXISTS (SELECT FROM merge_transactions JOIN merge_held USING (g) WHERE changes_definitions AND reason <> '') THEN
+                 'changed definitions; repeat that, then use -v definitions_applied=1', 'definitions');
+    IF EXISTS (SELECT FROM merge_transactions JOIN merge_held USING (g)
+                WHERE changes_definitions AND state = 'held') THEN
         PERFORM hold(format('SELECT "#group" FROM %I', staged),
-                     format('may record a migration in %s, whose definitions are held back', name))
+                     format('may record a migration in %s, whose definitions are held back', name),
+                     'migration', root)
            FROM merge_tables AS t WHERE records_migrations(t);
     END IF;
 END $$;
@@ -41,7 +43,8 @@ DECLARE
 BEGIN
     IF rejected <> '{}' THEN
         PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s AND %s', c.staged, condition, needs(c)),
-                     format('a value of %s.%I is not valid for the type %s', c.root, c.name, type));
+                     format('a value of %s.%I is not valid for the type %s', c.root, c.name, type),
+                     'invalid-value', c.root);
         EXECUTE format('UPDATE %I AS b SET %I = NULL WHERE %s', c.staged, c.name, condition);
     END IF;
 END $$;
@@ -51,15 +54,15 @@ DECLARE
     groups text := format('SELECT "#group" FROM %I AS b', t.staged);
 BEGIN
     IF t.rel IS NULL THEN
-        PERFORM hold(groups, format('the table %s does not exist', t.name));
+        PERFORM hold(groups, format('the table %s does not exist', t.name), 'no-table');
         RETURN;
     END IF;
     PERFORM hold(format('%s WHERE "#change" = ''i'' AND %I IS NOT NULL OR "#change" = ''u'' AND %s '
                         'OR "#change" <> ''i'' AND %L', groups, col, touches(t, ARRAY[col]), col = ANY (t.matched)),
-                 format('the column %s.%I does not exist', t.name, col))
+                 format('the column %s.%I does not exist', t.name, col), 'no-column', t.root)
        FROM (SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t)) AS missing (col);
     PERFORM hold(format('%s WHERE %I IS NULL AND %s', groups, name, sets(c)),
-                 format('the column %s.%I needs a value', t.name, name))
+                 format('the column %s.%I needs a value', t.name, name), 'no-value', t.root)
        FROM columns_of(t) AS c WHERE is_required AND NOT is_generated AND (number > 0 OR NOT has_default);
     PERFORM check_values(c, type::text, 'true') FROM columns_of(t) AS c WHERE is_opaque;
 END $$;

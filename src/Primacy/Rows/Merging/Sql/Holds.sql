@@ -3,14 +3,16 @@
 CREATE TEMP TABLE merge_dependents (g int, dependents int[]);
 
 -- Takes a query of staged values that returns groups. A group keeps its first reason.
-CREATE FUNCTION hold(groups text, reason text) RETURNS void STRICT LANGUAGE plpgsql AS $$
+CREATE FUNCTION hold(groups text, reason text, code text, root regclass = NULL) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    EXECUTE format('INSERT INTO merge_held SELECT DISTINCT g, $1 FROM (%s) AS q (g) ON CONFLICT DO NOTHING', groups)
-      USING reason;
+    IF groups IS NOT NULL AND reason IS NOT NULL THEN
+        EXECUTE format('INSERT INTO merge_held SELECT DISTINCT g, $1, $2, $3 FROM (%s) AS q (g) ON CONFLICT DO NOTHING',
+                       groups) USING reason, code, root;
+    END IF;
 END $$;
 
-CREATE FUNCTION hold_as_owner(rel regclass, groups text, reason text) RETURNS void STRICT LANGUAGE sql AS $$
-    INSERT INTO merge_held SELECT g::int, reason
+CREATE FUNCTION hold_as_owner(rel regclass, groups text, reason text, code text) RETURNS void STRICT LANGUAGE sql AS $$
+    INSERT INTO merge_held SELECT g::int, reason, code, root_of(rel)
       FROM ask_owner(rel, format('SELECT DISTINCT g FROM (%s) AS q (g)', groups)) AS g ON CONFLICT DO NOTHING
 $$;
 
@@ -25,12 +27,12 @@ BEGIN
         RAISE 'skip: this script has no transaction %', unknown;
     END IF;
     INSERT INTO merge_held
-    SELECT g, 'named in -v skip' FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
+    SELECT g, 'named in -v skip', 'skipped' FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
     -- A transaction that was prepared before the fork exists on both sides.
     INSERT INTO merge_held
     SELECT g, format('transaction %s %s', id, CASE status_of(id) WHEN 'committed' THEN 'was committed on both sides'
                                                    WHEN 'in progress' THEN 'is still prepared on this server'
-                                                   ELSE 'may have been committed on both sides' END)
+                                                   ELSE 'may have been committed on both sides' END), 'prepared'
       FROM merge_transactions WHERE began_before_fork AND coalesce(status_of(id), '') NOT IN ('aborted', 'unused')
         ON CONFLICT DO NOTHING;
 END $$;
@@ -59,9 +61,9 @@ END $$;
 -- The subquery keeps each step to one use of the index, however long a chain is.
 CREATE PROCEDURE hold_dependents() LANGUAGE sql AS $$
     WITH RECURSIVE held (g) AS (
-        SELECT g FROM merge_held WHERE reason IS NOT NULL
+        SELECT g FROM merge_held WHERE state = 'held'
         UNION SELECT unnest((SELECT dependents FROM merge_dependents AS d WHERE d.g = held.g)) FROM held)
-    INSERT INTO merge_held SELECT g, dependent_reason() FROM held ON CONFLICT DO NOTHING
+    INSERT INTO merge_held SELECT g, dependent_reason(), 'dependent' FROM held ON CONFLICT DO NOTHING
 $$;
 
 -- Takes the changes of held groups and their dependents out of the merge.
@@ -72,7 +74,7 @@ BEGIN
     IF NOT EXISTS (SELECT FROM merge_held) THEN
         RETURN;
     END IF;
-    IF EXISTS (SELECT FROM merge_held WHERE reason IS NOT NULL) THEN
+    IF EXISTS (SELECT FROM merge_held WHERE state = 'held') THEN
         CALL find_dependents();
         CALL hold_dependents();
     END IF;

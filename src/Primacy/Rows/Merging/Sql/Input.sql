@@ -17,8 +17,11 @@ CREATE TEMP TABLE merge_origins (transaction int8, origin text);
 CREATE TEMP TABLE merge_undos (transaction int8, id int8, committed timestamptz, run int8);
 -- The loser's last values; null for a sequence that was never used.
 CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
--- Groups that are not carried. Those that an earlier run has carried have no reason.
-CREATE TEMP TABLE merge_held (g int PRIMARY KEY, reason text);
+-- Groups that are not carried. Steps decide by "state", "code" and the table "root"; "reason" is only for people.
+-- docs/design/merge.md lists the codes. A group that an earlier run has carried has no reason.
+CREATE TEMP TABLE merge_held (
+    g int PRIMARY KEY, reason text, code text NOT NULL DEFAULT 'export', root regclass,
+    state text GENERATED ALWAYS AS (CASE code WHEN 'carried' THEN 'earlier' ELSE 'held' END) STORED);
 -- The transactions that changed a column of a row that several have updated. "differences" is null unless all values
 -- are exact numbers. "is_stamp" means that each has set the time of its commit.
 CREATE TEMP TABLE merge_increments (

@@ -53,7 +53,8 @@ BEGIN
         ON CONFLICT DO NOTHING;
     IF FOUND THEN
         INSERT INTO merge_held
-        SELECT g, 'a part of this copy came back with a later loss; undo that merge, and merge this copy first'
+        SELECT g, 'a part of this copy came back with a later loss; undo that merge, and merge this copy first',
+               'merged-indirectly'
           FROM merge_transactions ON CONFLICT DO NOTHING;
     END IF;
 END $$;
@@ -66,13 +67,10 @@ BEGIN
     FOR t IN SELECT * FROM merge_tables WHERE name ~ '^"?primacy_merge"?[.]' LOOP
         EXECUTE format('DELETE FROM %I WHERE "#transaction" IN (TABLE merge_lost_runs)', t.staged);
         PERFORM hold(format('SELECT "#group" FROM %I', t.staged),
-                     'belongs to a lost merge, or changed its rows; merge the copy of the earlier loss again');
+                     'belongs to a lost merge, or changed its rows; merge the copy of the earlier loss again',
+                     'unnamed-merge');
     END LOOP;
 END $$;
-
-CREATE FUNCTION repeated_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT 'belongs to a lost merge or undo, or changed its rows, and this server has repeated that'
-$$;
 
 -- The rows may have other keys here, so those that refer to them must be held back, too.
 CREATE PROCEDURE hold_repeated_merges() LANGUAGE plpgsql AS $$
@@ -81,13 +79,16 @@ BEGIN
     SELECT id, committed, false FROM merge_originals JOIN merge_origins USING (transaction)
      WHERE origin = origin_of(pg_postmaster_start_time());
     INSERT INTO merge_held
-    SELECT g, 'belongs to a lost undo, or changed its rows; take that merge back again with --undo, and repeat this'
+    SELECT g, 'belongs to a lost undo, or changed its rows; take that merge back again with --undo, and repeat this',
+           'lost-undo'
       FROM merge_missing_undos JOIN merge_transactions USING (id) ON CONFLICT DO NOTHING;
-    INSERT INTO merge_held SELECT g, repeated_reason() FROM merge_repeated JOIN merge_transactions USING (id)
-        ON CONFLICT DO NOTHING;
+    INSERT INTO merge_held
+    SELECT g, 'belongs to a lost merge or undo, or changed its rows, and this server has repeated that',
+           'repeated-merge'
+      FROM merge_repeated JOIN merge_transactions USING (id) ON CONFLICT DO NOTHING;
     INSERT INTO merge_held
     SELECT g, 'belongs to a lost merge, or changed its rows, and they may have come from this server''s own branch; '
-              'if they are missing here, repeat with -v other_branch=1'
+              'if they are missing here, repeat with -v other_branch=1', 'own-merge'
       FROM merge_origins AS m JOIN merge_transactions ON id = transaction, merge_options, merge_branch
      WHERE substring(origin FROM '^fork=([0-9A-F]+/[0-9A-F]+) ')::pg_lsn >= fork::pg_lsn AND NOT other_branch
        AND EXISTS (SELECT FROM merge_originals AS o WHERE o.transaction = m.transaction
@@ -97,7 +98,7 @@ END $$;
 
 -- When the holds have spread, a group of which nothing is missing counts as carried earlier.
 CREATE PROCEDURE settle_repeated_merges() LANGUAGE sql AS $$
-    UPDATE merge_held SET reason = NULL
-     WHERE reason = repeated_reason()
+    UPDATE merge_held SET reason = NULL, code = 'carried'
+     WHERE code = 'repeated-merge'
        AND g NOT IN (SELECT g FROM merge_transactions WHERE id NOT IN (SELECT id FROM merge_repeated WHERE is_complete))
 $$;

@@ -169,7 +169,7 @@ BEGIN
 END $$;
 
 CREATE PROCEDURE hold_mentions_of_changed_keys() LANGUAGE sql AS $$
-    INSERT INTO merge_held SELECT DISTINCT g, dependent_reason() FROM merge_matches WHERE state <> 'new'
+    INSERT INTO merge_held SELECT DISTINCT g, dependent_reason(), 'dependent' FROM merge_matches WHERE state <> 'new'
         ON CONFLICT DO NOTHING
 $$;
 

@@ -24,10 +24,10 @@ END $$;
 
 -- The slots with a key that is not carried as it is.
 CREATE TEMP VIEW merge_suspects AS
-SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(state <> 'new') AS is_cause,
+SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(m.state <> 'new') AS is_cause,
        min(ARRAY[m.staged, m.r::text, m.value]) AS example
   FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g LEFT JOIN merge_held AS h ON h.g = m.parent_group
- WHERE own.reason <> '' AND (m.state <> 'new' OR h.reason <> '' AND h.g <> m.g) GROUP BY slot;
+ WHERE own.state = 'held' AND (m.state <> 'new' OR h.state = 'held' AND h.g <> m.g) GROUP BY slot;
 
 CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
     SELECT ARRAY(SELECT c FROM merge_candidates AS c
@@ -82,12 +82,14 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                    AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
                    AND is_separable(s)
           FROM suspects, choices_for(s, parents) WHERE place <= 10)
-    UPDATE merge_held AS h SET reason = format('%s.%I may refer to %s.%I', root, col, (c).parent, (c).parent_col)
+    UPDATE merge_held AS h
+       SET reason = format('%s.%I may refer to %s.%I', s.root, col, (c).parent, (c).parent_col),
+           code = 'possible-reference', root = s.root
       FROM (SELECT DISTINCT ON (g) g, root, col, parents[1] AS c FROM suspects, unnest(groups) AS g
              ORDER BY g, is_cause DESC, parents[1].score DESC, root, col) AS s
-     WHERE s.g = h.g AND reason = dependent_reason()
+     WHERE s.g = h.g AND code = 'dependent'
        AND NOT EXISTS (SELECT FROM merge_links JOIN merge_held AS p ON p.g = parent_group
-                        WHERE child_group = h.g AND p.g <> h.g AND p.reason IS NOT NULL);
+                        WHERE child_group = h.g AND p.g <> h.g AND p.state = 'held');
 $$;
 
 -- The rows have their new keys by now, so may_be_sum no longer sees that a column is set to them.
@@ -134,7 +136,7 @@ CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
            array_agg(format('sequence %s %s', name, quote_word(seq::text)) ORDER BY reach, seq)
                || format('sequence %s none', name)
       FROM (SELECT DISTINCT ON (root, col, seq) * FROM merge_supposed_serials
-             WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE reason <> '')) AS s,
+             WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE state = 'held')) AS s,
            name_of(root, col) AS name GROUP BY name, col
 $$;
 
@@ -147,7 +149,7 @@ BEGIN
     FOR t IN SELECT * FROM merge_tables WHERE root::text ~* 'cache|session' LOOP
         name := name_of(t.root, NULL);
         EXECUTE format('SELECT array_agg(DISTINCT h.g) FROM %I AS b JOIN merge_held AS h ON h.g = b."#group" '
-                       'WHERE strpos(h.reason, $1) > 0', t.staged) INTO groups USING t.root::text;
+                       'WHERE h.root = $1', t.staged) INTO groups USING t.root;
         INSERT INTO merge_doubts
         SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be left out?', name),
                example_of(t.staged, NULL, ''), groups, true, '{"Yes, leave them out"}', ARRAY['omit ' || name]
@@ -157,7 +159,7 @@ END $$;
 
 CREATE PROCEDURE list_questions() LANGUAGE plpgsql AS $$
 BEGIN
-    IF NOT EXISTS (SELECT FROM merge_held WHERE reason IS NOT NULL) THEN
+    IF NOT EXISTS (SELECT FROM merge_held WHERE state = 'held') THEN
         RETURN;
     END IF;
     CALL doubt_references();

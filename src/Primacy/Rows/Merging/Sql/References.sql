@@ -68,7 +68,8 @@ BEGIN
     END LOOP;
     PERFORM hold(format('SELECT k.g FROM %s AS k JOIN merge_new_keys AS n USING (value) WHERE state = ''deleted'' '
                         'AND (root::oid, col) = (%L, %L)', referred_keys(c, d), d.parent::oid, d.parent_col),
-                 format('refers to a deleted row of %s, whose key belongs to another row here', d.parent));
+                 format('refers to a deleted row of %s, whose key belongs to another row here', d.parent),
+                 'parent-deleted', c.root);
 END $$;
 
 -- Returns a condition for the values that may be the key of a row that is not merged.
@@ -83,14 +84,16 @@ CREATE PROCEDURE hold_references_to_incomplete() LANGUAGE sql AS $$
     SELECT hold_as_owner(child, 'SELECT g FROM ' || changes(child, child_columns, '{i,u}') || ' AS b WHERE num_nulls('
                                 || list('b."#%2$s"', child_columns) || ') = 0 AND '
                                 || may_be_missing(i, parent_columns, 'b."#1"'),
-                         format('refers to %s, which %s', parent, why))
+                         format('refers to %s, which %s', parent, why), 'parent-not-merged')
       FROM merge_foreign_keys JOIN merge_incomplete AS i ON root = root_of(parent);
     SELECT hold(format('SELECT g FROM %s AS k WHERE %s', referred_keys(c, d),
-                       may_be_missing(i, ARRAY[(d).parent_col], 'value')), format('refers to %s, which %s', root, why))
+                       may_be_missing(i, ARRAY[(d).parent_col], 'value')),
+                format('refers to %s, which %s', root, why), 'parent-not-merged', (c).root)
       FROM merge_references JOIN merge_incomplete AS i ON root = (d).parent;
     SELECT hold(format('SELECT g FROM %s AS k WHERE %s', possible_keys(c, undecided, rest),
                        may_be_missing(i, ARRAY[key_column], 'value')),
-                format('%s.%I may refer to %s, which %s', (c).root, (c).name, i.root, why))
+                format('%s.%I may refer to %s, which %s', (c).root, (c).name, i.root, why),
+                'parent-not-merged', (c).root)
       FROM merge_undecided, merge_incomplete AS i JOIN catalog_tables AS t ON t.rel = i.root
      WHERE name_score(stem_of((c).name), singular(t.name)) > 0;
 $$;

@@ -42,14 +42,15 @@ DECLARE
 BEGIN
     PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = %L AND %s', t.staged, change, is_missing),
                  format('%s a row of %s that this server has %s', verb, t.name,
-                        CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END))
+                        CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END),
+                 'row-missing', t.root)
        FROM (VALUES ('o', 'updated'), ('m', 'moved'), ('d', 'deleted')) AS v (change, verb)
       WHERE change::"char" = ANY (t.modifications) AND (change <> 'd' OR keys IS NULL);
     IF t.rel <> t.root AND lasting <> '{}' THEN
         PERFORM hold_as_owner(t.rel,
             format('SELECT "#group" FROM %s AS b WHERE %s AND EXISTS (SELECT FROM %s AS a WHERE %s)',
                    typed(t, '{d}'), is_missing, t.root, list('a.%1$I = b.%1$I', lasting, ' AND ')),
-            format('deleted a row of %s that this server may have moved', t.name));
+            format('deleted a row of %s that this server may have moved', t.name), 'row-moved');
     END IF;
 END $$;
 

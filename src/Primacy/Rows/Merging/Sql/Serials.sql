@@ -102,6 +102,7 @@ CREATE PROCEDURE hold_reserved_keys() LANGUAGE sql AS $$
                changes(s.root, ARRAY[col], '{o,d,m}')))::int)
       FROM merge_tables AS t WHERE t.staged = s.staged;
     INSERT INTO merge_held
-    SELECT unnest(groups), format('a client may have reserved the key %s.%I from %s', root, col, seq)
+    SELECT unnest(groups), format('a client may have reserved the key %s.%I from %s', root, col, seq),
+           'key-reserved', root
       FROM merge_supposed_serials WHERE step > 1 ON CONFLICT DO NOTHING;
 $$;

@@ -123,10 +123,10 @@ BEGIN
     LOOP
         CALL spread_holds();
         INSERT INTO merge_held
-        SELECT s.g, reason FROM merge_shares AS s JOIN merge_held AS h ON h.g = row_group
+        SELECT s.g, reason, code, root FROM merge_shares AS s JOIN merge_held AS h ON h.g = row_group
         UNION ALL
-        SELECT row_group, min(reason) FROM merge_shares LEFT JOIN merge_held USING (g)
-         GROUP BY row_group HAVING count(reason) = count(*)
+        SELECT row_group, min(reason), 'no-share', NULL FROM merge_shares LEFT JOIN merge_held USING (g)
+         GROUP BY row_group HAVING count(*) FILTER (WHERE state = 'held') = count(*)
             ON CONFLICT DO NOTHING;
         EXIT WHEN NOT FOUND;
     END LOOP;

@@ -51,9 +51,10 @@ END $$;
 
 -- Holds back the changes of these tables, and those whose foreign keys cannot be checked.
 CREATE PROCEDURE hold_troubles() LANGUAGE sql AS $$
-    SELECT hold(format('SELECT "#group" FROM %I', staged), reason) FROM merge_tables JOIN merge_troubles USING (root);
+    SELECT hold(format('SELECT "#group" FROM %I', staged), reason, 'trouble', root)
+      FROM merge_tables JOIN merge_troubles USING (root);
     SELECT hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = ANY (%L) AND %s',
-                       staged, kinds, touches(t, e.columns)), reason)
+                       staged, kinds, touches(t, e.columns)), reason, 'trouble', u.root)
       FROM merge_foreign_keys,
            LATERAL (VALUES (child, child_columns, '{i,u}', parent),
                            (parent, parent_columns, '{u,d,m}', child)) AS e (own, columns, kinds, far)

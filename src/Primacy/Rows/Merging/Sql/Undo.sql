@@ -39,7 +39,7 @@ BEGIN
     PERFORM hold(format($query$
         SELECT m.g FROM merge_transactions AS m JOIN %s AS j ON (j.transaction, j.before) = (m.id, m.committed::text)
          WHERE entry = 'base'
-        $query$, journal), 'a later merge has continued its changes');
+        $query$, journal), 'a later merge has continued its changes', 'continued-later');
     EXECUTE format($query$
         INSERT INTO merge_decisions
         SELECT d.* FROM %s, jsonb_populate_record(NULL::merge_decisions, facts) AS d
@@ -97,7 +97,8 @@ BEGIN
     EXECUTE format($query$
         INSERT INTO merge_held
         SELECT o."#group", format('the row (%%s) of %%s %%s', %2$s, $1, CASE WHEN k."#row" IS NULL
-                   THEN 'was deleted or replaced after the merge' ELSE 'was changed after the merge: ' || %3$s END)
+                   THEN 'was deleted or replaced after the merge' ELSE 'was changed after the merge: ' || %3$s END),
+               'changed-later'
           FROM %1$I AS o LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
          WHERE o."#change" IN ('o', 'd')
            AND (k."#row" IS NULL OR (false %4$s) AND (o."#columns" && $3 AND o."#columns" <@ $4) IS NOT TRUE)
@@ -136,8 +137,8 @@ DECLARE
     parent merge_columns;
 BEGIN
     FOR parent IN SELECT * FROM merge_columns WHERE (root, name) = (d.parent, d.parent_col) LOOP
-        PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''d''', parent.staged), trouble);
-        EXECUTE format('INSERT INTO merge_held SELECT "#group", $2 || %2$s FROM %1$I AS b '
+        PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''d''', parent.staged), trouble, 'trouble');
+        EXECUTE format('INSERT INTO merge_held SELECT "#group", $2 || %2$s, ''referred-to'' FROM %1$I AS b '
                        'WHERE "#change" = ''d'' AND b.%3$I::text IN (SELECT unnest($1)) ON CONFLICT DO NOTHING',
                        parent.staged, describe_row('b', ARRAY[parent.name]), parent.name)
           USING keys, format('%s.%I refers to the row of %s with ', d.root, d.col, d.parent);
@@ -225,7 +226,7 @@ BEGIN
     PERFORM hold_changed_rows(t) FROM merge_modified;
     CALL compare_rows();
     INSERT INTO merge_held
-    SELECT g, format('%s.%I was changed after the merge', root, col)
+    SELECT g, format('%s.%I was changed after the merge', root, col), 'changed-later'
       FROM merge_conflicts JOIN merge_tables USING (staged) WHERE rule IS NULL ON CONFLICT DO NOTHING;
     CALL check_removals();
 

@@ -15,9 +15,10 @@ BEGIN
     EXECUTE format('CREATE TEMP TABLE merge_probe (value %s)', c.staged_type);
     EXECUTE format('WITH invalid AS (UPDATE %1$I AS b SET %2$I = NULL WHERE NOT is_assignable(%2$I, $1) '
                    'RETURNING "#row", "#group", "#transaction", %3$s AS is_needed) '
-                   'INSERT INTO merge_held SELECT "#new_group", $2 FROM %4$s AS b WHERE is_needed '
+                   'INSERT INTO merge_held SELECT "#new_group", $2, $3, $4 FROM %4$s AS b WHERE is_needed '
                    'ON CONFLICT DO NOTHING', c.staged, c.name, needs(c), regrouped('invalid'))
-      USING c.type, format('a value of %s.%I is not valid for the type %s', c.root, c.name, c.staged_type);
+      USING c.type, format('a value of %s.%I is not valid for the type %s', c.root, c.name, c.staged_type),
+            'invalid-value'::text, c.root;
     DROP TABLE merge_probe;
 END $$;
 
