@@ -44,6 +44,9 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     /// <summary>Selects the changes that are kept; null for all.</summary>
     public ChangeFilter? Filter { get; init; }
 
+    /// <summary>The newest ID that was committed before the fork; null if no such commit was read.</summary>
+    public uint? LastBeforeFork { get; private set; }
+
     /// <summary>End of the last record.</summary>
     public Lsn To { get; private set; } = start;
 
@@ -274,7 +277,13 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         if (_baseline.Next is null)
             DeriveBaseline(end.TransactionId);
         if (record.Lsn < Fork)
+        {
+            var newest =
+                end.SubtransactionCount > 0 ? end.Subtransaction(end.SubtransactionCount - 1) : end.TransactionId;
+            if (LastBeforeFork is not { } last || (int)(newest - last) > 0)
+                LastBeforeFork = newest;
             return;
+        }
         Log?.AddIds(end);
         if (_snapshots.Count == 0 || IsVisible(end, transaction))
             Commit(end, transaction, record.Lsn);

@@ -35,6 +35,9 @@ internal sealed record MergeResult(string Database)
 
     public DateTimeOffset? LastCommit { get; init; }
 
+    /// <summary>The time that writers of the tables are expected to wait for a real run.</summary>
+    public double ExpectedWaitSeconds { get; init; }
+
     public IReadOnlyList<MergedTable> Tables { get; init; } = [];
 
     public IReadOnlyList<HeldTransactions> HeldBack { get; init; } = [];

@@ -26,8 +26,13 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             "SELECT reason, transaction FROM merge_held_report ORDER BY committed",
             row => (Reason: row[0], Id: Number(row[1]))
         );
+        var wait = await session.ListAsync(
+            "SELECT round(date_part('epoch', expected)::numeric, 1) FROM merge_wait",
+            row => double.Parse(row[0], CultureInfo.InvariantCulture)
+        );
         return summaries[0] with
         {
+            ExpectedWaitSeconds = wait[0],
             HeldBack =
             [
                 .. held.GroupBy(

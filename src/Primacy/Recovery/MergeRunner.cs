@@ -64,6 +64,11 @@ internal sealed class MergeRunner(
             {
                 await using var session = await OpenAsync(database);
                 var rows = await session.ListAsync(MergeStatements.ListMerges, row => row);
+                if (only is null && rows is [.., [.., not "t"]])
+                {
+                    warn($"the database {database} is a copy of a merged one; to undo its merge, add --database");
+                    continue;
+                }
                 merges.AddRange(rows.Reverse().Select((row, later) => ToMerge(database, row, later)));
             }
             catch (ServerErrorException refusal) when (only is null)
@@ -72,6 +77,31 @@ internal sealed class MergeRunner(
             }
         }
         return [.. GroupByUndo(merges)];
+    }
+
+    /// <summary>Removes the saved rows of a database's old merges, and returns the times of these merges.</summary>
+    /// <param name="openForks">The forks of the open losses, whose rows stay; null if no service was asked.</param>
+    public async Task<IReadOnlyList<DateTimeOffset>> PruneAsync(
+        string database,
+        TimeSpan age,
+        IEnumerable<string>? openForks,
+        bool isDryRun
+    )
+    {
+        await using var session = await OpenAsync(database);
+        if (await session.ListAsync(MergeStatements.ListMerges, row => row) is [])
+            return [];
+        if (!isDryRun)
+            await checkPrimary();
+        var options = new MergeOptions { IsDryRun = isDryRun };
+        await session.RunAsync(MergeStatements.ForPrune(options));
+        var forks = openForks is null ? "NULL" : SqlText.ArrayOf(openForks, "text");
+        var pruned = await session.ListAsync(
+            FormattableString.Invariant($"SELECT prune_journals('{(long)age.TotalSeconds} s', {forks})"),
+            row => DateTimeOffset.Parse(row[0], CultureInfo.InvariantCulture)
+        );
+        await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
+        return pruned;
     }
 
     /// <summary>An undo covers the databases whose last merge is of the branch that was merged last.</summary>

@@ -84,7 +84,10 @@ internal static class MergeDecisionCases
                 "TABLE desk",
                 "(1,1,a) (2,41,)",
                 "-v kept=public.desk.t"
-            ),
+            )
+            {
+                Decisions = "independent desk.t",
+            },
             ["omitted_name_is_printable"] = new(
                 "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE \"cache\e[2J\" (k int)",
                 "INSERT INTO t VALUES (1); INSERT INTO \"cache\e[2J\" VALUES (1)",
@@ -109,10 +112,10 @@ internal static class MergeDecisionCases
                 Decisions = "\uFEFFadd t.a\r\ngreatest t.g t.h\r\nkept *.*\r\nloser t.l\r\nomit cache",
             },
             ["other_times_of_changes"] = new(
-                "CREATE TABLE t (id int PRIMARY KEY, x text, unix int8, local timestamp, login timestamptz);"
-                    + "INSERT INTO t VALUES (1, '', 1700000000, '2024-01-01', NULL)",
+                "CREATE TABLE t (id int PRIMARY KEY, x text, y text, unix int8, local timestamp, login timestamptz);"
+                    + "INSERT INTO t VALUES (1, '', '', 1700000000, '2024-01-01', NULL)",
                 Stamp("x = 'lost',"),
-                Stamp(""),
+                Stamp("y = 'kept',"),
                 "SELECT x, unix < date_part('epoch', now()) + 2 FROM t",
                 "(lost,t)",
                 "0 held back"

@@ -79,12 +79,28 @@ internal static class MergeInferenceCases
                 "(Person,41) (Person,504) (Ticket,44)",
                 "when owner_type = Ticket"
             ),
+            ["table_name_selects_the_parent"] = Notes(
+                "(ARRAY['ticket', 'person'])[1 + n % 2] AS collection, (n * (1 + n % 2))::text AS item",
+                "('ticket', '41'), ('ticket', '42'), ('ticket', '43'), "
+                    + "('person', '41'), ('person', '501'), ('person', '502'), ('person', '503')",
+                "(person,41) (person,504) (person,505) (person,506) (ticket,44) (ticket,45) (ticket,46)",
+                "when collection = ticket"
+            ),
+            ["path_is_not_rewritten"] = Notes(
+                "'files/tickets/' || n || '/a.pdf' AS path",
+                "('files/tickets/41/a.pdf'), ('files/tickets/42/a.pdf'), ('files/tickets/43/a.pdf')",
+                "",
+                Held
+            ),
             ["prefix_selects_the_parent"] = Notes(
                 "format('ticket_id=%s&grams=%s', n, 7 * n) AS link",
                 "('ticket_id=41&grams=41')",
                 "(ticket_id=44&grams=41)",
                 "0 held back"
-            ),
+            ) with
+            {
+                Decisions = "reference note.link ticket.id after ticket_id=",
+            },
             ["longer_prefix_is_not_changed"] = Notes(
                 "'ticket_id=' || n AS link",
                 "('ticket_id=41&air_ticket_id=42')",

@@ -54,11 +54,14 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         );
 
     /// <summary>Creates databases, and runs their transactions (separated by "|") before and after a split.</summary>
-    public async Task SplitDatabasesAsync(Dictionary<string, (string Fork, string Lost, string Kept)> cases)
+    public async Task SplitDatabasesAsync(
+        Dictionary<string, (string Fork, string Lost, string Kept)> cases,
+        params string[] settings
+    )
     {
         // A transaction is prepared many segments before the fork.
         await servers.Lab.KeepWalAsync();
-        await DivergenceReaderTests.ConfigureAsync(servers, [], Kept, Lost);
+        await DivergenceReaderTests.ConfigureAsync(servers, settings, Kept, Lost);
         // Its files are copied, so that the WAL stays small.
         var strategy = servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
         foreach (var (database, (fork, _, _)) in cases)

@@ -43,7 +43,8 @@ public sealed class MergeRightsTests
         await SplitAsync(
             lab,
             """
-            CREATE ROLE app; CREATE ROLE tenant; CREATE ROLE backup; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+            CREATE ROLE app; CREATE ROLE tenant; CREATE ROLE backup; CREATE ROLE stranger;
+            GRANT ALL ON SCHEMA public TO app; SET ROLE app;
             CREATE FUNCTION mark() RETURNS bool LANGUAGE sql AS 'SELECT true';
             CREATE FUNCTION distance(int, int) RETURNS float8 IMMUTABLE LANGUAGE sql AS 'SELECT public.mark()::int::float8';
             CREATE TYPE span AS RANGE (subtype = int, subtype_diff = distance); CREATE TYPE mood AS ENUM ('a');
@@ -74,11 +75,11 @@ public sealed class MergeRightsTests
         );
         Assert.Equal(roles, await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles"));
         Assert.Equal(
-            "(backup,t) (tenant,f)",
+            "(backup,t) (stranger,f)",
             await lab.ListAsync(
                 Kept,
                 Database,
-                "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,tenant}'::name[]) r"
+                "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,stranger}'::name[]) r"
             )
         );
         Assert.Equal("1 done, 0 held", await lab.UndoAsync(Database));

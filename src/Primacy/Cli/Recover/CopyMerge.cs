@@ -41,6 +41,9 @@ internal sealed class CopyMerge(
             Databases = results,
         };
         _output.WriteMissing(report);
+        if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
+            _output.WriteBlindSpot();
+        results.ForEach(_output.WriteExpectedWait);
         if (RecoverOptions.IsDryRun(call))
             return report;
         if (!await ConfirmAsync(results))
@@ -109,9 +112,12 @@ internal sealed class CopyMerge(
         if (answers.File is null)
             _output.WriteKeptAnswers(answers.Current.List(script.Database));
         HashSet<string> asked = [];
-        while (dialog.MayAsk && result.Questions.FirstOrDefault(one => !asked.Contains(one.Subject)) is { } question)
+        while (
+            dialog.MayAsk
+            && result.Questions.Where(one => !asked.Contains(one.Subject)).ToArray() is [var question, .. var later]
+        )
         {
-            if (await dialog.AskAsync(question) is { } line)
+            if (await dialog.AskAsync(question, later.Length) is { } line)
             {
                 var decided = await DryRunAsync(script, answers.Current.Add(script.Database, line));
                 if (decided.Error is not null)

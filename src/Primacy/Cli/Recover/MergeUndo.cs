@@ -32,6 +32,7 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
                 )
             );
             _output.WriteResult(results[^1]);
+            _output.WriteExpectedWait(results[^1]);
         }
         var report = new CopyReport { Databases = results };
         var (ready, held) = (results.Sum(one => one.Applied), results.Sum(one => one.Held));

@@ -108,6 +108,11 @@ internal sealed class RecoverCommand(
             await answers.EditAsync();
             return ExitCodes.Success;
         }
+        if (RecoverOptions.ReadPruneAge(call) is { } age)
+        {
+            var pruning = new JournalPruning(call, dialog, CreateRunner(await Primaries.FindAsync()));
+            return await pruning.RunAsync(age, service is null ? null : await service.ListLossesAsync());
+        }
         var report = call.GetValue(RecoverOptions.Undo) ? await UndoAsync() : await RecoverAsync(scratch);
         if (call.IsJson)
             call.Output.WriteLine(report.ToJson());

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Primacy.Configuration;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
 
@@ -63,6 +64,12 @@ internal static partial class RecoverOptions
         "Remove the kept answers about a column."
     );
 
+    public static readonly Option<string?> Prune = Text(
+        "--prune",
+        "AGE",
+        "Delete the rows that merges of closed losses have saved for an undo, if they are older than this, such as 30d."
+    );
+
     public static readonly Option<string?> Config = new("--config", "-c")
     {
         Description =
@@ -116,6 +123,7 @@ internal static partial class RecoverOptions
         Decisions,
         Answers,
         Forget,
+        Prune,
         Skip,
         DefinitionsApplied,
         TrustFunctions,
@@ -134,7 +142,7 @@ internal static partial class RecoverOptions
             result.AddError(
                 "CLUSTER must be a name: use --primary for a connection string, and --from for a directory"
             );
-        var needsRows = !Has(Undo) && !Has(Answers) && !Has(Forget);
+        var needsRows = !Has(Undo) && !Has(Answers) && !Has(Forget) && !Has(Prune);
         if (cluster is null && !Has(From) && (needsRows || !Has(Primary)))
             result.AddError(
                 $"a CLUSTER of 'primacy status' is required, or {(needsRows ? "--from DIR" : "--primary CONNINFO")}"
@@ -144,6 +152,7 @@ internal static partial class RecoverOptions
         Require(KeepLast, Undo);
         Require(Side, From);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
+        Exclude(Prune, Undo, Decisions, Skip, Answers, Forget);
         Exclude(Answers, DryRun);
         Exclude(Forget, DryRun, Decisions);
         if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
@@ -190,6 +199,12 @@ internal static partial class RecoverOptions
             : IsCsv(call) ? call.Error
             : call.Output
         );
+
+    public static TimeSpan? ReadPruneAge(CommandCall call) =>
+        call.GetValue(Prune) is { } text
+            ? DurationSyntax.Parse(text)
+                ?? throw new RecoveryException($"--prune requires an age such as 30d, got '{text}'")
+            : null;
 
     public static int ReadKeptMerges(CommandCall call) =>
         int.TryParse(call.GetValue(KeepLast) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out var count)

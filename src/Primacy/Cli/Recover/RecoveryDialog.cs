@@ -21,10 +21,10 @@ internal sealed class RecoveryDialog(CommandCall call)
         && call.GetValue(SharedOptions.OutputWithCsv) == "text";
 
     /// <summary>Returns the chosen decision; null to leave the question open. Enter alone accepts no guess.</summary>
-    public async Task<string?> AskAsync(MergeQuestion question)
+    public async Task<string?> AskAsync(MergeQuestion question, int later)
     {
         var screen = call.Screen;
-        new RecoveryOutput(call).WriteQuestion(question);
+        new RecoveryOutput(call).WriteQuestion(question, later);
         foreach (var (index, choice) in question.Choices.Index())
             screen.Paragraph(choice.Label, $"  {index + 1}) ");
         screen.Paragraph(

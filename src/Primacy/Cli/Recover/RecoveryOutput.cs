@@ -32,9 +32,12 @@ internal sealed class RecoveryOutput(CommandCall call)
     public void WriteKeptAnswers(IReadOnlyList<string> lines) =>
         WriteList("Your earlier answers (--forget TABLE.COLUMN removes one):", lines);
 
-    public void WriteQuestion(MergeQuestion question)
+    /// <param name="later">The number of questions that follow. An answer can change it.</param>
+    public void WriteQuestion(MergeQuestion question, int later = 0)
     {
-        WriteSentence(question.Question);
+        WriteSentence(
+            later > 0 ? $"{question.Question} ({HumanReadable.Count(later, "more question")})" : question.Question
+        );
         if (question.Example.Length > 0)
             _screen.Paragraph(question.Example, "  Example: ");
     }
@@ -79,9 +82,31 @@ internal sealed class RecoveryOutput(CommandCall call)
                 )
             );
         }
+        if (result.Tables.Any(one => one.Renumbered > 0))
+            WriteSentence(
+                "Rows with a new key get the highest keys of their table. Where the highest ID means the latest "
+                    + "state, as in a list of consents, these old rows will overrule newer ones."
+            );
         if (result.Omitted is { } omitted)
             WriteSentence($"Omitted by a decision: {omitted}");
         _screen.Section("Held back:", [.. result.HeldBack.Select(Describe)]);
+    }
+
+    /// <summary>States what a merge cannot detect.</summary>
+    public void WriteBlindSpot() =>
+        WriteSentence(
+            "Work that was simply done again with new rows, such as an order that was placed again, cannot be "
+                + "detected, and will exist twice."
+        );
+
+    public void WriteExpectedWait(MergeResult result)
+    {
+        if (result is { ExpectedWaitSeconds: > 1, Tables.Count: > 0 })
+            WriteSentence(
+                $"Writes to these tables in {result.Database} will wait about "
+                    + $"{HumanReadable.Count((long)Math.Ceiling(result.ExpectedWaitSeconds), "second")}. "
+                    + "If it takes much longer, the run gives way and changes nothing."
+            );
     }
 
     public void WriteRows(MergeResult result)

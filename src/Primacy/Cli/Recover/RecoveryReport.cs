@@ -81,4 +81,5 @@ internal sealed record CopyReport
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(RecoveryReport))]
+[JsonSerializable(typeof(PrunedJournals))]
 internal sealed partial class RecoveryJson : JsonSerializerContext;

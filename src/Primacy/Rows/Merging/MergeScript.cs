@@ -134,6 +134,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CopyLostMerges(merges);
         CopyIncrements(database);
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
+        Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
         Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
         Copy(
             "merge_incomplete (name, key_column, low, high)",

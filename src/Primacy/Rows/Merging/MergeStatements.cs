@@ -11,10 +11,15 @@ namespace Primacy.Rows.Merging;
 /// </summary>
 internal static class MergeStatements
 {
-    /// <summary>Returns fork, timeline and time (in seconds since 1970) of each merge, the oldest first.</summary>
+    /// <summary>
+    /// Returns fork, timeline and time (in seconds since 1970) of each merge, the oldest first, and whether it ran in
+    /// this database. A copy has another OID than the schema's comment, which a script of 0.2 does not write.
+    /// </summary>
     public const string ListMerges = """
-        SELECT field[1], field[2], field[3]
-          FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = relnamespace,
+        SELECT field[1], field[2], field[3], 0 IS DISTINCT FROM pg_catalog.strpos(
+                   pg_catalog.obj_description(n.oid, 'pg_namespace'), pg_catalog.format('database=%s ', d.oid))
+          FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = relnamespace
+          JOIN pg_catalog.pg_database AS d ON datname = pg_catalog.current_database(),
                pg_catalog.regexp_match(pg_catalog.obj_description(c.oid, 'pg_class'),
                                        'fork=([^ ]*) timeline=([^ ]*) time=([0-9]+)') AS field
          WHERE nspname = 'primacy_merge' AND relkind = 'm' AND relispopulated AND field IS NOT NULL
@@ -30,6 +35,10 @@ internal static class MergeStatements
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
         Begin(options).Append(new(MergeSql.Read("Undo")));
+
+    /// <summary>Defines the function prune_journals, which the client then calls.</summary>
+    public static IEnumerable<MergeStatement> ForPrune(MergeOptions options) =>
+        Begin(options).Append(new(MergeSql.Read("Prune")));
 
     public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
 

@@ -29,6 +29,18 @@ CREATE FUNCTION partition_keys(ancestors regclass[]) RETURNS name[] LANGUAGE sql
                   WHERE partrelid = ANY (ancestors))
 $$;
 
+-- Returns the columns of simple types with which an index begins. The first "place" has the most distinct values.
+CREATE FUNCTION indexed_columns(rel regclass) RETURNS TABLE (name name, type regtype, place int8) LANGUAGE sql AS $$
+    SELECT a.attname, b.type,
+           row_number() OVER (ORDER BY n_distinct < 0 DESC NULLS LAST, abs(n_distinct) DESC, a.attnum)
+      FROM pg_attribute AS a JOIN pg_class AS c ON c.oid = attrelid JOIN pg_namespace AS n ON n.oid = relnamespace
+      LEFT JOIN pg_stats AS s ON (schemaname, tablename, s.attname, inherited) = (nspname, relname, a.attname, false),
+           base_type(atttypid, -1) AS b
+     WHERE attrelid = rel
+       AND b.type = ANY ('{int2,int4,int8,numeric,uuid,text,varchar,date,timestamp,timestamptz}'::regtype[])
+       AND a.attnum IN (SELECT indkey[0] FROM pg_index WHERE indrelid = rel AND indisvalid AND indpred IS NULL)
+$$;
+
 CREATE TEMP VIEW catalog_tables AS
 SELECT c.oid::regclass AS rel, nspname AS schema, relname AS name, relispartition AS is_partition,
        relkind = 'p' AS is_partitioned

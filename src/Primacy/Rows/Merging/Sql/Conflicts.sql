@@ -1,8 +1,10 @@
 -- Compares each changed value in three ways: at the fork, on the loser, and on this server now.
 
 -- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
+-- "is_time" is the result of is_stamp.
 CREATE TEMP TABLE merge_conflicts (
-    staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text);
+    staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text,
+    is_time bool DEFAULT false);
 
 -- Returns a value as seconds since 1970, if it can be a time. A number may count seconds or thousandths of them.
 CREATE FUNCTION as_seconds(value text, type regtype) RETURNS float8 STABLE LANGUAGE sql AS $$
@@ -28,34 +30,70 @@ CREATE FUNCTION is_stamp(x merge_conflicts, type regtype) RETURNS bool LANGUAGE 
                         AND date_part('epoch', clock_timestamp()) + zone + 60)
 $$;
 
-CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+-- Returns a join of the disputed rows at the fork (as "o") with this server's versions (as "k").
+CREATE FUNCTION disputed_pairs(t merge_tables) RETURNS text LANGUAGE sql AS $$
+    SELECT format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k'' '
+                  'AND o."#row" IN (SELECT r FROM merge_disputed)', t.staged)
+$$;
+
+-- Adds the values (as "v") that the loser has updated in these rows, if they meet a condition.
+CREATE FUNCTION add_conflicts(t merge_tables, condition text) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    pairs text := format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k'' '
-                         'AND o."#row" IN (SELECT r FROM merge_disputed)', t.staged);
-    versions text;
-    differences text;
+    versions text := (
+        SELECT string_agg(format('SELECT %1$L, %2$s, o.%1$I::text, b.%1$I::text, k.%1$I::text WHERE %3$s',
+                                 name, number, sets(c)), ' UNION ALL ')
+          FROM columns_of(t) AS c WHERE number > 0 AND NOT is_generated);
 BEGIN
-    SELECT string_agg(format('SELECT %1$L, %2$s, o.%1$I::text, b.%1$I::text, k.%1$I::text WHERE %3$s',
-                             name, number, sets(c)), ' UNION ALL '),
-           string_agg(format('o.%1$I::text IS DISTINCT FROM k.%1$I::text', name), ' OR ')
-               FILTER (WHERE rule_of(c) IS DISTINCT FROM 'loser')
-      INTO versions, differences FROM columns_of(t) AS c WHERE number > 0 AND NOT is_generated;
     IF versions IS NULL THEN
         RETURN;
     END IF;
-    PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (', pairs, change) || condition || ')',
-                 format('%s a row of %s %s', verb, t.name, why), 'row-changed', t.root)
-       FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
-            (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
-                    (differences, 'that this server has updated')) AS w (condition, why)
-      WHERE change::"char" = ANY (t.modifications);
     EXECUTE format('INSERT INTO merge_conflicts SELECT %1$L, v.col, b."#row", b."#group", b."#transaction", '
                    '(v.number = ANY (o."#unknown")) IS NOT TRUE, v.fork, v.loser, v.kept FROM %2$s '
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
-                   'LATERAL (%3$s) AS v (col, number, fork, loser, kept) WHERE o."#change" = ''o'' '
-                   'AND (v.fork IS DISTINCT FROM v.kept OR v.number = ANY (o."#unknown")) '
+                   'LATERAL (%3$s) AS v (col, number, fork, loser, kept) WHERE o."#change" = ''o'' AND (%4$s) '
                    'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = ''earlier'')',
-                   t.staged, pairs, versions);
+                   t.staged, disputed_pairs(t), versions, condition);
+    UPDATE merge_conflicts AS x SET is_time = is_stamp(x, c.type) FROM merge_columns AS c
+     WHERE c.staged = t.staged AND (x.staged, x.col) = (c.staged, c.name) AND NOT is_time
+       AND as_seconds(loser, c.type) IS NOT NULL AND rule_of(c) IS DISTINCT FROM 'add';
+END $$;
+
+-- Returns a condition: a change of this column explains why this server has written the row. A version counter does
+-- not, nor does a time of change that both sides have set. The export has null in place of a long value.
+CREATE FUNCTION explains_write(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT format('o.%1$I::text IS DISTINCT FROM k.%1$I::text '
+                  'AND (o.%1$I IS NOT NULL OR %2$s = ANY (o."#columns") OR length(k.%1$I::text) <= 200) '
+                  'AND o."#row" NOT IN (SELECT r FROM merge_conflicts WHERE col = %1$L AND is_time AND '
+                  '(fork IS NOT NULL OR is_named_as_stamp(col)))', c.name, coalesce(c.number, 0))
+     WHERE NOT c.is_generated AND NOT is_version(c)
+$$;
+
+-- A row that was written since the fork is changed, even if it has the old values again: a right was granted once more,
+-- and then revoked. So all of its lost values are disputed, unless another change explains the write.
+CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    is_rewritten CONSTANT text := 'o."#row" IN (SELECT r FROM merge_disputed WHERE is_written)';
+    is_conflict CONSTANT text := 'v.fork IS DISTINCT FROM v.kept OR (v.number = ANY (o."#unknown")) IS TRUE';
+    is_changed text;
+    is_explained text;
+    stamps name[] := ARRAY(SELECT name FROM columns_of(t)
+                            WHERE type = ANY ('{timestamp,timestamptz}'::regtype[]) AND is_named_as_stamp(name));
+BEGIN
+    SELECT string_agg(format('o.%1$I::text IS DISTINCT FROM k.%1$I::text', name), ' OR ')
+               FILTER (WHERE number > 0 AND NOT is_generated AND rule_of(c) IS DISTINCT FROM 'loser'),
+           coalesce(string_agg(explains_write(c), ' OR '), 'false')
+      INTO is_changed, is_explained FROM columns_of(t) AS c;
+    PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (', disputed_pairs(t), change)
+                     || condition || ')', format('%s a row of %s %s', verb, t.name, why), 'row-changed', t.root)
+       FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
+            (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
+                    (is_changed || format(' OR %s AND (%s) IS NOT TRUE', is_rewritten, is_explained),
+                     'that this server has updated')) AS w (condition, why)
+      WHERE change::"char" = ANY (t.modifications);
+    PERFORM add_conflicts(t, is_conflict);
+    PERFORM add_conflicts(t, format('NOT (%s) AND %s AND (%s) IS NOT TRUE AND v.col <> ALL (%L::text[])',
+                                    is_conflict, is_rewritten, is_explained, stamps))
+      WHERE EXISTS (SELECT FROM merge_disputed WHERE is_written);
 END $$;
 
 CREATE TEMP VIEW merge_contested AS
@@ -72,8 +110,7 @@ BEGIN
                WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
                WHEN decided = 'add' AND num_nulls(fork, loser, kept) > 0 OR decided = 'loser' AND NOT is_known THEN NULL
                WHEN decided IS NOT NULL THEN decided
-               WHEN as_seconds(loser, c.type) IS NULL THEN NULL
-               WHEN is_stamp(x, c.type) THEN 'greatest' END
+               WHEN is_time THEN 'greatest' END
      WHERE (staged, col) = (c.staged, c.name);
     -- A value of this server is not a change, and must not follow the loser's keys.
     FOR change IN VALUES
@@ -94,10 +131,10 @@ END $$;
 
 CREATE PROCEDURE compare_rows() LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
-    IF EXISTS (SELECT FROM merge_conflicts) THEN
+    IF EXISTS (SELECT FROM merge_disputed) THEN
         CREATE INDEX ON merge_transactions (g, committed);
         CREATE INDEX ON merge_transactions (id);
+        PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
         ANALYZE merge_conflicts;
         PERFORM apply_rules(c) FROM merge_contested;
     END IF;
@@ -126,7 +163,7 @@ DECLARE
 BEGIN
     FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
               WHERE verb = 'add' LOOP
-        IF rule_of(d.c) = 'add' AND NOT may_be_sum(d.c) THEN
+        IF rule_of(d.c) = 'add' AND NOT is_version(d.c) AND NOT may_be_sum(d.c) THEN
             RAISE '%: % is a key or a reference, not a sum', d.place, name_of((d.c).root, (d.c).name)
                   USING HINT = 'Use kept or loser. If it only looks like a reference, also name it in plain.';
         END IF;

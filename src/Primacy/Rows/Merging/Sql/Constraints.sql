@@ -32,15 +32,20 @@ CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
     SELECT check_partition(t) WHERE t.rel <> t.root;
 $$;
 
-CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUAGE sql AS $$
-    SELECT hold_as_owner(t.rel,
-               format('SELECT g FROM (SELECT "#group" AS g, %s FROM %s AS b WHERE %s AND (%s)) AS b '
-                      'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, typed(t, '{i,u}'), touches(t, i.columns),
-                      i.condition, kept(t.rel, selected, i.condition),
-                      matches(i.operators, i.collations, i.has_equal_nulls)),
-               format('a key of %s belongs to another row', i.name), 'key-taken')
-      FROM list('%s AS "#%s"', i.expressions) AS selected
-$$;
+CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    selected text := list('%s AS "#%s"', i.expressions);
+    rows int[] := ARRAY(SELECT ask_owner(t.rel, format(
+        'SELECT r FROM (SELECT "#row" AS r, %s FROM %s AS b WHERE %s AND (%s)) AS b '
+        'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, typed(t, '{i,u}'), touches(t, i.columns), i.condition,
+        kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
+BEGIN
+    IF rows <> '{}' THEN
+        PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
+                     format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
+        PERFORM note_same_keys(t, i, rows);
+    END IF;
+END $$;
 
 -- Returns a condition: a query (as "a") has no row that matches "b".
 CREATE FUNCTION lacks(query text, operators oid[], collations oid[]) RETURNS text LANGUAGE sql AS $$

@@ -1,6 +1,6 @@
 -- Reads the operator's decisions from the file and the options.
 
--- One row for each name in a decision. "kind" and "kind_value" are its condition.
+-- One row for each name in a decision. "kind" and "kind_value" are its condition. For a consumer, "prefix" is the fork.
 CREATE TEMP TABLE merge_lines (place text, verb text, name text, parent text, kind name, kind_value text, prefix text);
 -- The names by which a decision can mean a table, or a column.
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
@@ -23,10 +23,10 @@ BEGIN
     result.place := place;
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
-                           'sequence', 'into') THEN
+                           'sequence', 'into', 'repeated', 'independent', 'consumer') THEN
         RAISE '%: % is not a decision', place, words[1]
-              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into '
-                           'or sequence.';
+              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
+                           'sequence, repeated, independent or consumer.';
     END IF;
     LOOP
         IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
@@ -44,6 +44,10 @@ BEGIN
     IF result.verb IN ('reference', 'sequence') THEN
         result.parent := words[last];
         last := last - 1;
+    END IF;
+    IF result.verb = 'consumer' AND lower(words[last - 1]) = 'at' AND last > 3 THEN
+        result.prefix := upper(words[last]);
+        last := last - 2;
     END IF;
     IF last < 2 THEN
         RAISE '%: % lacks a name', place, result.verb
@@ -98,13 +102,14 @@ DECLARE
     wanted text := CASE l.verb WHEN 'omit' THEN 'table' WHEN 'migrations' THEN 'table' WHEN 'add' THEN 'numeric column'
                                WHEN 'into' THEN 'table'
                                WHEN 'greatest' THEN 'column of numbers, times or texts'
-                               WHEN 'reference' THEN 'non-binary column' ELSE 'column' END;
+                               WHEN 'reference' THEN 'non-binary column' WHEN 'repeated' THEN 'table or column'
+                               WHEN 'independent' THEN 'table or column' ELSE 'column' END;
 BEGIN
     INSERT INTO merge_decisions
     SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
            CASE l.verb WHEN 'plain' THEN l.prefix ELSE nullif(l.prefix, '') END, p.root, p.col
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
-     WHERE (n.col IS NULL) = (wanted = 'table')
+     WHERE ((n.col IS NULL) = (wanted = 'table') OR l.verb IN ('repeated', 'independent'))
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
        AND CASE l.verb WHEN 'add' THEN is_number(n.type)
                        WHEN 'greatest' THEN y.oid < 16384 AND typcategory IN ('N', 'D', 'T', 'S', 'B')
@@ -128,16 +133,18 @@ BEGIN
     DELETE FROM merge_decisions AS a USING merge_decisions AS b
      WHERE (a.root, a.col, a.parent, a.parent_col) = (b.root, b.col, b.parent, b.parent_col) AND a.ctid > b.ctid
        AND (a.kind, a.kind_value, a.prefix) IS NOT DISTINCT FROM (b.kind, b.kind_value, b.prefix);
-    SELECT b.place, a.place AS other, root, col INTO pair
-      FROM merge_decisions AS a JOIN merge_decisions AS b USING (root, col)
+    SELECT b.place, a.place AS other, concat_ws('.', a.root, a.col) AS name INTO pair
+      FROM merge_decisions AS a
+      JOIN merge_decisions AS b ON (a.root, coalesce(a.col, '')) = (b.root, coalesce(b.col, ''))
      WHERE a.ctid < b.ctid
-       AND (ARRAY[a.verb, b.verb] <@ rules AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
+       AND ((ARRAY[a.verb, b.verb] <@ rules OR ARRAY[a.verb, b.verb] <@ '{repeated,independent}')
+               AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
             OR a.verb = 'sequence' AND b.verb = 'sequence' AND a.parent IS DISTINCT FROM b.parent
             OR a.verb = 'reference' AND b.verb = 'reference'
                AND (a.kind = b.kind AND a.kind_value <> b.kind_value) IS NOT TRUE
                AND (right(a.prefix, length(b.prefix)) <> right(b.prefix, length(a.prefix))) IS NOT TRUE);
     IF FOUND THEN
-        RAISE '%: %.% is decided differently by %', pair.place, pair.root, pair.col, pair.other;
+        RAISE '%: % is decided differently by %', pair.place, pair.name, pair.other;
     END IF;
 END $$;
 
@@ -161,17 +168,24 @@ BEGIN
              FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
            UNION ALL SELECT NULL, NULL) AS c (name, type);
     UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
-    PERFORM resolve_line(l) FROM merge_lines AS l;
+    PERFORM resolve_line(l) FROM merge_lines AS l WHERE verb <> 'consumer';
     CREATE INDEX ON merge_decisions (root, col);
     CALL check_contradictions();
     WITH omitted AS (
         DELETE FROM merge_tables WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'omit') RETURNING root)
-    INSERT INTO merge_incomplete SELECT DISTINCT root::text, 'is omitted' FROM omitted;
+    INSERT INTO merge_incomplete (name, why, is_omitted) SELECT DISTINCT root::text, 'is omitted', true FROM omitted;
     DELETE FROM merge_columns WHERE staged NOT IN (SELECT staged FROM merge_tables);
 END $$;
 
 CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2))
+$$;
+
+-- The columns that count the versions of their rows (Counters.sql).
+CREATE TEMP TABLE merge_versions (root regclass, col name);
+
+CREATE FUNCTION is_version(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT (c.root, c.name) IN (TABLE merge_versions)
 $$;
 
 -- Returns the rule for a column that both sides have changed. A name takes precedence over a pattern.

@@ -42,6 +42,8 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
         '#   plain TABLE.COLUMN... [when COLUMN = VALUE] [after PREFIX]                 is not a reference',
         '#   sequence TABLE.COLUMN... SEQUENCE|none        the client draws these keys from the sequence',
         '#   add|greatest|kept|loser TABLE.COLUMN...       the result if both sides changed it',
+        '#   repeated|independent TABLE[.COLUMN]...        the same change on both sides is the same work, or is not',
+        '#   consumer SLOT... [at FORK]                    may receive the merged rows',
         '#   omit TABLE...                                 is not merged',
         '#   migrations TABLE...                           records migrations')) FROM merge_options;
     INSERT INTO merge_draft (line)

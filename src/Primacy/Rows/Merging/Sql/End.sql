@@ -2,6 +2,9 @@
 \echo Transactions: :carried carried, :held held back, :earlier carried by an earlier run.
 \if :dry_run
 \echo Dry run: nothing was changed.
+\if :{?wait}
+\echo In a real run, writers of these tables will wait about :wait seconds.
+\endif
 \else
 \echo Committed.
 \endif

@@ -30,7 +30,7 @@ CREATE FUNCTION is_old() RETURNS text LANGUAGE sql AS $$
     SELECT format('(%L AND age(xmin) > age(%L::xid)) IS TRUE', is_same_system(), first_transaction) FROM merge_source
 $$;
 
--- Like ask_owner, for a query of one column of a table that the merge may not use otherwise. It returns nothing if the
+-- Like ask_once, for a query of one column of a table that the merge may not use otherwise. It returns nothing if the
 -- table cannot be read at once by a role that acts for its owner.
 CREATE FUNCTION consult(rel regclass, col name, query text) RETURNS SETOF text LANGUAGE plpgsql
 SET lock_timeout = '100ms' AS $$
@@ -48,7 +48,7 @@ BEGIN
         runner.root := rel;
         INSERT INTO merge_runners SELECT runner.*;
     END IF;
-    RETURN QUERY SELECT ask_owner(rel, query);
+    RETURN QUERY SELECT ask_once(rel, query);
 EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
     PERFORM set_current_table(NULL);
 END $$;
@@ -141,7 +141,7 @@ END $$;
 -- count as the numbers that directly followed the fork.
 CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
     INSERT INTO merge_bounds
-    SELECT root, col, greatest(before_lost, bounds[1]), bounds[2], bounds[1]
+    SELECT root, col, greatest(before_lost, bounds[1]), greatest(before, bounds[2]), bounds[1]
       FROM (SELECT DISTINCT root, col, before FROM merge_serials JOIN merge_counters USING (seq)
               JOIN pg_sequence ON seqrelid = seq
              WHERE (step, seqcache, seqcycle) = (1, 1, false) AND rest = '{}' AND is_drawn
@@ -150,8 +150,7 @@ CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
             WHERE (k.root, k.col, state) = (s.root, s.col, 'new')) AS lost (before_lost),
            consult(root, col, format(
                'SELECT ARRAY[(SELECT %1$I FROM %2$s WHERE %3$s AND %1$I IS NOT NULL ORDER BY 1 DESC LIMIT 1), '
-               'greatest(%4$s, (SELECT max(%1$I) FROM %2$s))]',
-               col, whole(root), is_old(), before)) AS answer,
+               '(SELECT max(%1$I) FROM %2$s)]', col, whole(root), is_old())) AS answer,
            CAST(answer AS numeric[]) AS bounds
 $$;
 

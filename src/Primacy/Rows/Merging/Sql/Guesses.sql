@@ -45,6 +45,26 @@ CREATE FUNCTION is_generic(stem text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
                    '|owner|parent|key|value|old|new|arg|argument|param|data|payload)$')
 $$;
 
+-- The columns whose lost values name tables, such as the column "collection" of a history.
+CREATE TEMP TABLE merge_naming_columns (root regclass, col name);
+
+-- More than half of the distinct values must name a table. Only the first rows are read.
+CREATE PROCEDURE find_table_names() LANGUAGE plpgsql AS $$
+DECLARE
+    tables text[] := ARRAY(SELECT DISTINCT singular(name) FROM catalog_tables WHERE NOT is_partition);
+    c merge_columns;
+BEGIN
+    FOR c IN SELECT m.* FROM merge_columns AS m JOIN pg_type ON oid = type
+              WHERE typcategory IN ('S', 'E') AND number > 0 LOOP
+        EXECUTE format($query$
+            INSERT INTO merge_naming_columns
+            SELECT $1, $2 FROM (SELECT DISTINCT value FROM (
+                SELECT left(%I::text, 130) FROM %I WHERE %1$I IS NOT NULL LIMIT 100) AS first (value)) AS v
+            HAVING 2 * count(*) FILTER (WHERE singular(substring(value, '[^.]*$')) IN (SELECT unnest($3))) > count(*)
+            $query$, c.name, c.staged) USING c.root, c.name, tables;
+    END LOOP;
+END $$;
+
 -- Returns the column that may name the table which a column refers to, such as owner_type for owner_id.
 CREATE FUNCTION kind_of(c merge_columns) RETURNS name LANGUAGE plpgsql AS $$
 BEGIN
@@ -53,7 +73,11 @@ BEGIN
                          substring(stem_of(name), '^(.*?)_?(?:type|kind|class|model|table)(?:_name)?$') AS stem
          WHERE staged = c.staged AND name <> c.name AND name ~* 'type|kind|class|model|table' AND own <> ''
            AND (stem = own OR stem IN ('', 'content') AND is_generic(own) AND own !~ 'parent$')
-         ORDER BY stem = own DESC, name LIMIT 1));
+         ORDER BY stem = own DESC, name LIMIT 1), (
+        SELECT min(col) FROM merge_naming_columns, short_stem(c.name) AS own
+         WHERE root = c.root AND col <> c.name AND own <> '' AND own !~ 'parent$'
+           AND (is_generic(own) OR may_be_key(c.name)
+                AND NOT EXISTS (SELECT FROM catalog_tables WHERE name_score(own, singular(name)) > 0))));
 END $$;
 
 -- Returns an expression for the kind of a row (as "b").

@@ -18,7 +18,7 @@ BEGIN
     END IF;
 END $$;
 
-CREATE FUNCTION read_carried(journal regclass) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION read_carried(journal regclass, is_pruned bool) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format($query$
         WITH carried AS (
@@ -30,7 +30,7 @@ BEGIN
              WHERE entry = 'key' AND g IN (SELECT g FROM carried WHERE id IS NOT NULL))
         INSERT INTO merge_carried SELECT id, CASE WHEN is_covered THEN $1 END FROM carried WHERE id IS NOT NULL
             ON CONFLICT DO NOTHING
-        $query$, journal) USING journal;
+        $query$, journal) USING CASE WHEN NOT is_pruned THEN journal END;
 END $$;
 
 CREATE PROCEDURE read_earlier_runs() LANGUAGE plpgsql AS $$
@@ -42,7 +42,7 @@ BEGIN
     ANALYZE merge_transactions;
     -- A new journal has no statistics, and would be taken for a few rows.
     SET LOCAL enable_nestloop = off;
-    PERFORM read_carried(journal) FROM merge_journals WHERE is_readable;
+    PERFORM read_carried(journal, is_pruned) FROM merge_journals WHERE is_readable;
     INSERT INTO merge_keys
     SELECT to_regclass(table_name), column_name, old, new
       FROM primacy_merge.keys JOIN merge_transactions AS m USING (id, committed)
@@ -68,25 +68,40 @@ BEGIN
     CALL check_history_owner();
 END $$;
 
+-- pg_dump fails if its role cannot read a table, so roles that read the application's tables may read these two. A
+-- grant to a login would prevent its DROP ROLE. So the grants go to groups, to pg_database_owner, or else to all.
+CREATE TEMP VIEW merge_history_readers AS
+SELECT DISTINCT CASE WHEN NOT rolcanlogin THEN r.oid::regrole::text
+                     WHEN r.oid = (SELECT datdba FROM pg_database WHERE datname = current_database())
+                     THEN coalesce(to_regrole('pg_database_owner')::text, 'PUBLIC') ELSE 'PUBLIC' END AS reader
+  FROM (SELECT DISTINCT relowner, relacl::text FROM catalog_tables JOIN pg_class ON oid = rel
+         WHERE NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = rel AND deptype = 'e')
+       ) AS t CROSS JOIN aclexplode(coalesce(relacl::aclitem[], acldefault('r', relowner)))
+  LEFT JOIN pg_roles AS r ON r.oid = grantee
+ WHERE privilege_type = 'SELECT' AND rolsuper IS NOT TRUE;
+
+-- Releases 0.3 and 0.4 made grants to logins. These are revoked where a group now gives the same.
 CREATE PROCEDURE protect_history() LANGUAGE plpgsql AS $$
 DECLARE
-    reader regrole;
+    tables CONSTANT text := 'primacy_merge.transactions, primacy_merge.keys';
+    reader text;
+    login oid;
 BEGIN
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
-    -- pg_dump fails if its role cannot read a table. A role that can read all others may read these, too.
-    FOR reader IN SELECT oid FROM pg_roles
-                   WHERE NOT has_table_privilege(oid, 'primacy_merge.keys', 'SELECT') AND rolname !~ '^pg_'
-                     AND NOT EXISTS (SELECT FROM catalog_tables
-                                      WHERE NOT has_table_privilege(oid, rel, 'SELECT') AND NOT is_of_extension(rel))
+    FOR reader IN TABLE merge_history_readers LOOP
+        EXECUTE format('GRANT SELECT ON %s TO %s', tables, reader);
+    END LOOP;
+    FOR login IN SELECT r.oid FROM pg_class AS c, aclexplode(relacl) JOIN pg_roles AS r ON r.oid = grantee
+                  WHERE c.oid = 'primacy_merge.keys'::regclass AND privilege_type = 'SELECT' AND rolcanlogin
+                    AND grantee <> relowner AND NOT is_grantable
     LOOP
-        EXECUTE format('GRANT SELECT ON primacy_merge.transactions, primacy_merge.keys TO %s', reader);
+        EXECUTE format('REVOKE SELECT ON %s FROM %s', tables, login::regrole);
+        IF NOT has_table_privilege(login, 'primacy_merge.keys', 'SELECT') THEN
+            EXECUTE format('GRANT SELECT ON %s TO %s', tables, login::regrole);
+        END IF;
     END LOOP;
 END $$;
-
-CREATE FUNCTION is_of_extension(rel oid) RETURNS bool LANGUAGE sql AS $$
-    SELECT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = rel AND deptype = 'e')
-$$;
 
 -- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
 -- no code. The OID distinguishes the database from its copies.

@@ -46,17 +46,19 @@ CREATE FUNCTION may_have_several_parents(s merge_slots) RETURNS bool LANGUAGE sq
        AND EXISTS (SELECT FROM merge_candidates WHERE slot = s.slot AND is_mixed)
 $$;
 
+-- Only values that consist of keys are decided. A number in other text may be part of a name outside of the database,
+-- such as that of a file, which a merge does not change.
 CREATE PROCEDURE infer_references() LANGUAGE sql AS $$
     WITH fitting AS MATERIALIZED (
         SELECT s, c FROM merge_slots AS s JOIN merge_candidates AS c USING (slot)
-         WHERE fits AND NOT EXISTS (SELECT FROM merge_incomplete WHERE root = parent)),
+         WHERE fits AND prefix = '' AND NOT EXISTS (SELECT FROM merge_incomplete WHERE root = parent)),
     confirmed AS (
         SELECT (s).*, (c).parent, (c).parent_col, reference_line(s, c) AS line, (c).score FROM fitting
          WHERE (is_confirmed_by_name(s, c) OR is_confirmed_by_transactions(s, c))
            AND NOT may_have_several_parents(s) AND is_separable(s)),
     decided AS (
         INSERT INTO merge_decisions (place, verb, root, col, is_pattern, kind, kind_value, prefix, parent, parent_col)
-        SELECT 'the data', 'reference', root, col, false, kind, kind_value, nullif(prefix, ''), parent, parent_col
+        SELECT 'the data', 'reference', root, col, false, kind, kind_value, NULL, parent, parent_col
           FROM confirmed),
     settled AS (DELETE FROM merge_mentions WHERE slot IN (SELECT slot FROM confirmed))
     INSERT INTO merge_inferences
@@ -90,6 +92,7 @@ BEGIN
     IF to_regclass('merge_mentions_slot') IS NOT NULL THEN
         RETURN;
     END IF;
+    CALL find_table_names();
     CALL find_mentions();
     CREATE INDEX merge_mentions_slot ON merge_mentions (slot);
     IF EXISTS (SELECT FROM merge_matches) THEN

@@ -7,6 +7,8 @@ CREATE TEMP TABLE merge_source (
 CREATE TEMP TABLE merge_branch (fork text, commits int8);
 -- How far the export has read the branch. Scripts before 0.4 leave it empty.
 CREATE TEMP TABLE merge_branch_end (lsn text);
+-- The highest transaction that was committed before the fork, if the export has seen one. Empty up to release 0.4.
+CREATE TEMP TABLE merge_fork (last_transaction int8);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
@@ -33,7 +35,8 @@ CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 CREATE TEMP TABLE merge_unapplied (change text);
 -- Tables of which the loser has written rows that are not merged, and the range of their new keys, if known.
 CREATE TEMP TABLE merge_incomplete (
-    name text, why text DEFAULT 'was not exported', root regclass, key_column name, low int8, high int8);
+    name text, why text DEFAULT 'was not exported', root regclass, key_column name, low int8, high int8,
+    is_omitted bool DEFAULT false);
 -- "columns" are those of the loser, and "matched" identify a row there. "modifications" are the values of #change
 -- in the export, except i.
 CREATE TEMP TABLE merge_tables (

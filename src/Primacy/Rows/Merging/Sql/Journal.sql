@@ -22,9 +22,11 @@ CREATE TEMP TABLE merge_journal (
     entry text, g int, transaction int8, committed timestamptz, name text, col name, r int, change "char",
     rel oid, numbers int[], fork text, loser text, before text, after text, facts jsonb);
 
+-- A pruned journal has no rows any more (Prune.sql).
 CREATE TEMP VIEW merge_journals AS
-SELECT oid::regclass AS journal, relname, substr(relname, 5)::int AS number, relispopulated AS is_readable FROM pg_class
- WHERE relnamespace = to_regnamespace('primacy_merge') AND relkind = 'm' AND relname ~ '^run_[0-9]{6}$';
+SELECT oid::regclass AS journal, relname, right(relname, 6)::int AS number, relispopulated AS is_readable,
+       relname ~ '^pruned' AS is_pruned FROM pg_class
+ WHERE relnamespace = to_regnamespace('primacy_merge') AND relkind = 'm' AND relname ~ '^(run|pruned)_[0-9]{6}$';
 
 -- The rows of the loaded journal, with their values by the names of the columns. "source" is the table of the export,
 -- and "target" the one that has the row: a new key can belong to another partition.

@@ -1,5 +1,44 @@
--- Takes all locks of a real run at once. Writers queue behind a request for a lock, so an attempt ends after half a
--- second, before a deadlock is detected. The next one follows a pause, and begins with what it had to wait for.
+-- Keeps the time short in which writers wait. A real run first decides everything without locks, and takes that back.
+-- That reads what no index can find (ask_once), brings the other pages into memory, and measures the time. Under the
+-- locks it decides again, writes, and gives way if that takes much longer than expected.
+--
+-- It takes all locks at once. Writers queue behind a request for a lock, so an attempt ends after half a second,
+-- before a deadlock is detected. The next one follows a pause, and begins with what it had to wait for.
+
+-- One row, with the time that writers are expected to wait. A run that has its locks gives way at the "deadline".
+CREATE TEMP TABLE merge_wait (expected interval, deadline timestamptz);
+
+CREATE FUNCTION has_locks() RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM merge_wait WHERE deadline IS NOT NULL)
+$$;
+
+-- Writing is not tried, so it is estimated: for the journal and the commit, for each row, and for each of its indexes.
+CREATE FUNCTION estimate_writes() RETURNS interval LANGUAGE sql AS $$
+    SELECT '100ms' + coalesce(sum((inserted + updated + deleted)
+                                  * (3 + (SELECT count(*) FROM pg_index WHERE indrelid = rel))), 0) * interval '10us'
+      FROM merge_tables
+$$;
+
+-- Run.sql and Undo.sql define decide_steps and record_steps. A dry run keeps the result.
+CREATE PROCEDURE decide_without_locks() LANGUAGE plpgsql AS $$
+DECLARE
+    began timestamptz := clock_timestamp();
+    remembered merge_remembered[];
+    expected interval;
+BEGIN
+    BEGIN
+        CALL decide_steps();
+        remembered := ARRAY(SELECT m FROM merge_remembered AS m);
+        expected := clock_timestamp() - began + estimate_writes()
+                    - coalesce((SELECT sum(duration) FROM merge_remembered), '0');
+        IF NOT (SELECT dry_run FROM merge_options) THEN
+            RAISE SQLSTATE 'PM001';
+        END IF;
+    EXCEPTION WHEN SQLSTATE 'PM001' THEN
+        INSERT INTO merge_remembered SELECT * FROM unnest(remembered);
+    END;
+    INSERT INTO merge_wait VALUES (expected);
+END $$;
 
 -- Each lock, with the table that is held back without it. ALTER SEQUENCE changes no setting, but blocks other users of
 -- the sequence, and lets a rollback undo setval.
@@ -19,7 +58,11 @@ DECLARE
     locks text[] := ARRAY(SELECT DISTINCT statement FROM merge_locks ORDER BY 1 DESC);
     lock text;
     deadline timestamptz;
+    allowed interval := (SELECT '5s' + 3 * expected FROM merge_wait);
 BEGIN
+    IF (SELECT dry_run FROM merge_options) THEN
+        RETURN;
+    END IF;
     FOR attempt IN 1..15 LOOP
         deadline := clock_timestamp() + '500ms';
         BEGIN
@@ -32,6 +75,9 @@ BEGIN
             SET LOCAL lock_timeout = '400ms';
             SET LOCAL idle_in_transaction_session_timeout = '20s';
             SET LOCAL tcp_user_timeout = '20s';
+            -- This limits the next statement, and not the running one.
+            PERFORM set_config('statement_timeout', ceil(1000 * date_part('epoch', allowed))::int::text, true);
+            UPDATE merge_wait SET deadline = clock_timestamp() + allowed;
             RETURN;
         EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
             locks := lock || array_remove(locks, lock);
@@ -41,4 +87,23 @@ BEGIN
     PERFORM set_current_table(root) FROM merge_locks WHERE statement = lock;
     RAISE 'no lock was granted for: %', lock
           USING ERRCODE = 'lock_not_available', HINT = 'End the transactions that write to it, and repeat.';
+END $$;
+
+CREATE PROCEDURE write_under_locks() LANGUAGE plpgsql AS $$
+DECLARE
+    wait merge_wait := (SELECT w FROM merge_wait AS w);
+BEGIN
+    IF has_locks() THEN
+        CALL decide_steps();
+        CALL write_rows();
+        CALL drop_stand_ins();
+        CALL record_steps();
+    END IF;
+EXCEPTION WHEN query_canceled THEN
+    IF clock_timestamp() < wait.deadline THEN
+        RAISE;
+    END IF;
+    RAISE 'gave way to the application, whose writes had waited much longer than the expected % s; nothing was changed',
+          round(date_part('epoch', wait.expected)::numeric, 1)
+          USING ERRCODE = 'query_canceled', HINT = 'Repeat this when the server is less busy.';
 END $$;

@@ -12,11 +12,12 @@ BEGIN
     EXECUTE format($query$
         INSERT INTO merge_overlaps
         SELECT $1, o."#group", %2$s, CASE o."#change" WHEN 'd' THEN 'deleted' WHEN 'm' THEN 'moved' ELSE %3$s END,
-               CASE WHEN k."#row" IS NULL THEN 'deleted, or its key has changed' ELSE %4$s END
+               CASE WHEN k."#row" IS NULL THEN 'deleted, or its key has changed'
+                    ELSE coalesce(nullif(%4$s, ''), 'written again, with the values of the fork') END
           FROM %1$I AS o LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
           LEFT JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = 'u'
          WHERE o."#change" IN ('o', 'd', 'm') AND o."#row" IN (SELECT r FROM merge_disputed)
-           AND (k."#row" IS NULL %5$s)
+           AND (k."#row" IS NULL OR o."#row" IN (SELECT r FROM merge_disputed WHERE is_written) %5$s)
            AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = o."#group" AND h.state = 'earlier')
         $query$, t.staged, describe_row('o', t.matched), describe_row('b', t.columns, '%2$s = ANY (b."#columns")'),
         describe_row('k', t.columns, is_changed_here), list('OR ' || is_changed_here, t.columns, ' '))

@@ -57,6 +57,22 @@ BEGIN
     RETURN QUERY SELECT value FROM merge_answers WHERE call = id;
 END $$;
 
+-- The answers of queries that may read a whole table, with the time that each took.
+CREATE TEMP TABLE merge_remembered (query text, answers text[], duration interval);
+
+-- Like ask_owner, but the query runs only before the locks are taken. Under them, it has the same answer (Locks.sql).
+CREATE FUNCTION ask_once(rel regclass, query text) RETURNS SETOF text STRICT LANGUAGE plpgsql AS $$
+DECLARE
+    began timestamptz := clock_timestamp();
+    known text[] := (SELECT answers FROM merge_remembered AS m WHERE m.query = $2);
+BEGIN
+    IF known IS NULL THEN
+        known := ARRAY(SELECT ask_owner(rel, query));
+        INSERT INTO merge_remembered VALUES (query, known, clock_timestamp() - began);
+    END IF;
+    RETURN QUERY SELECT unnest(known);
+END $$;
+
 -- Further tables that an undo searches for references.
 CREATE TEMP TABLE merge_searched (root regclass);
 

@@ -9,17 +9,53 @@ CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
     is_first_proposed bool DEFAULT false);
 
--- Returns the beginning of a staged row, with one column first.
-CREATE FUNCTION example_of(staged text, r int, first name) RETURNS text LANGUAGE plpgsql AS $$
+-- Returns about 60 characters of a value, around a place.
+CREATE FUNCTION excerpt(value text, place int) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT CASE WHEN start > 1 THEN '...' ELSE '' END || substr(value, start, 60)
+           || CASE WHEN length(value) >= start + 60 THEN '...' ELSE '' END
+      FROM greatest(1, least(place - 30, length(value) - 59)) AS start
+$$;
+
+-- Returns the place of a key in a value: after its prefix if it has one, and not within a longer word or number.
+CREATE FUNCTION place_of(value text, prefix text, key text) RETURNS int LANGUAGE sql AS $$
+    SELECT 1 + length(regexp_replace(value, format('%s%s(?![0-9A-Za-z]).*', CASE WHEN prefix <> ''
+                          THEN '(?<=' || quote_pattern(prefix) || ')' ELSE '(?<![0-9A-Za-z])' END,
+                          quote_pattern(key)), ''))
+$$;
+
+-- Returns the beginning of a staged row, with one column first. Of that column, it shows the part with a key.
+CREATE FUNCTION example_of(staged text, r int, first name, prefix text = NULL, key text = NULL) RETURNS text
+LANGUAGE plpgsql AS $$
 DECLARE
     result text;
 BEGIN
     EXECUTE format('SELECT concat_ws('', '', %s) FROM %I '
                    'WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
-                   list('%1$L || ''='' || left(%1$I::text, 60)', ARRAY(
+                   list('%1$L || ''='' || excerpt(%1$I::text, CASE WHEN %1$L = $2 AND $4 IS NOT NULL '
+                        'THEN place_of(%1$I::text, $3, $4) ELSE 1 END)', ARRAY(
                        SELECT name FROM merge_columns AS c WHERE c.staged = $1 ORDER BY name <> first, number LIMIT 9)),
-                   staged) INTO result USING r;
+                   staged) INTO result USING r, first, prefix, key;
     RETURN result;
+END $$;
+
+-- Returns a value of a slot before and after it has followed the new keys of a parent; null if none would change.
+CREATE FUNCTION preview(s merge_slots, parent regclass, parent_col name) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    before text;
+    place int;
+BEGIN
+    SELECT staged, r, value, k.root, k.col INTO m
+      FROM merge_mentions, origin_of(parent, parent_col) AS o JOIN merge_keys AS k USING (root, col)
+     WHERE slot = s.slot AND old::text = value ORDER BY r LIMIT 1;
+    IF NOT FOUND THEN
+        RETURN NULL;
+    END IF;
+    EXECUTE format('SELECT %I::text FROM %I WHERE "#row" = $1 AND "#change" IN (''i'', ''u'')', s.col, m.staged)
+       INTO before USING m.r;
+    place := place_of(before, s.prefix, m.value);
+    RETURN format(': %s becomes %s', excerpt(before, place),
+                  excerpt(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), place));
 END $$;
 
 -- The slots with a key that is not carried as it is.
@@ -47,14 +83,16 @@ LANGUAGE sql AS $$
           FROM merge_slots WHERE (root, col) = (s.root, s.col) AND prefix <> '')
     SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place) FROM facts, LATERAL (
         SELECT i, format(CASE WHEN s.prefix IS NULL OR s.prefix = '' AND NOT is_separable(s)
-                              THEN 'Yes, every key in it refers to %s' ELSE 'Yes, to %s' END,
-                         name_of(parents[i].parent, parents[i].parent_col)), reference_line(s, parents[i])
+                              THEN 'Yes, every key in it refers to %s%s' ELSE 'Yes, to %s%s' END,
+                         name_of(parents[i].parent, parents[i].parent_col),
+                         preview(s, parents[i].parent, parents[i].parent_col)), reference_line(s, parents[i])
           FROM generate_subscripts(parents, 1) AS i
          WHERE (s.prefix <> '' OR is_partial IS NOT TRUE)
            AND NOT EXISTS (SELECT FROM merge_columns WHERE (root, name, form) = (s.root, s.col, 'bytes'))
         UNION ALL
         SELECT CASE WHEN is_likely THEN 6 ELSE 0 END,
-               CASE WHEN is_rest THEN 'No, only numbers that follow a word may' ELSE 'No' END,
+               CASE WHEN is_rest THEN 'No, but ask about numbers after a word, as in "order 41"'
+                    ELSE 'No, leave the value as it is' END,
                concat(plain, clauses_of(s), CASE WHEN is_rest THEN ' after ''''' END)
           FROM (SELECT s.prefix IS NULL OR is_partial AND s.prefix = '') AS r (is_rest)
         UNION ALL
@@ -75,9 +113,10 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
         -- Free text has a slot for each word before a number, so a run asks about ten of them.
         INSERT INTO merge_doubts
         SELECT 'reference ' || subject,
-               format('%s has the value %s, which is also the key of a lost row. Does it refer to a table?',
-                      subject, left(example[3], 60)),
-               example_of(example[1], example[2]::int, col), groups, is_cause, labels, lines,
+               format('%s has the value %s, which is also the key of a lost row. %s', subject,
+                      left(example[3], 60), CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
+                      ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
+               example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups, is_cause, labels, lines,
                (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
                    AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
                    AND is_separable(s)
@@ -115,7 +154,10 @@ $$;
 CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
     INSERT INTO merge_doubts
     SELECT 'conflict ' || name,
-           format('Both servers changed %s: %s before, %L in the lost row, %L now. Which value is right?', name,
+           format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
+                       THEN 'The current primary has written a row since the fork, and may have set %s back: '
+                       ELSE 'Both servers changed %s: ' END
+                      || '%s before, %L in the lost row, %L now. Which value is right?', name,
                   CASE WHEN (x).is_known THEN quote_nullable(left((x).fork, 40)) ELSE 'unknown' END,
                   left((x).loser, 40), left((x).kept, 40)),
            example_of((x).staged, (x).r, ''), groups, true, labels, lines
@@ -125,6 +167,23 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
       JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups FROM merge_conflicts JOIN merge_tables USING (staged)
              WHERE rule IS NULL GROUP BY 1, 2) AS held USING (root, col), name_of(root, col) AS name, rules_for(c, x)
      WHERE rule_of(c) IS NULL
+$$;
+
+-- A row whose key is taken cannot be applied, so there is only one answer about it.
+CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
+    INSERT INTO merge_doubts
+    SELECT format('%s %s', code, names),
+           format('Both servers %s, and the lost transaction also wrote other data. Was the same work done twice?',
+                  CASE code WHEN 'equal-change' THEN 'made the same change to ' || names
+                            WHEN 'shared-deletion' THEN 'deleted the same row of ' || names
+                            ELSE 'inserted a row with the same ' || names END),
+           (array_agg(format('transaction %s, %s', transaction, example) ORDER BY r))[1], array_agg(DISTINCT g), true,
+           array_remove(ARRAY['Yes, leave these transactions out for good', CASE WHEN code <> 'same-key'
+                              THEN 'No, each side did its own work: apply the rest of them' END], NULL),
+           array_remove(ARRAY['repeated ' || names, CASE WHEN code <> 'same-key'
+                              THEN 'independent ' || names END], NULL)
+      FROM merge_judged_repeats WHERE verb IS NULL AND g IN (SELECT g FROM merge_held WHERE state = 'held')
+     GROUP BY code, names
 $$;
 
 CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
@@ -164,11 +223,14 @@ BEGIN
     END IF;
     CALL doubt_references();
     CALL doubt_conflicts();
+    CALL doubt_repeats();
+    PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
     CALL doubt_sequences();
     CALL doubt_caches();
     WITH counted AS (
         SELECT subject, count(DISTINCT id) AS transactions
-          FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_transactions USING (g) GROUP BY 1),
+          FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_transactions USING (g)
+         WHERE id NOT IN (TABLE merge_skipped) GROUP BY 1),
     ordered AS (
         SELECT row_number() OVER (ORDER BY is_cause DESC, transactions DESC, subject) AS number, *
           FROM (SELECT DISTINCT ON (subject) * FROM merge_doubts ORDER BY subject, is_cause DESC) AS d

@@ -4,7 +4,8 @@ SELECT carried, held, earlier, omitted, nullif(merge_summary.skipped, 0) AS left
        EXISTS (SELECT FROM merge_rule_report) AS has_rules, keys, keys > 0 AND NOT dry_run AS has_keys,
        contested, contested > 0 AS has_overlaps, EXISTS (SELECT FROM merge_unapplied) AS has_unapplied,
        EXISTS (SELECT FROM merge_inferences) AS has_inferences,
-       EXISTS (SELECT FROM merge_questions) AS has_questions
+       EXISTS (SELECT FROM merge_questions) AS has_questions, keys > 0 AS renumbers,
+       (SELECT ceil(date_part('epoch', expected)) FROM merge_wait WHERE dry_run AND expected > '1s') AS wait
   FROM merge_summary, merge_options, (SELECT count(*) FROM merge_key_report) AS k (keys),
        (SELECT count(*) FROM merge_overlaps) AS o (contested) \gset
 \pset pager off
@@ -29,6 +30,9 @@ SELECT change AS "not applied, repeat by hand" FROM merge_unapplied;
 \endif
 \if :{?left_out}
 \echo Transactions that stay out by an earlier choice: :left_out
+\endif
+\if :renumbers
+\echo Rows with a new key get the highest keys of their table, so they look newer than all rows since the fork.
 \endif
 \if :{?omitted}
 \echo Omitted: :omitted

@@ -1,10 +1,10 @@
 -- The results of a merge or an undo. Report.sql and "primacy recover" read them before the transaction ends.
 
 CREATE TEMP VIEW merge_summary AS
-SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(reason) - count(s.id) AS held,
-       count(h.g) - count(reason) AS earlier, count(s.id) AS skipped,
+SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(*) FILTER (WHERE state = 'held') - count(s.id) AS held,
+       count(*) FILTER (WHERE state = 'earlier') AS earlier, count(s.id) AS skipped,
        min(committed) AS first_commit, max(committed) AS last_commit,
-       (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE why = 'is omitted') AS omitted,
+       (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE is_omitted) AS omitted,
        (SELECT fork FROM merge_branch), (SELECT timeline FROM merge_source)
   FROM merge_transactions LEFT JOIN merge_held AS h USING (g) LEFT JOIN merge_skipped AS s USING (id);
 
@@ -14,7 +14,7 @@ SELECT name AS table, inserted, updated, deleted, renumbered, merged FROM merge_
 
 CREATE TEMP VIEW merge_held_report AS
 SELECT id AS transaction, committed, regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') AS reason
-  FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NOT NULL AND id NOT IN (TABLE merge_skipped);
+  FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' AND id NOT IN (TABLE merge_skipped);
 
 -- Quoted names cannot be formulas of a spreadsheet.
 CREATE TEMP VIEW merge_key_report AS
@@ -42,7 +42,7 @@ BEGIN
                    "#transaction"
               FROM %I AS b
              WHERE "#change" IN ('i', 'u', 'd', 'm')
-               AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.reason IS NULL)
+               AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = 'earlier')
              ORDER BY "#row" LIMIT $2
             $query$,
             describe_row('b', t.columns, 'b."#change" <> ''u'' OR %2$s = ANY (b."#columns") OR %1$L = ANY ($3)'),

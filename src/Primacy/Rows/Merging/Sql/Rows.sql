@@ -1,7 +1,8 @@
 -- Finds this server's version of each row that the loser has updated or removed.
 
--- The rows that this server may have changed, too. Only they are compared column by column.
-CREATE TEMP TABLE merge_disputed (r int, is_missing bool);
+-- The rows that this server may have changed, too. Only they are compared column by column. "is_written" means
+-- that this server has written the row since the fork, whatever its values are now.
+CREATE TEMP TABLE merge_disputed (r int, is_missing bool, is_written bool);
 
 -- The tables that have such rows.
 CREATE TEMP VIEW merge_modified AS SELECT t FROM merge_writable WHERE (t).modifications <> '{}';
@@ -14,26 +15,67 @@ CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE sql A
      ORDER BY is_primary DESC, name LIMIT 1
 $$;
 
+-- Returns the first transaction ID after the fork. It is null for an undo, on another cluster, and for a script of 0.2,
+-- whose old values are not those of the fork.
+CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE sql AS $$
+    SELECT coalesce((SELECT last_transaction + 1 FROM merge_fork),
+                    CASE WHEN bool_or(began_before_fork) THEN min(id) FILTER (WHERE NOT began_before_fork) END,
+                    (SELECT first_transaction::text::int8 FROM merge_source))
+      FROM merge_transactions HAVING count(began_before_fork) > 0 AND is_same_system()
+$$;
+
+-- Returns a condition for this server's versions (change k) that the application has written since the fork. Merges and
+-- undos are recognised by the types of their journals, and a rewrite of the table by the columns that it has changed.
+CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql AS $$
+    SELECT format('without_epoch("#transaction" - %1$L::int8) < %2$L::int8 AND "#transaction" <> ALL (%3$L::int8[])',
+                  first, without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first), ARRAY(
+                      SELECT xmin::text FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
+                      UNION SELECT xmin::text FROM pg_attribute WHERE attrelid = t.rel))
+      FROM first_after_fork() AS first
+$$;
+
+-- Returns a condition by which an index finds the rows of the fork in a table without a key; "true" if none does.
+CREATE FUNCTION narrow_by_index(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    c merge_columns := (SELECT m FROM columns_of(t) AS m JOIN indexed_columns(t.rel) USING (name)
+                         WHERE name = ANY (t.matched) AND NOT is_opaque ORDER BY place LIMIT 1);
+    wanted text[];
+BEGIN
+    IF c.name IS NULL THEN
+        RETURN 'true';
+    END IF;
+    EXECUTE format('SELECT array_agg(DISTINCT %I::text) FROM %I WHERE "#change" IN (''o'', ''d'', ''m'')',
+                   c.name, t.staged) INTO wanted;
+    RETURN format('(%1$I = ANY (%2$L::%3$s[]) OR %1$I IS NULL AND %4$L)',
+                  c.name, wanted, format_type(c.type, -1), array_position(wanted, NULL) IS NOT NULL);
+END $$;
+
 -- Returns a join of this server's rows (as "a") with the loser's rows of the fork (as "b").
 CREATE FUNCTION pair_rows(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     key merge_indexes := identity_of(t);
     olds text := typed(t, '{o,d,m}') || ' AS o';
+    whole_row text;
 BEGIN
     IF key.rel IS NOT NULL THEN
         RETURN format('(SELECT ctid, xmin, *, %1$s FROM ONLY %2$s) AS a JOIN (SELECT *, %1$s FROM %3$s) AS b ON %4$s',
                       list('%I AS "#%s"', key.keys), t.rel, olds, matches(key.operators, key.collations));
     END IF;
-    -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one.
-    RETURN format('(SELECT ctid, xmin, *, %1$s AS "#text", row_number() OVER (PARTITION BY %1$s) AS "#n" '
-                  'FROM ONLY %2$s WHERE %1$s IN (SELECT %1$s FROM %3$s)) AS a JOIN (SELECT *, %1$s AS "#text", '
+    -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one,
+    -- the oldest first. They are searched before the locks, and only read again under them.
+    SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', ')) INTO whole_row
+      FROM columns_of(t) WHERE name = ANY (t.matched);
+    RETURN format('(SELECT ctid, xmin, *, %1$s AS "#text", '
+                  'row_number() OVER (PARTITION BY %1$s ORDER BY age(xmin) DESC, ctid) AS "#n" '
+                  'FROM ONLY %2$s WHERE ctid = ANY (%4$L::tid[])) AS a JOIN (SELECT *, %1$s AS "#text", '
                   'row_number() OVER (PARTITION BY %1$s ORDER BY "#group" IN (SELECT g FROM merge_held)) AS "#n" '
-                  'FROM %3$s) AS b USING ("#text", "#n")',
-                  (SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', '))
-                     FROM columns_of(t) WHERE name = ANY (t.matched)), t.rel, olds);
+                  'FROM %3$s) AS b USING ("#text", "#n")', whole_row, t.rel, olds, ARRAY(
+                      SELECT ask_once(t.rel, format('SELECT ctid FROM ONLY %2$s WHERE %3$s AND %1$s IN '
+                                                    '(SELECT %1$s FROM %4$s)',
+                                                    whole_row, t.rel, narrow_by_index(t), olds))));
 END $$;
 
--- A row that both sides have deleted is not a conflict, unless this side may only have changed or moved it.
+-- A row that both sides have deleted is left to Repeats.sql, unless this side may only have changed or moved it.
 CREATE FUNCTION hold_missing_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     keys name[] := (identity_of(t)).keys;
@@ -78,9 +120,10 @@ BEGIN
         t.staged, names, differs, versions, pair_rows(t)));
     EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
                    t.staged) USING t.rel::oid;
-    EXECUTE format('INSERT INTO merge_disputed SELECT "#row", count("#differs") = 0 FROM %I '
+    EXECUTE format('INSERT INTO merge_disputed SELECT "#row", count("#differs") = 0, %2$s FROM %1$I '
                    'WHERE "#change" NOT IN (''i'', ''u'') '
-                   'GROUP BY 1 HAVING bool_or("#differs") IS NOT FALSE OR count("#unknown") > 0', t.staged);
+                   'GROUP BY 1 HAVING bool_or("#differs") IS NOT FALSE OR count("#unknown") > 0 OR %2$s',
+                   t.staged, format('bool_or("#change" = ''k'' AND %s) IS TRUE', is_written_since_fork(t)));
     EXECUTE format('ANALYZE %I ("#row", "#change"), merge_places', t.staged);
     IF completed IS NOT NULL THEN
         EXECUTE format('UPDATE %1$I AS b SET %2$s FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = ''k'' '

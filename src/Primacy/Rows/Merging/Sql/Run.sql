@@ -1,9 +1,8 @@
 -- The steps of a merge. A dry run leaves out the locks and the writes.
-CREATE PROCEDURE merge_steps() LANGUAGE plpgsql AS $$
-DECLARE
-    is_real bool := (SELECT NOT dry_run FROM merge_options);
+CREATE PROCEDURE prepare_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_decisions();
+    CALL find_version_counters();
     CALL split_groups();
     CALL convert_all_values();
     CALL read_available_catalog();
@@ -17,14 +16,18 @@ BEGIN
     CALL hold_swapped_tables();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
-    IF is_real THEN
-        CALL lock_all();
-    END IF;
+END $$;
 
+-- The steps that read this server's rows. A real run repeats them under its locks (Locks.sql).
+CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL hold_troubles();
     CALL locate_rows();
     PERFORM hold_missing_rows(t), find_overlaps(t) FROM merge_modified;
     CALL hold_unpaired_rows();
-    CALL check_branch();
+    IF NOT has_locks() THEN
+        CALL check_branch();
+    END IF;
     CALL compare_rows();
 
     PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s;
@@ -41,22 +44,32 @@ BEGIN
     CALL follow_foreign_keys();
 
     PERFORM hold_conflicts(c) FROM merge_contested;
+    PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);
+    CALL hold_repeats();
     CALL hold_mentions_of_changed_keys();
+    CALL hold_published_rows();
     CALL check_constraints();
+    CALL skip_repeats();
     CALL list_questions();
-    CALL warn_of_unused_prefixes();
+    IF NOT has_locks() THEN
+        CALL warn_of_unused_prefixes();
+    END IF;
     CALL draft_decisions();
     CALL settle_repeated_merges();
 
     PERFORM count_changes(t) FROM merge_tables AS t;
-    IF is_real THEN
-        CALL write_rows();
-        CALL drop_stand_ins();
-        CALL record_run();
-        CALL record_skipped();
-    END IF;
+END $$;
+
+CREATE PROCEDURE record_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL record_run();
+    CALL record_skipped();
 END $$;
 
 CALL omit_lost_history();
 CALL read_earlier_runs();
-CALL run_steps('merge_steps');
+CALL find_prepared_locks();
+CALL run_steps('prepare_steps');
+CALL run_steps('decide_without_locks');
+CALL run_steps('lock_all');
+CALL run_steps('write_under_locks');

@@ -2,6 +2,7 @@
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL statement_timeout = 0;
 SET LOCAL idle_in_transaction_session_timeout = '10min';
+DO $$ BEGIN PERFORM set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; END $$;
 DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('primacy_merge')); END $$;
 DISCARD TEMP;
 -- The rows already have the effects of triggers, rules and cascades. Foreign keys are checked by the script.

@@ -48,27 +48,28 @@ BEGIN
     UNION SELECT id FROM merge_comment_lines WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
     WITH earlier AS (
         DELETE FROM merge_skipped
-         WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE reason IS NULL) RETURNING id)
+         WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier') RETURNING id)
     SELECT string_agg(id::text, ', ') INTO applied FROM earlier, merge_choice WHERE id = ANY (skipped);
     IF applied IS NOT NULL THEN
         RAISE 'skip: an earlier merge has applied transaction %', applied USING HINT = 'Undo that merge first.';
     END IF;
     -- Only the last value of a row is exported, so the other transactions of a group cannot be applied alone.
     INSERT INTO merge_held
-    SELECT g, format('changed the same rows as transaction %s, which stays out', min(id))
+    SELECT g, format('changed the same rows as transaction %s, which stays out', min(id)), 'skipped'
       FROM merge_transactions JOIN merge_skipped USING (id) GROUP BY g ON CONFLICT DO NOTHING;
 
     INSERT INTO merge_restore
     SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) OR (skipped <> '{}') IS TRUE)
       FROM find_restore() AS stopped, merge_options WHERE stopped IS NOT NULL;
     INSERT INTO merge_held
-    SELECT DISTINCT g, 'left out by a restore; name the transactions that stay out with -v skip=ID,... or -v skip=none'
+    SELECT DISTINCT g, 'left out by a restore; name the transactions that stay out with -v skip=ID,... or -v skip=none',
+           'restore'
       FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
 END $$;
 
 -- True if this run adds a transaction to the stored choice, or removes one.
 CREATE FUNCTION changes_choice() RETURNS bool LANGUAGE sql AS $$
-    SELECT EXISTS (TABLE merge_choice)
+    SELECT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped))
        AND ARRAY(SELECT id FROM merge_skipped ORDER BY 1)
            <> ARRAY(SELECT DISTINCT id FROM merge_comment_lines WHERE id IS NOT NULL ORDER BY 1)
 $$;

@@ -34,10 +34,10 @@ DECLARE
 BEGIN
     FOR s IN SELECT * FROM merge_swaps WHERE staged IN (SELECT staged FROM merge_tables) LOOP
         EXECUTE format('SELECT array_agg(DISTINCT "#group") FROM %I WHERE "#group" NOT IN '
-                       '(SELECT g FROM merge_held WHERE reason IS NULL)', s.staged) INTO groups;
+                       '(SELECT g FROM merge_held WHERE state = ''earlier'')', s.staged) INTO groups;
         CONTINUE WHEN groups IS NULL;
         PERFORM hold(format('SELECT unnest(%L::int[])', groups),
-                     format('changed %s, which %s may have replaced', s.former, s.named));
+                     format('changed %s, which %s may have replaced', s.former, s.named), 'swapped');
         INSERT INTO merge_doubts
         SELECT 'into ' || name_of(s.former, NULL),
                format('The table of the lost rows is now %s, and %s may have replaced it. Which one gets them?',

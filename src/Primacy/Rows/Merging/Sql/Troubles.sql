@@ -75,7 +75,6 @@ DECLARE
     failed regclass;
     problem text;
 BEGIN
-    CALL find_prepared_locks();
     LOOP
         PERFORM set_current_table(NULL);
         BEGIN

@@ -2,7 +2,7 @@
 -- the same privileges. Sequences stay where they are: the application may have drawn from them since.
 
 CREATE TEMP TABLE merge_undone AS
-SELECT * FROM merge_journals WHERE is_readable
+SELECT * FROM merge_journals WHERE is_readable AND NOT is_pruned
  ORDER BY number DESC OFFSET (SELECT kept_merges FROM merge_options) LIMIT 1;
 
 CREATE PROCEDURE load_run() LANGUAGE plpgsql AS $$
@@ -124,19 +124,48 @@ CREATE PROCEDURE find_referring_columns() LANGUAGE sql AS $$
     INSERT INTO merge_searched SELECT DISTINCT root FROM merge_decisions WHERE verb = 'reference';
 $$;
 
--- Holds back the removal of rows whose key is in such a column, in a row that was written since the merge and stays.
+-- Returns which of these keys are in such a column, in a row that was written since the merge and stays. A column
+-- without an index is read only before the locks. They would not stop a new reference to a removed row anyway.
+CREATE FUNCTION find_referred_keys(d merge_decisions, keys text[]) RETURNS SETOF text LANGUAGE plpgsql AS $$
+DECLARE
+    by_index text := (
+        SELECT format('t.%I = ANY (%L::%s[])', name, keys, wide)
+          FROM indexed_columns(d.root), LATERAL (
+               SELECT 'int8', '^-?[0-9]{1,18}$' WHERE is_number(type) UNION ALL
+               SELECT 'uuid', '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' WHERE type = 'uuid'::regtype
+               ) AS f (wide, pattern)
+         WHERE name = d.col AND NOT EXISTS (SELECT FROM unnest(keys) AS k WHERE k !~ pattern));
+    query text := format($query$
+        SELECT ARRAY[t.tableoid::text, t.ctid::text, k.key] FROM %1$s AS t, LATERAL (
+               SELECT t.%2$I::text UNION SELECT (regexp_matches(t.%2$I::text, %3$L, 'g'))[1]) AS k (key)
+         WHERE %4$s AND k.key IN (SELECT unnest(%5$L::text[]))
+        $query$, whole(d.root), d.col, key_pattern(d.prefix), concat_ws(' AND ', by_index,
+            format('age(t.xmin) <= age(%L::xid)', (SELECT first_transaction FROM merge_source)),
+            CASE WHEN d.kind IS NOT NULL THEN format('t.%I::text = %L', d.kind, d.kind_value) END), keys);
+BEGIN
+    RETURN QUERY
+    SELECT field[3] FROM (SELECT ask_owner(d.root, query) WHERE by_index IS NOT NULL UNION ALL
+                          SELECT ask_once(d.root, query) WHERE by_index IS NULL) AS a (answer),
+                         CAST(answer AS text[]) AS field
+     WHERE NOT EXISTS (SELECT FROM merge_places WHERE (rel, place) = (field[1]::oid, field[2]::tid));
+END $$;
+
+-- Holds back the removal of the rows with such a key.
 CREATE FUNCTION hold_referred_rows(d merge_decisions) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    is_new text := format('age(t.xmin) <= age(%L::xid)', (SELECT first_transaction FROM merge_source));
-    is_of_kind text := CASE WHEN d.kind IS NOT NULL THEN format(' AND t.%I::text = %L', d.kind, d.kind_value) END;
-    query text := kept(d.root, format('DISTINCT t.%I::text', d.col), concat(is_new, is_of_kind));
-    keys text[] := ARRAY(
-        SELECT key FROM ask_owner(d.root, query) AS value, LATERAL (
-               SELECT value UNION SELECT (regexp_matches(value, key_pattern(d.prefix), 'g'))[1]) AS k (key));
     trouble text := (SELECT reason FROM merge_unreadable WHERE root = d.root);
+    parents merge_columns[] := ARRAY(SELECT c FROM merge_columns AS c WHERE (root, name) = (d.parent, d.parent_col));
     parent merge_columns;
+    keys text[];
 BEGIN
-    FOR parent IN SELECT * FROM merge_columns WHERE (root, name) = (d.parent, d.parent_col) LOOP
+    IF cardinality(parents) = 0 THEN
+        RETURN;
+    END IF;
+    EXECUTE (SELECT format('SELECT ARRAY(SELECT key FROM (%s) AS k (key) WHERE key IS NOT NULL ORDER BY 1)', string_agg(
+                        format('SELECT %I::text FROM %I WHERE "#change" = ''d''', name, staged), ' UNION '))
+               FROM unnest(parents)) INTO keys;
+    keys := ARRAY(SELECT find_referred_keys(d, keys));
+    FOREACH parent IN ARRAY parents LOOP
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''d''', parent.staged), trouble, 'trouble');
         EXECUTE format('INSERT INTO merge_held SELECT "#group", $2 || %2$s, ''referred-to'' FROM %1$I AS b '
                        'WHERE "#change" = ''d'' AND b.%3$I::text IN (SELECT unnest($1)) ON CONFLICT DO NOTHING',
@@ -181,7 +210,7 @@ $$;
 
 -- The journal keeps what was held back, for another undo. The undo gets a journal of its own, by which an export
 -- recognises it if a failover loses it.
-CREATE PROCEDURE record_undo() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE record_steps() LANGUAGE plpgsql AS $$
 DECLARE
     undone merge_undone := (SELECT u FROM merge_undone AS u);
     summary merge_summary := (SELECT s FROM merge_summary AS s);
@@ -208,9 +237,7 @@ BEGIN
     CALL publish_undo(summary.carried);
 END $$;
 
-CREATE PROCEDURE undo_steps() LANGUAGE plpgsql AS $$
-DECLARE
-    is_real bool := (SELECT NOT dry_run FROM merge_options);
+CREATE PROCEDURE prepare_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_available_catalog();
     DELETE FROM merge_serials;
@@ -218,10 +245,11 @@ BEGIN
     CALL hold_transactions();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
-    IF is_real THEN
-        CALL lock_all();
-    END IF;
+END $$;
 
+CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL hold_troubles();
     CALL locate_rows();
     PERFORM hold_changed_rows(t) FROM merge_modified;
     CALL compare_rows();
@@ -231,15 +259,14 @@ BEGIN
     CALL check_removals();
 
     PERFORM count_changes(t) FROM merge_tables AS t;
-    IF is_real THEN
-        CALL write_rows();
-        CALL drop_stand_ins();
-        CALL record_undo();
-    END IF;
 END $$;
 
 CALL load_run();
 CALL stage_inverse();
 CALL invert_rules();
 CALL find_referring_columns();
-CALL run_steps('undo_steps');
+CALL find_prepared_locks();
+CALL run_steps('prepare_steps');
+CALL run_steps('decide_without_locks');
+CALL run_steps('lock_all');
+CALL run_steps('write_under_locks');

@@ -6,6 +6,7 @@ DO $$
 DECLARE
     key int8 := hashtext('primacy_merge');
 BEGIN
+    PERFORM set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout';
     IF pg_is_in_recovery() THEN
         RAISE 'This server is a standby. Run the script on the kept primary.';
     ELSIF NOT pg_try_advisory_xact_lock(key) THEN

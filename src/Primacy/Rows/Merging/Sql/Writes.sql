@@ -71,8 +71,6 @@ DECLARE
     triggers merge_triggers[] := ARRAY(SELECT one FROM merge_triggers AS one);
     statement text;
 BEGIN
-    PERFORM setval(seq, after::int8) FROM merge_counters JOIN merge_writable_sequences USING (seq)
-      WHERE after <> before;
     FOR statement IN SELECT disable FROM unnest(triggers) LOOP
         EXECUTE statement;
     END LOOP;
@@ -82,4 +80,7 @@ BEGIN
     FOR statement IN SELECT enable FROM unnest(triggers) LOOP
         EXECUTE statement;
     END LOOP;
+    -- This comes last: only the rollback of the whole transaction takes it back, and not that for a table in trouble.
+    PERFORM setval(seq, after::int8) FROM merge_counters JOIN merge_writable_sequences USING (seq)
+      WHERE after <> before;
 END $$;

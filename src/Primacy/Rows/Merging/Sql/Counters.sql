@@ -1,0 +1,53 @@
+-- Recognises the version counters of optimistic locking, such as lock_version.
+--
+-- Both sides count on from the same number, so their values always conflict. The counter is added up like a sum: the
+-- result is above both, so that a client with either version has to read the row again. It ties no transactions
+-- together (Sums.sql), and is not a sign of repeated work (Repeats.sql).
+
+CREATE FUNCTION is_named_as_version(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
+    SELECT singular(name) ~ ('^_*((lock|row|record|entity|object|opt|optimistic|optimistic_lock|jpa)_?)?'
+                             '(version|revision|rev)(_(number|num|no|counter))?$|^_*opt_?lock$')
+$$;
+
+-- Each update that has changed the column has raised it, and some have changed another column, too. Where the export
+-- has the single steps, each is 1.
+CREATE FUNCTION counts_updates(c merge_columns) RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    result bool;
+BEGIN
+    EXECUTE format($query$
+        SELECT bool_and(CASE WHEN o.%2$I || ' ' || b.%2$I ~ '^[0-9]{1,18} [0-9]{1,18}$'
+                             THEN b.%2$I::int8 > o.%2$I::int8 ELSE false END
+                        AND (1 = ALL (i.differences)) IS NOT FALSE)
+               AND bool_or(cardinality(b."#columns") > 1)
+          FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o'
+          LEFT JOIN merge_increments AS i ON (i.staged, i.r, i.number) = ($1, b."#row", $2)
+         WHERE b."#change" = 'u' AND $2 = ANY (b."#columns") AND ($2 = ANY (o."#unknown")) IS NOT TRUE
+        $query$, c.staged, c.name) INTO result USING c.staged, c.number;
+    RETURN result IS TRUE;
+END $$;
+
+-- A rule that a person has given for this column decides its value. A pattern such as *.* does not.
+CREATE PROCEDURE find_version_counters() LANGUAGE plpgsql AS $$
+DECLARE
+    c merge_columns;
+BEGIN
+    FOR c IN SELECT m.* FROM merge_columns AS m JOIN merge_tables AS t USING (staged)
+              WHERE form = 'integer' AND number > 0 AND NOT is_generated AND is_named_as_version(m.name)
+                AND NOT records_migrations(t) AND NOT is_decided(m, 'reference')
+                AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.rel AND indisunique
+                                   AND m.name = ANY (names(indrelid, indkey::int2[])))
+                AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.rel AND contype = 'f'
+                                   AND m.name = ANY (names(conrelid, conkey)))
+    LOOP
+        EXECUTE format('ANALYZE %I ("#row", "#change"), merge_increments (staged, r, number)', c.staged);
+        CONTINUE WHEN is_version(c) OR NOT counts_updates(c);
+        INSERT INTO merge_versions VALUES (c.root, c.name);
+        CONTINUE WHEN EXISTS (SELECT FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND NOT is_pattern
+                                 AND verb IN ('add', 'greatest', 'kept', 'loser'));
+        INSERT INTO merge_decisions (place, verb, root, col, type, is_pattern)
+        VALUES ('a version counter', 'add', c.root, c.name, c.type, false);
+        INSERT INTO merge_inferences
+        VALUES ('add ' || name_of(c.root, c.name), 'it counts the versions of its row, and advances past both sides');
+    END LOOP;
+END $$;

@@ -1,0 +1,117 @@
+-- Holds back work that both sides may have done. After a loss, people and jobs do the lost thing again: an invoice that
+-- is open again is paid once more. The two changes of the invoice agree, but the lost payment would be a second one.
+
+-- The signs of it, by their code:
+--   equal-change     both sides have set "columns" of a row to the same values
+--   shared-deletion  both have deleted a row; "columns" is {NULL}
+--   same-key         both have inserted a row with the same unique key in "columns"
+CREATE TEMP TABLE merge_repeats (
+    code text, staged text, root regclass, columns name[], r int, g int, transaction int8, example text);
+-- Their groups that write something else, too. Only these can double anything.
+CREATE TEMP TABLE merge_effective (g int);
+
+-- "verb" is the decision. Work is independent only if each column is decided so. A name precedes a pattern.
+CREATE TEMP VIEW merge_judged_repeats AS
+WITH subjects AS MATERIALIZED (
+    SELECT root, columns, list('%s', array_agg(name_of(root, col) ORDER BY col), ' ') AS names,
+           CASE WHEN bool_or(verb = 'repeated') THEN 'repeated'
+                WHEN count(verb) = count(*) THEN 'independent' END AS verb
+      FROM (SELECT DISTINCT root, columns FROM merge_repeats) AS s CROSS JOIN unnest(columns) AS c (col)
+      LEFT JOIN LATERAL (
+           SELECT verb FROM merge_decisions AS d
+            WHERE d.root = s.root AND (d.col = c.col OR d.col IS NULL) AND verb IN ('repeated', 'independent')
+            ORDER BY is_pattern, d.col IS NULL LIMIT 1) AS d ON true
+     GROUP BY 1, 2)
+SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, columns) WHERE g IN (TABLE merge_effective);
+
+-- A time that is set for the first time, such as paid_at, records an event. One such as updated_at only dates a change.
+CREATE FUNCTION is_named_as_stamp(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
+    SELECT name ~* 'updat|modif|change|edit|last|seen|touch|login|access|sync|mtime'
+$$;
+
+-- The conflicts whose result is not a write of its own. "is_sign" excludes times of change and unknown values.
+CREATE TEMP VIEW merge_agreements AS
+SELECT x.*, root, is_known AND fork IS DISTINCT FROM loser
+                  AND (NOT is_time OR fork IS NULL AND NOT is_named_as_stamp(col)) AS is_sign
+  FROM merge_conflicts AS x JOIN merge_tables USING (staged)
+ WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept)
+   AND (root, col) NOT IN (TABLE merge_versions);
+
+-- The row of a sum has a group of its own, so a sign in it belongs to the group of its last transaction.
+CREATE FUNCTION find_repeats(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($query$
+        INSERT INTO merge_repeats
+        SELECT CASE WHEN a.r IS NULL THEN 'shared-deletion' ELSE 'equal-change' END, $1, $2,
+               coalesce(a.columns, '{NULL}'), "#row",
+               CASE WHEN "#group" < carried_group() THEN (SELECT g FROM merge_transactions WHERE id = "#transaction")
+                    ELSE "#group" END, "#transaction", concat_ws(', ', %2$s, a.changes)
+          FROM %1$I AS o LEFT JOIN (
+               SELECT r, array_agg(col ORDER BY col) AS columns,
+                      string_agg(format('%%I=%%s', col, coalesce(left(kept, 60), 'NULL')), ', ' ORDER BY col) AS changes
+                 FROM merge_agreements WHERE staged = $1 AND is_sign GROUP BY r) AS a ON a.r = "#row"
+         WHERE "#change" = 'o' AND a.r IS NOT NULL
+            OR "#change" = 'd' AND "#row" IN (SELECT r FROM merge_disputed WHERE is_missing) AND $3
+        $query$, t.staged, describe_row('o', t.matched)) USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
+END $$;
+
+-- Notes the inserted rows whose key is taken. Numbers other than references are counted, and so clash by chance.
+CREATE FUNCTION note_same_keys(t merge_tables, i merge_indexes, rows int[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    columns name[] := ARRAY(SELECT DISTINCT unnest(i.columns) ORDER BY 1);
+BEGIN
+    IF i.is_unique AND NOT EXISTS (
+        SELECT FROM columns_of(t) AS c WHERE name = ANY (i.columns) AND is_number(type) AND NOT has_foreign_key(c)
+           AND NOT (is_named_as_key(name) AND name <> 'id' AND cardinality(i.keys) > 1)) THEN
+        EXECUTE format('INSERT INTO merge_repeats SELECT ''same-key'', $1, $2, $3, "#row", "#group", "#transaction", '
+                       '%s FROM %I AS b WHERE "#change" = ''i'' AND "#row" IN (SELECT unnest($4))',
+                       describe_row('b', columns), t.staged) USING t.staged, t.root, columns, rows;
+    END IF;
+END $$;
+
+CREATE FUNCTION find_effects(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($query$
+        WITH changes AS MATERIALIZED (
+            SELECT "#row" AS r, "#group" AS g, "#change" AS change, "#columns" AS numbers FROM %I
+             WHERE "#group" IN (SELECT g FROM merge_repeats))
+        INSERT INTO merge_effective
+        SELECT g FROM changes
+         WHERE change = 'i' AND r NOT IN (SELECT r FROM merge_repeats) OR change = 'k' AND numbers IS NULL
+        UNION
+        SELECT g FROM changes, unnest(names_at($2, numbers)) AS col
+         WHERE change = 'u' AND col <> ALL ($3) AND (r, col) NOT IN (SELECT r, a.col::text FROM merge_agreements AS a)
+        UNION
+        SELECT g FROM merge_sums, unnest(transactions) AS u (id) JOIN merge_transactions USING (id)
+         WHERE staged = $1 AND differences IS NOT NULL AND col <> ALL ($3)
+        $query$, t.staged)
+      USING t.staged, t.columns, ARRAY(SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c));
+END $$;
+
+CREATE PROCEDURE hold_repeats() LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (TABLE merge_repeats) THEN
+        RETURN;
+    END IF;
+    ANALYZE merge_repeats;
+    PERFORM find_effects(t) FROM merge_tables AS t;
+    ANALYZE merge_effective;
+    INSERT INTO merge_held
+    SELECT g, format('may repeat work: both sides %s, and it wrote more', CASE code
+                         WHEN 'equal-change' THEN format('made the same change to %s (%s)', root, list('%I', columns))
+                         ELSE format('deleted the same row of %s', root) END), code, root
+      FROM merge_judged_repeats WHERE code <> 'same-key' AND verb IS DISTINCT FROM 'independent' ORDER BY r
+        ON CONFLICT DO NOTHING;
+END $$;
+
+-- A sign belongs to the last transaction of its row. So a group stays out for good only if each transaction has one.
+CREATE PROCEDURE skip_repeats() LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM merge_repeats WHERE code = 'same-key') THEN
+        CALL hold_repeats();
+    END IF;
+    INSERT INTO merge_skipped
+    SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g
+    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'))
+        ON CONFLICT DO NOTHING;
+END $$;

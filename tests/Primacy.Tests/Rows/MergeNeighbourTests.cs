@@ -1,0 +1,229 @@
+using Primacy.Rows.Merging;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>Writers, logical consumers and other roles keep working during and after a merge.</summary>
+[Trait("Category", "Slow")]
+public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClassFixture<MergeNeighbourTests.Split>
+{
+    const string Orders = "CREATE TABLE orders (id serial PRIMARY KEY, who text)";
+    const string Ann = "INSERT INTO orders (who) VALUES ('ann')";
+
+    /// <summary>The transactions before the fork, on the loser and on the kept side, separated by "|".</summary>
+    static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Databases = new()
+    {
+        ["consumed"] = (
+            $"{Orders}; CREATE TABLE notes (line text); CREATE PUBLICATION sales FOR TABLE orders",
+            $"{Ann} | INSERT INTO notes VALUES ('private')",
+            "SELECT"
+        ),
+        ["granted"] = (
+            $"""
+            {Orders}; CREATE ROLE readers; GRANT SELECT ON orders TO readers; CREATE ROLE stranger LOGIN;
+            CREATE ROLE lease LOGIN IN ROLE readers; CREATE TABLE secret (line text)
+            """,
+            Ann,
+            "SELECT"
+        ),
+        ["large"] = (
+            $"""
+            {Orders}; CREATE TABLE tags AS SELECT generate_series(1, 20000) AS post; CREATE INDEX ON tags (post);
+            CREATE TABLE log AS SELECT -post AS order_id FROM tags; CREATE INDEX ON log (order_id);
+            CREATE TABLE unindexed AS TABLE log; ANALYZE
+            """,
+            $"{Ann}; DELETE FROM tags WHERE post = 7",
+            "SELECT"
+        ),
+        ["slow"] = (
+            """
+            CREATE FUNCTION accept() RETURNS bool LANGUAGE sql AS $$
+                SELECT count(pg_sleep(600)) = 0 FROM pg_locks
+                 WHERE pid = pg_backend_pid() AND relation = to_regclass('public.orders') AND mode = 'ExclusiveLock' $$;
+            CREATE TABLE orders (id serial PRIMARY KEY, who text CHECK (accept()))
+            """,
+            Ann,
+            "SELECT"
+        ),
+        ["pruned"] = (
+            Orders,
+            $"{Ann} | INSERT INTO orders (who) VALUES ('amy')",
+            "INSERT INTO orders (who) VALUES ('bob')"
+        ),
+        ["original"] = (Orders, Ann, "SELECT"),
+        ["paths"] = (
+            $"{Orders}; CREATE TABLE files (path text); CREATE TABLE totals AS SELECT 1 AS id, 0 AS amount; "
+                + "ALTER TABLE totals ADD PRIMARY KEY (id)",
+            $"{Ann}; INSERT INTO files VALUES (concat(repeat('long/', 20), 'orders/1/a.pdf')) | UPDATE totals SET amount = 70",
+            "INSERT INTO orders (who) VALUES ('bob'); UPDATE totals SET amount = 80"
+        ),
+    };
+
+    MergeLab Lab => split.Lab;
+
+    [Fact]
+    public async Task Merge_LogicalSlot_SendsItNothingWithoutAnAnswerForThisLoss()
+    {
+        const string Database = "consumed";
+        const string Sent = """
+            SELECT count(*) FROM pg_logical_slot_peek_binary_changes('shop', NULL, NULL, 'proto_version', '1',
+                   'publication_names', 'sales') WHERE get_byte(data, 0) = ascii('I')
+            """;
+        await Lab.RunAsync(Kept, Database, "SELECT pg_create_logical_replication_slot('shop', 'pgoutput')::text");
+
+        var output = await Lab.MergeAsync(Database, Lab.Decide(Database, "consumer shop at 0/1"));
+
+        Assert.Contains("the consumer of the logical slot shop", output, StringComparison.Ordinal);
+        Assert.Equal(
+            ("notes(private)", "0"),
+            (await Lab.DumpAsync(Database), await Lab.RunAsync(Kept, Database, Sent))
+        );
+        Expect(await RecoverAsync(Database, [], "1", "y"), 0, "The logical slot shop sends changes of public.orders");
+        Assert.Equal("1", await Lab.RunAsync(Kept, Database, Sent));
+    }
+
+    [Fact]
+    public async Task Merge_RolesThatReadTables_CanReadItsListsAndBeDropped()
+    {
+        const string Database = "granted";
+        const string Lock = "LOCK primacy_merge.keys, primacy_merge.transactions IN ACCESS SHARE MODE";
+        const string Stranger = "SELECT has_table_privilege('stranger', 'primacy_merge.keys', 'SELECT')";
+
+        await Lab.MergeAsync(Database);
+
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            $"SET ROLE lease; {Lock}; TABLE primacy_merge.keys",
+            "RESET ROLE; DROP ROLE lease"
+        );
+        Assert.Equal("f", await Lab.RunAsync(Kept, Database, Stranger));
+        await Lab.RunAsync(Kept, Database, "CREATE ROLE backup LOGIN; GRANT SELECT ON orders TO backup");
+        await Lab.MergeAsync(Database);
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            $"SET ROLE backup; {Lock}",
+            "RESET ROLE; REVOKE ALL ON orders FROM backup; DROP ROLE backup"
+        );
+    }
+
+    [Fact]
+    public async Task MergeAndUndo_ReadIndexedTablesByIndex_AndOthersOnce()
+    {
+        const string Database = "large";
+        var scans = new MergeStatement(
+            "SELECT relname || ':' || seq_scan FROM pg_stat_xact_user_tables "
+                + "WHERE relname IN ('tags', 'log', 'unindexed') ORDER BY 1"
+        );
+        var merge = MergeStatements.ForMerge(Lab.FindFile(Database, "merge.node-1.sql"), new());
+
+        Assert.Equal(
+            "log:0\ntags:0\nunindexed:0\n1 done, 0 held",
+            await Lab.SendAsync(Database, merge.Append(scans), new())
+        );
+        Assert.Equal(
+            "log:0\ntags:0\nunindexed:1\n1 done, 0 held",
+            await Lab.SendAsync(Database, MergeStatements.ForUndo(new()).Append(scans), new())
+        );
+    }
+
+    [Fact]
+    public async Task Merge_TakesMuchLongerUnderItsLocks_GivesWayToWriters()
+    {
+        const string Database = "slow";
+        const string Sleeping = "SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+
+        var merge = Lab.TryMergeAsync(Database);
+        await Eventually.Holds(
+            async () => await Lab.ListAsync(Kept, Database, Sleeping) is not "",
+            "the merge has its locks"
+        );
+        await Lab.RunAsync(Kept, Database, "INSERT INTO orders (who) VALUES ('bob')");
+
+        Assert.Contains("gave way to the application", (await merge).StandardError, StringComparison.Ordinal);
+        Assert.Equal("orders(1,bob)", await Lab.DumpAsync(Database));
+    }
+
+    [Fact]
+    public async Task Prune_OldMergeOfAClosedLoss_DeletesItsRowsAndStillPreventsASecondMerge()
+    {
+        const string Database = "pruned";
+        var amy = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM orders WHERE who = 'amy'");
+        await Lab.MergeAsync(Database, $"skip={amy}");
+        Expect(await RecoverAsync(Database, ["--prune", "0s"]), 0, "No merge of a closed loss");
+        await Lab.MergeAsync(Database);
+        var merged = await Lab.DumpAsync(Database);
+
+        Expect(await RecoverAsync(Database, ["--prune", "1h"]), 0, "No merge of a closed loss");
+        Expect(await RecoverAsync(Database, ["--prune", "0s"], "y"), 0, "Deleted the saved rows of 2 merges");
+
+        Assert.Equal(
+            "",
+            await Lab.ListAsync(Kept, Database, "SELECT FROM primacy_merge.pruned_000001 AS j WHERE j::text ~ 'ann'")
+        );
+        Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 2, "no merge");
+        await Lab.RunAsync(Kept, Database, "TRUNCATE primacy_merge.transactions");
+        Assert.Contains("2 carried by an earlier", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Equal(merged, await Lab.DumpAsync(Database));
+    }
+
+    [Fact]
+    public async Task Undo_CopyOfAMergedDatabase_IsLeftAlone()
+    {
+        await Lab.MergeAsync("original");
+        await Lab.RunAsync(Kept, "postgres", "CREATE DATABASE duplicate TEMPLATE original");
+
+        var run = await RecoverAsync(null, ["--undo", "--dry-run"]);
+
+        Expect(run, 0, "Database original: undoing", "duplicate is a copy");
+        Assert.DoesNotContain("Database duplicate", run.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Questions_NumberInAPath_ShowItBeforeAndAfter_AndHowManyFollow()
+    {
+        var run = await RecoverAsync("paths", ["--dry-run"], "s", "s");
+
+        Expect(run, 3, "(1 more question)", "orders/1/a.pdf becomes", "orders/2/a.pdf");
+    }
+
+    /// <summary>No answer is kept, since the tests share their cluster.</summary>
+    Task<Cli.CliRun> RecoverAsync(string? database, string[] options, params string[] answers)
+    {
+        var servers = Lab.Servers.Lab;
+        var home = Directory.CreateDirectory(Lab.FindFile(Path.GetRandomFileName(), "", "home")).FullName;
+        return new Terminal(new() { ["XDG_STATE_HOME"] = home, ["PGPASSWORD"] = servers.Password }).RecoverAsync(
+            [
+                "--from",
+                Lab.FindFile("", ""),
+                "--side",
+                "node-1",
+                "--primary",
+                $"host=127.0.0.1 port={servers.Instances[Kept - 1].RealPort}",
+                .. database is null ? [] : (string[])["--database", database],
+                .. options,
+            ],
+            answers
+        );
+    }
+
+    /// <summary>The servers after all databases were written and exported.</summary>
+    public sealed class Split : IAsyncLifetime
+    {
+        internal MergeLab Lab { get; private set; } = null!;
+
+        public async ValueTask InitializeAsync()
+        {
+            Lab = new MergeLab(await WalEvidenceLab.StartAsync());
+            await Lab.SplitDatabasesAsync(Databases, "wal_level = logical");
+            await Lab.ExportAsync();
+        }
+
+        public ValueTask DisposeAsync() => Lab.DisposeAsync();
+    }
+}
