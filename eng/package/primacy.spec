@@ -34,7 +34,8 @@ if [ -d /run/systemd/system ]; then
     systemctl try-restart primacy.service
 fi
 if [ ! -e /etc/primacy/primacy.yaml ]; then
-    echo "Next, as root: primacy init 'host=PRIMARY user=postgres' --apply"
+    echo "On the host that watches, run as root: primacy init 'host=PRIMARY user=postgres' --apply"
+    echo "On a member under Patroni or repmgr, run as root: primacy hooks install"
     echo "To write /etc/primacy/primacy.yaml yourself, see /usr/share/primacy/primacy.example.yaml"
     echo "On a database server under Patroni or repmgr, run instead: primacy hooks install"
 fi

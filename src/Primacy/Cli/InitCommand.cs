@@ -119,10 +119,17 @@ internal sealed class InitCommand(CommandCall call)
         var script = new SetupScript(survey.Primary);
         var readsRows = options.Splits.ExportsRows ?? cluster.Repair is RepairMode.Protect;
         await script.PrepareAsync(cluster, readsRows, call.Cancellation);
-        var title = call.GetValue(Apply) ? "Running this" : "Add --apply, or run this in psql as a superuser";
-        _screen.Commands($"{title} on {survey.NameOf(survey.Primary)}:", [.. script.Lines]);
+        var primary = survey.NameOf(survey.Primary);
         if (call.GetValue(Apply))
+        {
+            _screen.Section(
+                $"Setting up on {primary} (without --apply, init prints this SQL):",
+                [.. SetupScript.Summarize(cluster, readsRows)]
+            );
             await script.ApplyAsync(call.Time, call.Cancellation);
+        }
+        else
+            _screen.Commands($"Add --apply, or run this in psql as a superuser on {primary}:", [.. script.Lines]);
         var isReady = await CheckAsync(files, options with { Clusters = [cluster] });
         if (_hasAddedMembers)
             _screen.Commands("A running service reads the new members after SIGHUP, or:", ["systemctl reload primacy"]);
@@ -148,7 +155,7 @@ internal sealed class InitCommand(CommandCall call)
             throw new SetupException($"--name: {error}");
         var webhook = await ChooseAsync(
             Webhook,
-            "Where should alerts go? Enter the URL of a webhook, or of Slack.",
+            "Where should alerts go? Enter the URL of a webhook, or of Slack. It gets a critical test alert, which may page.",
             "none",
             "URL"
         );

@@ -25,7 +25,7 @@ internal static class NotifyCommand
 
     const string Examples = """
         primacy notify test on-call
-            Send a test incident, firing and resolved, from the running service to one receiver.
+            Send a critical test incident, firing and resolved, from the service to one receiver. It may page.
         primacy notify test --config primacy.yaml
             Test all receivers of a file before the service uses it.
         """;

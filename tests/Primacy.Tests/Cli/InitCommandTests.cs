@@ -100,7 +100,9 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.True(second.Exit == 0, $"{second}");
         Assert.Equal(files, ReadFiles());
         Assert.EndsWith(" resolved", Assert.Single(_receiver.Received.Skip(alerts)), StringComparison.Ordinal);
-        Assert.Matches("(?m)^  -- .* ALTER ROLE primacy PASSWORD 'SCRAM[^']+';$", second.Out);
+        Assert.DoesNotContain("SCRAM-SHA-256", first.Out + second.Out, StringComparison.Ordinal);
+        var printed = await InitAsync(Primary, []);
+        Assert.Matches("(?m)^  -- .* ALTER ROLE primacy PASSWORD 'SCRAM[^']+';$", printed.Out);
         Assert.Equal(roles, await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
         await AssertChecklistTriesReceiverAsync();
         await AssertProtectionAsync();

@@ -38,6 +38,17 @@ internal sealed class SetupScript(SurveyedServer primary)
 
     int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
 
+    /// <summary>Describes the script in a few sentences. The script itself has the verifiers of passwords.</summary>
+    public static IEnumerable<string> Summarize(ClusterOptions cluster, bool readsRows)
+    {
+        var own = cluster.Instances[0].Connection;
+        yield return $"The role {own.User} may read statistics and WAL{(readsRows ? ", and all tables" : "")}.";
+        if (cluster.Repair is not RepairMode.Observe)
+            yield return $"The role {cluster.RepairLogin?.ApplyTo(own).User ?? own.User} may stop the writes on a server, "
+                + "end its sessions, and move the sequences that the configuration selects.";
+        yield return $"The database {own.Database} gets the functions for that. A role that exists keeps its password.";
+    }
+
     public async Task PrepareAsync(ClusterOptions cluster, bool readsRows, CancellationToken cancellation)
     {
         await using var session = await OpenAsync(primary.Login.Database, cancellation);
