@@ -12,6 +12,9 @@ internal sealed record ClusterPolicy
 
     public IncidentPolicy Incidents { get; init; } = new();
 
+    /// <summary>True if the members were discovered in Kubernetes.</summary>
+    public bool InPods { get; init; }
+
     /// <summary>Polling interval after an unusual change, unless the configured interval is shorter.</summary>
     public TimeSpan FastPollingInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 

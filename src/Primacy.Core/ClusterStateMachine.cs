@@ -55,13 +55,13 @@ internal static class ClusterStateMachine
             state = state with { LastKnown = LastKnownCluster.Empty, DeletedSystem = state.LastKnown.System };
         var previous = state.LastKnown.ClampTo(now);
         var lastKnown = previous.Update(declared, observations.Newest);
-        var view = lastKnown.ToView(cluster, now, declared, observations);
+        var view = lastKnown.ToView(cluster, now, declared, observations, policy.InPods);
         // A restarted server no longer counts as the upstream that a standby followed, so this uses the current poll.
         var updated = lastKnown.UpdateFollowedPrimaries(view, previous);
         if (!ReferenceEquals(updated, lastKnown))
         {
             lastKnown = updated;
-            view = lastKnown.ToView(cluster, now, declared, observations);
+            view = lastKnown.ToView(cluster, now, declared, observations, policy.InPods);
         }
         var (formerPrimaries, newlyDiverged) = FormerPrimaries.Update(view, previous);
         var divergedMembers = DivergedMemberTracker.Update(view, newlyDiverged);

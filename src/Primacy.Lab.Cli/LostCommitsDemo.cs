@@ -109,7 +109,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         string[] rescue = ["rescue", "-D", Name(Primary), "--export", "lost"];
         string[] access = ["--primary", login, "--url", $"{demo.Service.Address}", "--token-file", "token"];
         Output.WriteEvent("rescue", "blue", $"The operator runs on its host: primacy {string.Join(' ', rescue)} …");
-        Output.WriteDetail("Patroni and repmgr do that by themselves, with Primacy's wrapper for pg_rewind.");
+        Output.WriteDetail("Patroni and repmgr do that by themselves, with the hook from 'primacy hooks install'.");
         await RunOnMemberAsync([.. rescue, .. access]);
         return ["--from", "lost"];
     }

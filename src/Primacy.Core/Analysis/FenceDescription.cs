@@ -10,7 +10,17 @@ internal static class FenceDescription
         state.ClosedDatabases is { } names ? $"is fenced: connections to {names} are refused" : "is fenced";
 
     /// <summary>Returns the statements that lift a fence without a running service.</summary>
-    public static string ManualRemedy(ServerState state)
+    public static string ManualRemedy(ServerState state) =>
+        $"To lift the fence by hand, run there: {Statements(state)}";
+
+    /// <summary>Returns the same statements, after a warning if another member has the better copy.</summary>
+    public static string ManualRemedy(ClusterView view, Member fenced) =>
+        ReopenAdvice.FindBetterCopies(view, fenced) is []
+            ? ManualRemedy(fenced.State!)
+            : $"Only if you give up the commits that {fenced.Id} lacks, lift its fence by running there: "
+                + Statements(fenced.State!);
+
+    static string Statements(ServerState state)
     {
         string?[] parts =
         [
@@ -19,6 +29,6 @@ internal static class FenceDescription
                 ? null
                 : "ALTER DATABASE name ALLOW_CONNECTIONS true; for each closed database, with CONNECTION LIMIT -1 if its limit is 0.",
         ];
-        return $"To lift the fence by hand, run there: {string.Join(' ', parts.OfType<string>())}";
+        return string.Join(' ', parts.OfType<string>());
     }
 }

@@ -33,7 +33,7 @@ internal static class FailoverObstacles
                 "manager-paused",
                 primary.Id,
                 $"{paused.Manager} is paused, and would promote no standby.",
-                "When the maintenance is over, run patronictl resume or repmgr service unpause."
+                PlatformAdvice.Resume(view.Platform)
             );
         if (best.LossBytes > LossBytesMax || best.MissingBytes > rules?.LagBytesMax)
             yield return new(
@@ -71,7 +71,7 @@ internal static class FailoverObstacles
             .Select(m => $"{m.Id} {FailoverCandidate.FindExclusion(view, primary, m)}.");
         var (problem, fix) =
             view.Members.Count == 1
-                ? ($"{primary.Id} has no standby.", "Create one with pg_basebackup -R, and declare it.")
+                ? ($"{primary.Id} has no standby.", PlatformAdvice.AddStandby(view.Platform))
                 : (string.Join(' ', exclusions), "Remove that reason for one standby, or add another.");
         return new("no-candidate", primary.Id, problem, fix);
     }

@@ -55,6 +55,9 @@ internal sealed record Incident
     /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
     public InstanceId? Kept { get; init; }
 
+    /// <summary>The transactions of a split that were merged into <see cref="Kept"/> before its end.</summary>
+    public long MergedCommits { get; init; }
+
     /// <summary>True if it ended because its cluster is no longer monitored. The fault may still exist.</summary>
     public bool IsClusterRemoved { get; init; }
 

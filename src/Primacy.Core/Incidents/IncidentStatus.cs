@@ -146,19 +146,31 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var (lost, count, isFinal) = SplitLoss.Of(incident.Verdict, incident.Kept);
         var names = HumanReadable.List(lost.Select(side => side.Instance));
         var isLossless = incident.Kept is not null && lost.All(side => side.HasNoCommits);
+        var isMerged = incident.MergedCommits > 0 && incident.MergedCommits >= count;
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."
             : isLossless ? $"{(isFinal ? "Nothing was lost" : "No loss was observed")} with {names}."
-            : count == 0 ? $"Writes of {names} may be missing on {kept}."
-            : $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} {(count == 1 ? "is" : "are")} not on {kept}.";
+            : DescribeMissing(count, incident.MergedCommits, isFinal, names, kept);
         var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
         var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
         var recover = $"primacy recover {incident.Cluster}";
         IncidentStatus status =
             failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, $"Rejoin {names} by hand")
-            : isLossless ? new(headline, NextAction.None)
+            : isLossless || (isMerged && isFinal) ? new(headline, NextAction.None)
             : new(headline, NextAction.Recover, "Get the rows back", recover);
         return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless && isFinal };
+    }
+
+    static string DescribeMissing(long count, long merged, bool isFinal, string losers, InstanceId kept)
+    {
+        var missing = count - merged;
+        var back = $"The merge has brought back {HumanReadable.Count(merged, "transaction")} of {losers}.";
+        if (missing <= 0)
+            return merged == 0 ? $"Writes of {losers} may be missing on {kept}."
+                : isFinal ? back
+                : $"{back} Later ones may be missing on {kept}.";
+        var amount = $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(missing, "transaction")}";
+        return $"{amount} {(missing == 1 ? "is" : "are")} not on {kept}.{(merged > 0 ? $" {back}" : "")}";
     }
 }
 

@@ -14,7 +14,10 @@ internal static class LossDescription
     public static IncidentStatus StatusOf(string cluster, string key, Loss loss)
     {
         if (loss.Outcome is { } outcome)
-            return new(outcome.Text, NextAction.None, loss.HasOnlyUnknownRest ? RestOf(loss) : null);
+        {
+            var rest = loss.HasOnlyUnknownRest ? RestOf(cluster, loss) : default;
+            return new(outcome.Text, NextAction.None, rest.Next, rest.Command);
+        }
         var (next, command) = NextOf(cluster, key, loss);
         return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = DetailOf(loss) };
     }
@@ -104,7 +107,7 @@ internal static class LossDescription
             yield return obstacle;
         else if (loss is { Export: null, AwaitsHook: true })
             yield return $"The hook on {loss.Instance} saves its WAL before a rewind, and Primacy fetches it after "
-                + "the rejoin. A new clone may destroy it.";
+                + $"the rejoin. {PlatformAdvice.KeepData(loss.Platform, loss.Instance)}";
         else if (loss.Export is null)
             yield return loss.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
@@ -121,11 +124,18 @@ internal static class LossDescription
         : host;
 
     /// <summary>The end of the alert has a next step, because a rewind may come before the warning does.</summary>
-    static string RestOf(Loss loss) =>
-        loss.AwaitsHook ? $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again"
-        : loss.Holders is [var holder, ..]
-            ? $"Run 'primacy rescue' on the host of {holder}, unless the wrapper for pg_rewind is installed there"
-        : $"Look for DIR.rescue on {WriterOf(loss)}, and compare with the records of the application";
+    static (string? Next, string? Command) RestOf(string cluster, Loss loss) =>
+        loss switch
+        {
+            { AwaitsHook: true } => (
+                $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again",
+                null
+            ),
+            { Holders: [var holder, ..] } => PlatformAdvice.SaveRows(loss.Platform, cluster, holder),
+            _ => ($"{FindWal(loss)}, and compare with the records of the application", null),
+        };
+
+    static string FindWal(Loss loss) => PlatformAdvice.FindWal(loss.Platform, WriterOf(loss));
 
     /// <summary>A branch that only a history shows is named after its timeline.</summary>
     static string WriterOf(Loss loss) =>
@@ -138,7 +148,8 @@ internal static class LossDescription
     {
         var recover = $"primacy recover {cluster}";
         // With the cluster's name, a command from an old alert could dismiss a later loss.
-        var dismiss = $"primacy dismiss {key} --comment TEXT";
+        var count = loss.FindCountToConfirm() is { } missing ? $" --transactions {missing}" : "";
+        var dismiss = $"primacy dismiss {key} --comment TEXT{count}";
         var action =
             loss.Merges.Sum(merge => merge.Held) is > 0 and var held
                 ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
@@ -165,12 +176,9 @@ internal static class LossDescription
                 $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
                 recover
             ),
-            LossSource.StoppedMember => (
-                $"Save the rows on the host of {loss.Holders[0]}, while that server is stopped",
-                "primacy rescue -D DIR --primary CONNINFO --export OUT"
-            ),
+            LossSource.StoppedMember => PlatformAdvice.SaveRows(loss.Platform, cluster, loss.Holders[0]),
             _ when loss.Failure is not null => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
-            _ => ($"Look for DIR.rescue on {WriterOf(loss)} and for archived WAL, or accept the loss", dismiss),
+            _ => ($"{FindWal(loss)}. If there is none, accept the loss", dismiss),
         };
     }
 

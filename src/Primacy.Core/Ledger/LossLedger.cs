@@ -75,11 +75,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
         // A person has accepted only what was known at that time.
         var hasGrown = loss.HasMoreCommitsThan(before) || loss.Bytes > before.Bytes;
+        var isUndone = loss.UndoneDismissals > before.UndoneDismissals;
         var staysClosed =
             IsRestored(loss)
             || loss.IsMerged
             || loss.FindOutcome() is not null
-            || (outcome.Kind is LossEnding.Accepted && !hasGrown);
+            || (outcome.Kind is LossEnding.Accepted && !hasGrown && !isUndone);
         return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
     }
 
@@ -93,6 +94,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 var kind = loss.IsMerged ? LossEnding.Merged : LossEnding.Accepted;
                 return loss with { Outcome = loss.Outcome ?? new(kind, $"{LossDescription.AmountOf(loss)} {reason}") };
             }
+        );
+
+    /// <summary>Opens a dismissed entry again, with a new incident.</summary>
+    public LossLedger UndoDismissal(string key) =>
+        Update(
+            key,
+            loss => loss.MayUndoDismissal() ? loss with { UndoneDismissals = loss.UndoneDismissals + 1 } : loss
         );
 
     /// <summary>Adds what the members show to the entries.</summary>

@@ -87,7 +87,8 @@ internal static class LossReports
                 var isDismissal =
                     shared.Outcome?.Kind is LossEnding.Accepted
                     || (shared is { Outcome.Kind: LossEnding.Merged, IsExact: false } && loss.HasOnlyUnknownRest);
-                var isAccepted = isDismissal && !loss.HasMoreCommitsThan(shared);
+                var isAccepted =
+                    isDismissal && !loss.HasMoreCommitsThan(shared) && shared.UndoneDismissals >= loss.UndoneDismissals;
                 // Replicas probe at different moments, so another position does not show that a branch has grown.
                 var account = shared with
                 {

@@ -85,6 +85,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
         {
             Lineage = fork is not null && fork == ofHistories ? Lineage : null,
             System = System,
+            Platform = view.Platform,
             Reached = Reached,
             SeenAt = SeenAt,
             WasSeenToStop = WasSeenToStop,

@@ -103,6 +103,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if it was opened beside another loss of the same member and timeline number.</summary>
     public bool IsTwin { get; init; }
 
+    /// <summary>The way in which the members are run, for the next step.</summary>
+    public ClusterPlatform Platform { get; init; }
+
+    /// <summary>The number of dismissals that were taken back. A replica's older dismissal does not apply.</summary>
+    public int UndoneDismissals { get; init; }
+
     /// <summary>The reason why it is closed; null while it is open.</summary>
     public LossOutcome? Outcome { get; init; }
 

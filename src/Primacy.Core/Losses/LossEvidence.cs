@@ -79,6 +79,7 @@ internal static class LossEvidence
             Recording = loss.Recording ?? other.Recording,
             CaughtUp = Math.Max(loss.CaughtUp, other.CaughtUp),
             Failure = other.Failure ?? loss.Failure,
+            UndoneDismissals = Math.Max(loss.UndoneDismissals, other.UndoneDismissals),
         };
         return other.Commits is { } commits
             ? combined.WithCount(

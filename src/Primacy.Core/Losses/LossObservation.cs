@@ -18,6 +18,8 @@ internal static class LossObservation
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
+            // An HA manager shows only on servers that answer.
+            Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform : loss.Platform,
             // With a position, a report would no longer be recognised as the branch that the tracker finds later.
             Reached = diverged
                 .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one))

@@ -12,7 +12,8 @@ namespace Primacy.Repair;
 internal sealed class HookCoverage(
     IReadOnlyList<MemberHooks> members,
     EquatableArray<string> remembered,
-    CatchUpAccess? access
+    CatchUpAccess? access,
+    ClusterPlatform platform
 )
 {
     const string Prefix = "hook:";
@@ -43,13 +44,14 @@ internal sealed class HookCoverage(
         from member in members
         where Judge(member).StateOf(hook) is not HookState.Installed
         group member.Instance by (Hook: hook, Obstacle: FindObstacle(member, hook)) into same
-        select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle);
+        select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle, platform);
 
     string? FindObstacle(MemberHooks member, string hook) =>
         member.StateOf(hook) switch
         {
             HookState.Installed => FindRefusal(member),
-            HookState.Unknown => "Primacy's role may not see it. Run 'primacy init' again with --apply.",
+            HookState.Unknown =>
+                $"Primacy's role may not see it. To allow that, {PlatformAdvice.Grant(platform is ClusterPlatform.Pods)}.",
             _ => null,
         };
 
@@ -58,22 +60,26 @@ internal sealed class HookCoverage(
         {
             { Fault: { } fault } => fault,
             { TokenDigest: { } digest } when (member.TokenDigest ?? digest) != digest =>
-                "The service has another token. Copy its file, and run there: "
-                    + "primacy hooks install --catch-up --token-file FILE",
+                $"The service has another token. Copy its file to them. {PlatformAdvice.InstallCatchUp(platform)}",
             _ => null,
         };
 }
 
 /// <summary>A hook that some members should have, and cannot use.</summary>
 /// <param name="Obstacle">The cause with its remedy; null if the hook is missing.</param>
-internal sealed record HookFault(string Hook, EquatableArray<InstanceId> Members, string? Obstacle)
+internal sealed record HookFault(
+    string Hook,
+    EquatableArray<InstanceId> Members,
+    string? Obstacle,
+    ClusterPlatform Platform
+)
 {
     public string Detail =>
         Obstacle is not null ? $"The {Hook} hook cannot be used on {Names}. {Obstacle}"
         : Hook is MemberHooks.RewindName
             ? $"The rewind hook is missing on {Names}, so a rewind may discard commits. "
-                + "Run there: primacy hooks install"
-        : $"The catch-up hook is missing on {Names}. Run there: primacy hooks install --catch-up --token-file FILE";
+                + PlatformAdvice.InstallHook(Platform)
+        : $"The catch-up hook is missing on {Names}. {PlatformAdvice.InstallCatchUp(Platform)}";
 
     string Names => HumanReadable.List([.. Members]);
 }

@@ -256,9 +256,8 @@ internal sealed class PlanDescription(RepairCase repairCase)
         if (!repairCase.LoserSide.NothingLost)
         {
             yield return fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites)
-                ? $"Carry over the rows that only {loser} has: run 'primacy recover {keep.Cluster}' after its rejoin. "
-                    + "Before that, add --from with the export that the step count-rows names."
-                : $"This plan stops {loser} without exporting its rows, and reading the recording needs a backup from before the fork. "
+                ? $"Once {loser} is fenced, get back the rows that only it has: primacy recover {keep.Cluster}"
+                : $"This plan stops {loser} without exporting its rows, so they have to be decoded from its WAL, which may not give all of them. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }
         if (ManualRejoin(selected, obstacle) is { } rejoin)
@@ -283,12 +282,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
             return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
         if (repairCase.LockManager is { } manager)
             return $"{manager} rewinds {loser} and makes it a standby of {keep.Instance}. If it hangs there, delete that pod.";
-        if (repairCase.IsUnderPatroni)
-            return $"Patroni makes {loser} a standby of {keep.Instance}, unless it is paused, stopped or hangs. "
-                + "End a pause with 'patronictl resume'. Kill a Patroni that hangs with SIGKILL, and start it again.";
-        return $"On the host of {loser}, as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
-            + $"its changes, and makes it a standby of {keep.Instance}.";
+        return PlatformAdvice.Rejoin(repairCase.Platform, loser, keep.ToInstance());
     }
 
     /// <summary>Lists everything that an approval covers.</summary>

@@ -94,7 +94,12 @@ internal sealed record ProtectionFacts(
     public CatchUpAccess? CatchUp { get; init; }
 
     public HookCoverage Coverage =>
-        new([.. (Readiness?.Members ?? []).Select(one => one.Hooks).OfType<MemberHooks>()], MetBefore, CatchUp);
+        new(
+            [.. (Readiness?.Members ?? []).Select(one => one.Hooks).OfType<MemberHooks>()],
+            MetBefore,
+            CatchUp,
+            View.Platform
+        );
 
     /// <summary>The hooks of each member at the last check.</summary>
     public EquatableArray<MemberHooks> Hooks =>

@@ -50,6 +50,8 @@ internal sealed record RepairCase
     /// </summary>
     public bool IsUnderPatroni { get; init; }
 
+    public ClusterPlatform Platform { get; init; }
+
     /// <summary>The manager whose lock in Kubernetes the primary to keep holds; null if it holds none.</summary>
     public string? LockManager { get; init; }
 

@@ -77,6 +77,7 @@ internal static class RepairCaseFinder
                 Warnings = [.. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
                 Pods = pods,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
+                Platform = view.Platform,
                 LockManager = view.FindLockManager(kept.Id),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
@@ -110,7 +111,7 @@ internal static class RepairCaseFinder
             yield return new(
                 RefusalCode.LastPrimary,
                 $"{kept.Id} is fenced: without {loser.Id}, no server would accept writes.",
-                $"Keep {loser.Id} with --keep {loser.Id}, or lift the fence: primacy plan {view.Cluster} --reopen"
+                $"Keep {loser.Id} with --keep {loser.Id}, or lift the fence: primacy plan {view.Cluster} --reopen --keep {kept.Id}"
             );
         else if (kept.State.IsReadOnly)
             yield return new(
@@ -168,20 +169,25 @@ internal static class RepairCaseFinder
 
     static Refusal NoSplit(ClusterView view, Assessment assessment)
     {
+        var reopen = view.Primaries is [{ State.IsFenced: true }] ? ReopenAdvice.Describe(view, isAlert: false) : null;
         if (assessment.Of(VerdictCode.MultiplePrimaries) is Detection.Undetermined { Reason: var reason })
         {
             return new(
                 RefusalCode.Unreachable,
                 $"It is unknown whether {view.Cluster} has two primaries: {reason}. Primacy cannot fence an unreachable server.",
-                $"Stop it by other means, or have it closed as soon as it answers: primacy plan {view.Cluster} --close NAME."
+                reopen
+                    ?? $"Stop it by other means, or have it closed as soon as it answers: primacy plan {view.Cluster} --close NAME --reason TEXT"
             );
         }
         return new(
             RefusalCode.NoSplit,
             $"{view.Cluster} has no split to repair: {assessment.Headline.Summary}",
-            view.Primaries.Any(one => one.State!.IsFenced) ? $"Lift the fence: primacy plan {view.Cluster} --reopen"
-                : assessment.Headline is { Severity: Severity.Critical } fault ? fault.Code.Descriptor.NextStep(fault)
-                : "Nothing has to be done. Plans only repair multiple-primaries."
+            reopen
+                ?? (
+                    assessment.Headline is { Severity: Severity.Critical } fault
+                        ? fault.Code.Descriptor.NextStep(fault)
+                        : "Nothing has to be done. Plans only repair multiple-primaries."
+                )
         );
     }
 

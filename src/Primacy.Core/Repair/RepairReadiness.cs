@@ -52,7 +52,11 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
 
     static string DescribeRejoin(string way, bool isLosslessOnly) =>
         $"Primacy can make the server a standby again {DescribeWay(way)}."
-        + (isLosslessOnly ? " If that would delete commits, it is left to the HA manager or to you." : "");
+        + (
+            isLosslessOnly
+                ? " That deletes its data, so Primacy does it only for a server without commits of its own."
+                : ""
+        );
 
     static string DescribeWay(string name) =>
         name switch

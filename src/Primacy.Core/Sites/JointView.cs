@@ -27,6 +27,7 @@ internal static class JointView
         var evidence = own.Evidence with { TimelineHistories = [.. own.Evidence.TimelineHistories, .. histories] };
         var joint = new ClusterView(own.Cluster, own.At, own.System, [.. own.Members, .. remote], evidence)
         {
+            InPods = own.InPods,
             Aliases = own.Aliases,
             Remote = [.. remote.Select(member => member.Id)],
         };

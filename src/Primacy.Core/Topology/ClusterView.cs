@@ -82,6 +82,15 @@ internal sealed class ClusterView(
     static TimelineId? TimelineOf(Member member) =>
         member.State is { } state ? state.Timeline : member.LastKnown?.Timeline;
 
+    /// <summary>True if the members were discovered in Kubernetes.</summary>
+    public bool InPods { get; init; }
+
+    public ClusterPlatform Platform =>
+        InPods ? ClusterPlatform.Pods
+        : Members.Any(m => m.State?.Managers.HasFlag(HaManagers.Patroni) is true) ? ClusterPlatform.Patroni
+        : Members.Any(m => m.State?.Managers.HasFlag(HaManagers.Repmgr) is true) ? ClusterPlatform.Repmgr
+        : ClusterPlatform.Hosts;
+
     public ReplicationMap Replication
     {
         get => field ??= new(Members);
@@ -169,6 +178,7 @@ internal sealed class ClusterView(
             Remote = Remote,
             Replication = Replication,
             Pairs = Pairs,
+            InPods = InPods,
         };
 
     /// <summary>

@@ -55,7 +55,8 @@ internal static class LastKnownClusterUpdater
         string cluster,
         DateTimeOffset at,
         EquatableArray<Instance> declared,
-        ClusterObservations observations
+        ClusterObservations observations,
+        bool inPods = false
     )
     {
         var states = lastKnown.ByInstance();
@@ -74,6 +75,7 @@ internal static class LastKnownClusterUpdater
         )
         {
             Aliases = aliases,
+            InPods = inPods,
         };
     }
 

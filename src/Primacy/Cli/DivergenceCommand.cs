@@ -123,8 +123,7 @@ internal static class DivergenceCommand
         var columns = result.GetResult(Add)?.Tokens.Select(token => token.Value).ToArray() ?? [];
         if (columns.Length > 0 && (!hasServers || result.GetValue(Export) is null))
             result.AddError(
-                "--add requires --export, and a CONNINFO or --config. Any merge script also takes "
-                    + "'psql -v add=TABLE.COLUMN'"
+                "--add requires --export, and a CONNINFO or --config. 'primacy recover' asks about such columns itself"
             );
         foreach (var column in columns.Where(column => !column.Trim('.').Contains('.', StringComparison.Ordinal)))
             result.AddError($"--add requires TABLE.COLUMN or SCHEMA.TABLE.COLUMN, got '{column}'");

@@ -1,6 +1,7 @@
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Postgres;
+using Primacy.Recovery;
 using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
@@ -46,28 +47,21 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             );
         if (FindScripts(new DirectoryInfo(directory)) is not [_, ..] scripts)
             return;
-        var (psql, conninfo) = Primary is var (host, port)
-            ? (
-                $"psql -h {ConsoleOutput.ShellQuoted(host)} -p {port} -U postgres",
-                $"host={Conninfo.Quote(host)} port={port}"
-            )
-            : ("psql", "host=KEPT_PRIMARY");
+        var conninfo = Primary is var (host, port) ? $"host={Conninfo.Quote(host)} port={port}" : "host=KEPT_PRIMARY";
         var recoveries =
-            from export in scripts.Select(script => script.Directory?.Parent?.FullName ?? directory).Distinct()
-            select $"primacy recover --from {ConsoleOutput.ShellQuoted(export)} "
-                + $"--primary {ConsoleOutput.ShellQuoted(conninfo)}";
-        var screen = new ConsoleOutput(error);
-        screen.Commands("To get the rows back:", [.. recoveries]);
-        var lines =
             from script in scripts
-            let database = ConsoleOutput.ShellQuoted(Uri.UnescapeDataString(script.Directory!.Name))
-            orderby script.FullName
-            select $"PGDATABASE={database} {psql} -v dry_run=1 -f {ConsoleOutput.ShellQuoted(script.FullName)}";
-        screen.Commands(
-            "Or with psql, begin with a dry run of the losing side, as a superuser of the kept primary:",
-            [.. lines]
-        );
+            group script by script.Directory?.Parent?.FullName ?? directory into export
+            select $"primacy recover --from {ConsoleOutput.ShellQuoted(export.Key)}{SelectSide(export)} "
+                + $"--primary {ConsoleOutput.ShellQuoted(conninfo)}";
+        new ConsoleOutput(error).Commands("To get the rows back:", [.. recoveries]);
     }
+
+    /// <summary>Names the lost side of an export that also has the kept one.</summary>
+    static string SelectSide(IGrouping<string, FileInfo> export) =>
+        export.Select(ExportedCopy.SideOf).Distinct().ToArray() is [var side]
+        && MergeScript.FindAll(new(export.Key)).Any(script => ExportedCopy.SideOf(script) != side)
+            ? $" --side {ConsoleOutput.ShellQuoted(side)}"
+            : "";
 
     /// <summary>Returns the scripts that the service has listed, or those of a single export.</summary>
     FileInfo[] FindScripts(DirectoryInfo root)

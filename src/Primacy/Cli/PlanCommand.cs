@@ -58,7 +58,7 @@ internal static class PlanCommand
         primacy plan orders --veto --reason 'db2 is a restore test'
             Prevent the announced automatic repair.
         primacy plan orders --reopen
-            Lift the fence of a primary, as when the one that was kept is gone for good.
+            Lift the fence of a primary. If another member has commits that it lacks, a terminal asks first.
         """;
 
     static readonly HelpSection Exits = new(
@@ -87,7 +87,7 @@ internal static class PlanCommand
         if (call.GetValue(Readiness))
             return ShowReadinessAsync(call);
         if (Array.Find(Controls, option => IsGiven(call.Arguments.CommandResult, option)) is { } control)
-            return InstructAsync(call, control);
+            return control == Reopen ? ReopenAsync(call) : InstructAsync(call, control);
         return ShowAsync(call);
     }
 
@@ -123,6 +123,27 @@ internal static class PlanCommand
             return ExitCodes.Failed;
         call.Show(report, type, RepairReadinessOutput.Write);
         return report.Ready ? ExitCodes.Success : ExitCodes.NoPlan;
+    }
+
+    /// <summary>A script is not asked. It gets the warning with the result.</summary>
+    static async Task<int> ReopenAsync(CommandCall call)
+    {
+        var prompt = new Prompt(call);
+        if (!prompt.MayAsk)
+            return await InstructAsync(call, Reopen);
+        var query = call.GetValue(Keep) is { } keep ? $"?instance={Uri.EscapeDataString(keep)}" : "";
+        if (
+            await call.Api.GetAsync(PathOf(call, "repair/reopen") + query, ApiJson.Compact.ReopenReport)
+            is not { } check
+        )
+            return ExitCodes.Failed;
+        if (check.Warning is { } warning)
+        {
+            call.Screen.Paragraph(warning);
+            if (!await prompt.ConfirmAsync("Lift the fence all the same?"))
+                return call.Fail("the fence stays");
+        }
+        return await InstructAsync(call, Reopen);
     }
 
     static Task<int> InstructAsync(CommandCall call, Option control)

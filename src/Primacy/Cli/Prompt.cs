@@ -3,6 +3,9 @@ namespace Primacy.Cli;
 /// <summary>Reads answers from the terminal.</summary>
 internal sealed class Prompt(CommandCall call)
 {
+    /// <summary>True in a terminal, unless the output is for a program.</summary>
+    public bool MayAsk => call.Services.ReadLine is not null && !call.IsJson;
+
     /// <summary>Returns null without a terminal, and at the end of the input.</summary>
     public async Task<string?> AskAsync(string question)
     {
@@ -11,6 +14,10 @@ internal sealed class Prompt(CommandCall call)
         call.Output.Write($"\n{question} ");
         return (await ReadAsync(readLine))?.Trim();
     }
+
+    /// <summary>Returns true only for an explicit yes.</summary>
+    public async Task<bool> ConfirmAsync(string question) =>
+        (await AskAsync($"{question} [y/N]"))?.ToLowerInvariant() is "y" or "yes";
 
     public async Task<string> AskPasswordAsync(string user)
     {

@@ -84,6 +84,7 @@ internal static class DiscoveredClusterOptions
             // Kubernetes declares the members, so other standbys belong to other clusters.
             Policy = template.Policy with
             {
+                InPods = true,
                 Analysis = template.Policy.Analysis with { OtherStandbys = ["*"] },
                 Incidents = template.Policy.Incidents with
                 {

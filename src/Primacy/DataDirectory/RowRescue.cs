@@ -89,7 +89,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
     async Task CheckStoppedAsync(CancellationToken cancellation)
     {
         if (local.IsRunning)
-            throw new RejoinException("the server runs: stop it, or use 'primacy divergence --export'");
+            throw new RejoinException("the server runs: stop it, or use 'primacy divergence CLUSTER --export DIR'");
         await local.RemoveStaleLockAsync(time, cancellation);
         if (local.IsNewCopy)
             throw new RejoinException("the data directory is a backup or was rewound, and has not been started since");

@@ -25,8 +25,9 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
                 owner.StartsWith("postgresql", StringComparison.Ordinal)
                     ? $"systemd runs the server as {owner}: add --stop-command 'sudo systemctl stop {owner}' and --start-command "
                         + $"'sudo systemctl start {owner}'"
-                    : $"{owner} manages the server and would react to its stop: use its own command, such as 'patronictl reinit' or "
-                        + "'repmgr node rejoin', after 'primacy divergence --export'"
+                    : $"{owner} manages the server and would react to its stop. First save its rows with "
+                        + "'primacy divergence CLUSTER --export DIR', and then use the manager's own command, such as "
+                        + "'patronictl reinit' or 'repmgr node rejoin'"
             );
     }
 

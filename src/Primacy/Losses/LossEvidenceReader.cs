@@ -1,5 +1,6 @@
 using Primacy.Evidence;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
@@ -55,7 +56,11 @@ internal sealed class LossEvidenceReader(
     public async Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
     {
         await ReadAsync(snapshot, one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged, cancellation);
-        // The rows of a former primary that has returned can be merged before its split ends.
+        // The rows of a fenced primary can be merged before its split ends.
+        losses.Change(
+            snapshot.Cluster,
+            ledger => ledger.AddLosers(snapshot.FindSplit(), snapshot.View, snapshot.Branches)
+        );
         using var deadline = new Deadline(Timeout, time, cancellation);
         foreach (var (incident, loss) in losses.LedgerOf(snapshot.Cluster).Entries)
         {

@@ -188,6 +188,8 @@ internal sealed partial class JournalWriter(
             }
             Losses?.AddAbandoned(cluster, loss);
         }
+        if (Losses is not null && events.Count > 0)
+            events = [.. events.Select(Losses.LedgerOf(cluster).WithMerges)];
         try
         {
             var isDeleted = state is { DeletedSystem: not null, LastKnown.Instances: [] };

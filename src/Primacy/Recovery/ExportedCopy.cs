@@ -78,7 +78,7 @@ internal sealed record ExportedCopy(string Directory, string Side, IReadOnlyList
         }
     }
 
-    static string SideOf(FileInfo script) =>
+    public static string SideOf(FileInfo script) =>
         Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);
 
     static string[] ReadLines(string directory, string name)

@@ -22,6 +22,9 @@ internal sealed record StoredClusterView
 
     public IReadOnlyList<StoredAlias>? Aliases { get; init; }
 
+    [JsonIgnore(Condition = WhenWritingDefault)]
+    public bool InPods { get; init; }
+
     public static string Write(ClusterView view) =>
         JsonSerializer.Serialize(view.ToStored(), ClusterViewJson.Default.StoredClusterView);
 

@@ -22,6 +22,7 @@ internal sealed record StoredIncident(
     [property: JsonPropertyName("observed")] TimeSpan ObservedFor = default,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long MergedCommits = 0,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null

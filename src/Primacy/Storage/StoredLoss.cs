@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Primacy.Losses;
+using Primacy.Topology;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace Primacy.Storage;
@@ -39,6 +40,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? RecoveryTarget = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool AwaitsHook = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] ClusterPlatform Platform = default,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int UndoneDismissals = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasUnsentNews = false
 );

@@ -67,6 +67,7 @@ internal static partial class StoredMapper
             Evidence = view.Evidence == SupplementaryEvidence.None ? null : ToStored(view.Evidence),
             DivergedMembers = NullIfEmpty(view.DivergedMembers, ToStored),
             Aliases = NullIfEmpty(view.Aliases, ToStored),
+            InPods = view.InPods,
         };
 
     public static ClusterView ToView(this StoredClusterView stored, string cluster, DateTimeOffset at) =>
@@ -80,6 +81,7 @@ internal static partial class StoredMapper
         )
         {
             Aliases = [.. (stored.Aliases ?? []).Select(ToAlias)],
+            InPods = stored.InPods,
         };
 
     public static PrimaryRecommendation ToRecommendation(this StoredPrimaryRecommendation stored) =>

@@ -48,6 +48,7 @@ internal static class RecordedEntries
                 "incident.acknowledge" => $"{user} acknowledged the incident: {entry.Reason}",
                 "incident.unacknowledge" =>
                     $"{user} withdrew the acknowledgement{(entry.Reason is { } reason ? $": {reason}" : "")}",
+                "loss.undo-dismissal" => $"{user} took the dismissal back.",
                 "loss.dismiss" => $"{user} dismissed the loss: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",
                 var action when action.StartsWith("repair.", StringComparison.Ordinal) => $"Repair: {entry.Reason}",

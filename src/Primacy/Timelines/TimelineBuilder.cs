@@ -99,7 +99,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         else if (range.First > record.Incident.Since + StoredEvery)
             yield return $"Observations before {HumanReadable.Utc(range.First.Value)} are not stored.";
         if (range.Omitted > 0)
-            yield return $"{range.Omitted} observations in the middle are omitted; 'primacy explain --at' shows any of them.";
+            yield return $"{range.Omitted} observations in the middle are omitted; 'primacy explain CLUSTER --at 03:12:05' shows the one at that time.";
         if (record.Incident.FiredAt is { } && record.Deliveries.Count == 0)
             yield return "No notifications are stored: there was no receiver, or they have expired.";
         if (record.Events.Count == 0 && until > record.Incident.Since)

@@ -133,7 +133,7 @@ public sealed class PlannerTests
         Assert.Contains("decided by the operator", chosen.Basis);
         Assert.Equal(
             [
-                "This plan stops a without exporting its rows, and reading the recording needs a backup from before the fork. "
+                "This plan stops a without exporting its rows, so they have to be decoded from its WAL, which may not give all of them. "
                     + "To have them exported, allow the fence by SQL first: primacy plan orders --readiness",
                 "Check the role of a after its restart. Primacy only verifies that it streams from b.",
             ],
@@ -170,11 +170,11 @@ public sealed class PlannerTests
 
         Assert.Collection(
             Plan(repairCase, Records, Sql).RemainingWork,
-            first => Assert.Contains("'primacy recover orders' after its rejoin", first, StringComparison.Ordinal),
+            first => Assert.Contains("primacy recover orders", first, StringComparison.Ordinal),
             second => Assert.Contains("primacy rejoin", second, StringComparison.Ordinal)
         );
         Assert.StartsWith(
-            "Carry over the rows that only a has",
+            "Once a is fenced, get back the rows that only it has",
             Assert.Single(Assert.IsType<PlanResult.Ready>(Planner.Plan(repairCase, actions)).Plan.RemainingWork),
             StringComparison.Ordinal
         );

@@ -67,7 +67,7 @@ public sealed class RepairCaseFinderTests
             [
                 "unreachable: It is unknown whether orders has two primaries: a may still accept writes. Primacy cannot "
                     + "fence an unreachable server. | Stop it by other means, or have it closed as soon as it answers: "
-                    + "primacy plan orders --close NAME.",
+                    + "primacy plan orders --close NAME --reason TEXT",
             ],
             new SplitCluster().With(gone).Refusals()
         );

@@ -37,7 +37,14 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
         var staysOpen = Firing.Any(one => one.IsLoss && !warnings.Contains(one.Incident));
         string[] warned = [.. warnings.Intersect(Firing.Select(one => one.Incident))];
         foreach (var key in await primacy.OpenLossesAsync())
-            await primacy.RunCommandAsync("dismiss", key, "--comment", "nothing more can be recovered");
+            await primacy.RunCommandAsync(
+                "dismiss",
+                key,
+                "--comment",
+                "nothing more can be recovered",
+                "--transactions",
+                $"{int.MaxValue}"
+            );
         await WithinReactionTimeAsync(() => Task.FromResult(Firing is []));
         return new()
         {

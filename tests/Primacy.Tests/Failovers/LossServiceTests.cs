@@ -39,15 +39,11 @@ public sealed class LossServiceTests
         await service.PageShowsAsync("/api/v1/incidents", "lost-commits");
         await Eventually.Holds(() => service.RoutesAsync("primary/node-2"), "clients are routed");
         var export = await service.CommandAsync("divergence", "--export", files["export"]);
-        Assert.Contains(
-            $"psql -h 127.0.0.1 -p {servers.Lab.Instances[1].Port} -U postgres",
-            export.Error,
-            StringComparison.Ordinal
-        );
-        var script = export.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
+        Assert.Contains($"port={servers.Lab.Instances[1].Port}'", export.Error, StringComparison.Ordinal);
+        var script = FailoverRecordingTests.FindAdvisedScript(export);
         await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         await service.NotifiedAsync("The merge has brought back");
-        await service.NotifiedAsync("unless the wrapper for pg_rewind is installed there");
+        await service.NotifiedAsync("Save the rows on the host of node-1");
         Assert.Equal(expected, await servers.QueryAsync(2, "SELECT sum(x)::text FROM t"));
     }
 
@@ -87,7 +83,7 @@ public sealed class LossServiceTests
             .Error.Split(' ')
             .First(word => word.StartsWith("orders/", StringComparison.Ordinal))
             .TrimEnd(':');
-        Assert.Equal(0, (await service.RunAsync(["dismiss", key], "--comment", "sent again")).Exit);
+        Assert.Equal(0, (await service.RunAsync(["dismiss", key], "-m", "sent again", "--transactions", "3")).Exit);
         await service.NotifiedAsync("Dismissed by anna: sent again");
         await service.RestartAsync();
         Assert.Equal("[]", await service.GetAsync(Losses));

@@ -7,19 +7,21 @@ using Xunit;
 
 namespace Primacy.Tests.Recovery;
 
-/// <summary>An operator who runs <c>primacy recover</c> in a terminal, with these environment variables.</summary>
+/// <summary>An operator who runs commands that ask questions in a terminal, with these environment variables.</summary>
 sealed class Terminal(Dictionary<string, string> variables)
 {
     static readonly AsyncLocal<Terminal> Current = new();
 
+    static readonly CliServices Services = CliServices.Create(reload: null) with
+    {
+        Environment = TestEnvironment.Nothing with { ReadVariable = name => Current.Value!.Read(name) },
+        ReadLine = () => Current.Value!.Answer(),
+    };
+
     static readonly RootCommand Root = CommandLine.CreateRoot(
-        RecoverCommand.Create(
-            CliServices.Create(reload: null) with
-            {
-                Environment = TestEnvironment.Nothing with { ReadVariable = name => Current.Value!.Read(name) },
-                ReadLine = () => Current.Value!.Answer(),
-            }
-        )
+        RecoverCommand.Create(Services),
+        DismissCommand.Create(Services),
+        PlanCommand.Create(Services)
     );
 
     Queue<string?> _answers = [];
@@ -27,13 +29,16 @@ sealed class Terminal(Dictionary<string, string> variables)
     /// <summary>What others do while the operator thinks about the next question.</summary>
     public Func<Task>? Meanwhile { get; set; }
 
+    public Task<CliRun> RecoverAsync(string[] arguments, params string?[] answers) =>
+        RunAsync(["recover", .. arguments], answers);
+
     /// <summary>Requires that exactly these answers are asked for. Wrapped lines of the output are joined.</summary>
-    public async Task<CliRun> RecoverAsync(string[] arguments, params string?[] answers)
+    public async Task<CliRun> RunAsync(string[] arguments, params string?[] answers)
     {
         using var output = new StringWriter();
         using var error = new StringWriter();
         (Current.Value, _answers) = (this, new(answers));
-        var exit = await CommandLine.RunAsync(Root, ["recover", .. arguments], output, error);
+        var exit = await CommandLine.RunAsync(Root, arguments, output, error);
         TestContext.Current.TestOutputHelper?.WriteLine($"{output}{error}");
         Assert.Empty(_answers);
         Assert.DoesNotContain("internal error", $"{error}", StringComparison.Ordinal);

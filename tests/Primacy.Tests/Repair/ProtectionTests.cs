@@ -54,7 +54,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await AssertDownloadAsync(service);
 
         await Lab.KillAsync(2, Cancellation);
-        await service.PlanShowsAsync("Lift the fence: primacy plan orders --reopen");
+        await service.PlanShowsAsync("Only if those commits are lost for good, lift the fence:");
         Assert.False(await service.RoutesAsync("primary/node-1"));
         await service.RestartAsync();
         await Lab.RejoinAsync(2, 1, Cancellation);

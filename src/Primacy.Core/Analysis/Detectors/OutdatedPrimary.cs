@@ -74,7 +74,7 @@ internal static class OutdatedPrimary
     }
 
     /// <summary>Returns when a member last answered as a primary; null if it never did.</summary>
-    static DateTimeOffset? LedUntil(Member member) =>
+    internal static DateTimeOffset? LedUntil(Member member) =>
         member.LastKnown is { Role: ServerRole.Primary } known ? known.SeenAt : member.LastKnown?.OtherRoleSeenAt;
 
     /// <summary>

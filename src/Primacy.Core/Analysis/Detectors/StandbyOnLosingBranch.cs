@@ -15,7 +15,8 @@ internal static class StandbyOnLosingBranch
             // A rebuilt server is cleared after its timeline history was read, which takes a moment.
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
-            NextStep = _ => "Save the standby's rows with 'primacy divergence --export', and only then rebuild it.",
+            NextStep = _ =>
+                "Save the standby's rows with 'primacy divergence CLUSTER --export DIR', and only then rebuild it.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

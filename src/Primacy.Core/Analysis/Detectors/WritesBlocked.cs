@@ -60,19 +60,18 @@ internal static class WritesBlocked
                     .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
                     .. view
                         .Primaries.Where(m => m.State!.IsFenced)
-                        .Select(m => new EvidenceItem(m.Id, FenceDescription.ManualRemedy(m.State!))),
+                        .Select(m => new EvidenceItem(m.Id, FenceDescription.ManualRemedy(view, m))),
                     .. view.Members.Where(m => m.State is null).Select(MemberEvidence.Unanswered),
                 ],
         };
 
     static EvidenceItem DescribeFence(ClusterView view, Member primary)
     {
-        var (which, choice) =
-            view.Primaries.Count == 1 ? ("the only primary that answers", "") : ("like every primary", " --keep NAME");
+        var which = view.Primaries.Count == 1 ? "the only primary that answers" : "like every primary";
         return new(
             primary.Id,
-            $"No client can write: {primary.Id}, {which}, {FenceDescription.Of(primary.State!)}. To lift the fence: "
-                + $"primacy plan {view.Cluster} --reopen{choice}"
+            $"No client can write: {primary.Id}, {which}, {FenceDescription.Of(primary.State!)}. "
+                + ReopenAdvice.Describe(view, isAlert: true)
         );
     }
 

@@ -119,6 +119,10 @@ internal sealed class RecoverCommand(
         if (RecoverOptions.IsCsv(call))
             RecoveryCsv.Write(call.Output, report.Databases);
         _output.WriteOutcome(report);
+        foreach (
+            var step in service is null || report.Undo ? [] : await service.ListRemainingAsync(report.Copies is [])
+        )
+            call.Error.WriteLine(ConsoleOutput.Sanitize(step));
         return report.ExitCode;
     }
 
@@ -131,7 +135,7 @@ internal sealed class RecoverCommand(
         if (from is null && losses.All(loss => loss.Merged))
         {
             wait?.RequireSettled();
-            await service!.RequireNoSplitAsync();
+            await service!.RequireNoUndecidedSplitAsync();
             return await ReportAsync(null, []) with { OpenLosses = losses };
         }
         var primary = await Primaries.FindAsync();

@@ -58,18 +58,40 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
         };
     }
 
-    /// <summary>The transactions of a split are not a loss yet, but "no open loss" would hide them.</summary>
-    public async Task RequireNoSplitAsync()
+    /// <summary>An undecided split has no loss yet, but "no open loss" would hide its transactions.</summary>
+    public async Task RequireNoUndecidedSplitAsync()
     {
         var report = await ReadLeadingSiteAsync();
         if (report.Primaries.Count < 2)
             return;
         var kept = await FindPrimaryAsync();
-        throw new RecoveryException(
-            $"{cluster} is still split, and {kept.Name} may lack transactions of the fenced side. Rejoin that side as "
-                + $"'primacy plan {cluster}' shows, and repeat this. To merge before the rejoin, run "
-                + $"'primacy divergence {cluster} --export DIR' and 'primacy recover {cluster} --from DIR'."
-        );
+        if (report.Keep != kept.Name)
+            throw new RecoveryException(
+                $"{cluster} is still split, and {kept.Name} is not decided as the primary to keep. "
+                    + $"Choose one with 'primacy plan {cluster} --keep NAME', approve that plan, and repeat this."
+            );
+        if (report.Split?.Sides.Any(side => side.Instance != kept.Name && !side.Exact) is true)
+            throw new RecoveryException(
+                $"{cluster} is still split, and its exact fork is not known: see 'primacy plan {cluster}'"
+            );
+    }
+
+    /// <summary>Returns the steps that are left beside the open losses. Errors only leave out steps.</summary>
+    /// <param name="isEmpty">True if there was nothing to merge.</param>
+    public async Task<List<string>> ListRemainingAsync(bool isEmpty)
+    {
+        List<string> steps = [];
+        if (await TryGetAsync(_path, ApiJson.Compact.ClusterReport) is { Primaries.Count: > 1 })
+            steps.Add($"The split is not over yet. See how to end it: primacy plan {cluster}");
+        var dismissed = isEmpty
+            ? await TryGetAsync("/api/v1/dismissals", ApiJson.Compact.IReadOnlyListLossReport)
+            : null;
+        foreach (var loss in (dismissed ?? []).Where(one => one.Cluster == cluster))
+            steps.AddRange($"A dismissed loss: {loss.State.Headline}", DismissCommand.AdviseUndo(loss));
+        return steps;
+
+        Task<T?> TryGetAsync<T>(string path, JsonTypeInfo<T> type)
+            where T : class => call.Api.RequestAsync(ServiceRequest.Get(path) with { Errors = TextWriter.Null }, type);
     }
 
     /// <summary>Returns the open losses, also those that an undo or a lost merge has just opened again.</summary>

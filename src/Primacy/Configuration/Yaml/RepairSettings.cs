@@ -41,14 +41,21 @@ internal static class RepairSettings
         return false;
     }
 
+    /// <summary>The modes of earlier releases are accepted, but not offered.</summary>
     static RepairMode? ReadMode(MappingReader reader, string key) =>
-        reader.TakeChoice(
+        reader.TakeValue<RepairMode>(
             key,
-            ("observe", RepairMode.Observe),
-            ("propose", RepairMode.Propose),
-            ("protect", RepairMode.Protect),
-            ("fence", RepairMode.Fence),
-            ("rejoin", RepairMode.Rejoin)
+            "observe, propose or protect",
+            text =>
+                text switch
+                {
+                    "observe" => RepairMode.Observe,
+                    "propose" => RepairMode.Propose,
+                    "protect" => RepairMode.Protect,
+                    "fence" => RepairMode.Fence,
+                    "rejoin" => RepairMode.Rejoin,
+                    _ => null,
+                }
         );
 
     static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults)

@@ -116,7 +116,8 @@ internal sealed class LoserRowExport(
         // Whatever has failed, the rows count as not saved.
         catch (Exception fault)
         {
-            const string TimedOut = "The export was not finished in time. Run 'primacy divergence --export'.";
+            const string TimedOut =
+                "The export was not finished in time. Run 'primacy divergence CLUSTER --export DIR'.";
             return new(null, [fault is OperationCanceledException ? TimedOut : fault.Message]);
         }
     }

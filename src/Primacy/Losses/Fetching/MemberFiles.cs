@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -15,10 +16,6 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
     /// <summary>The size of one read. It divides the size of every segment.</summary>
     public const int PieceBytes = 256 << 10;
 
-    public const string NoAccess =
-        "Primacy's role may not read the WAL that a rewind leaves, or see the hooks. "
-        + "To allow that, run 'primacy init' again with --apply.";
-
     const string NotADirectory = "42809";
 
     const string AccessSql = $"""
@@ -29,6 +26,10 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     public ulong SegmentBytes => segmentBytes;
+
+    public static string DescribeNoAccess(bool inPods) =>
+        "Primacy's role may not read the WAL that a rewind leaves, or see the hooks. "
+        + $"To allow that, {PlatformAdvice.Grant(inPods)}.";
 
     /// <summary>Returns null if neither role of the cluster may read the files.</summary>
     public static async Task<MemberFiles?> OpenAsync(

@@ -151,7 +151,7 @@ internal sealed partial class WalFetcher(
         {
             await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
             if (files is null)
-                return request.Loss.Outcome is null ? MemberFiles.NoAccess : null;
+                return request.Loss.Outcome is null ? MemberFiles.DescribeNoAccess(cluster.Policy.InPods) : null;
             var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
             var (all, longest) = await FindLongestAsync(files, request);
             var lackOfRows = await SaveRowsAsync(request, all);

@@ -1,8 +1,10 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
+using Primacy.Topology;
 using Result = Primacy.Notifications.Muting.OperationResult<string>;
 
 namespace Primacy.Repair.Automation;
@@ -76,6 +78,15 @@ internal sealed class RepairControls(
         return control == RepairControl.Veto ? Veto(snapshot, request) : Rearm(snapshot, request);
     }
 
+    /// <summary>Returns what lifting a fence would lose; null if nothing, or without such a fence.</summary>
+    public string? FindReopenWarning(string cluster, string? instance) =>
+        feed.Newest.GetValueOrDefault(cluster)?.View is { } view && FindFenced(view, instance) is [var member]
+            ? ReopenAdvice.FindWarning(view, member)
+            : null;
+
+    static Member[] FindFenced(ClusterView view, string? name) =>
+        [.. view.Primaries.Where(one => one.State!.IsFenced && (name is null || view.Resolve(name) == one.Id))];
+
     Result Veto(ClusterSnapshot snapshot, RepairControlRequest request) =>
         snapshot.FindSplit() is { } incident
             ? Save(
@@ -106,9 +117,7 @@ internal sealed class RepairControls(
     async Task<Result> ReopenAsync(ClusterSnapshot snapshot, RepairControlRequest request)
     {
         var (view, name) = (snapshot.View, request.Instance);
-        var fenced = view
-            .Primaries.Where(one => one.State!.IsFenced && (name is null || name == one.Id.Name))
-            .ToArray();
+        var fenced = FindFenced(view, name);
         if (fenced is not [var member])
             return Reject(
                 fenced.Length == 0
@@ -116,7 +125,7 @@ internal sealed class RepairControls(
                     : $"{HumanReadable.List(fenced.Select(one => one.Id))} are fenced: choose one with --keep NAME."
             );
         if (policy.FindObjection(request.Cluster) is { } objection)
-            return Reject($"{objection} {FenceDescription.ManualRemedy(member.State!)}");
+            return Reject($"{objection} {FenceDescription.ManualRemedy(view, member)}");
         if (
             log.GetLatestRun(request.Cluster) is { State: RepairRunState.Running } run
             && run.Loser == member.Id.Name
@@ -151,7 +160,10 @@ internal sealed class RepairControls(
         );
         log.Write(snapshot, outcome, actor: request.Actor);
         var others = view.Primaries.Where(one => !one.State!.IsFenced).Select(one => one.Id).ToArray();
-        var warning = others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too." : "";
+        var warning =
+            others.Length > 0 ? $" WARNING: {HumanReadable.List(others)} accepts writes, too."
+            : ReopenAdvice.FindBetterCopies(view, member) is [var best, ..] ? $" WARNING: {BetterCopy.Advise(best)}"
+            : "";
         return result.Status is EffectStatus.Done ? new Result.Succeeded(result.Text + warning) : Reject(result.Text);
     }
 

@@ -157,7 +157,9 @@ internal sealed record DatabaseAccess
         if (!IsSuperuser && !HasFunctions && theirs is not null)
             return new(
                 $"Superusers ({theirs}) have open sessions on {server}, which only a superuser can terminate.",
-                RemedyBySettings(grantOn) ?? "Run 'primacy init' again, or let these clients connect as ordinary roles."
+                RemedyBySettings(grantOn)
+                    ?? $"Let these clients connect as ordinary roles, or run on {grantOn}, in the database {Login.Database}: "
+                        + string.Join(' ', ClosingGrants)
             );
         if (CanTerminateSessions && !Unclosable.Any())
             return null;

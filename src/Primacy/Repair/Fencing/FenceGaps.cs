@@ -1,10 +1,12 @@
+using Primacy.Analysis;
+
 namespace Primacy.Repair.Fencing;
 
 /// <summary>Describes how clients could pass a fence by SQL that can be set, as advice in the readiness.</summary>
 internal static class FenceGaps
 {
     /// <param name="used">A database with tables that has to stay open; null if there is none.</param>
-    public static IEnumerable<RepairRequirement> Find(DatabaseAccess access, DatabaseInfo? used)
+    public static IEnumerable<RepairRequirement> Find(DatabaseAccess access, DatabaseInfo? used, bool inPods)
     {
         var hasSuperusers =
             access is { HasFunctions: false, IsSuperuser: false }
@@ -12,8 +14,9 @@ internal static class FenceGaps
         if (access.Unclosable.Any() || hasSuperusers)
             yield return Advice(
                 "closing",
-                $"The role {access.Role} cannot close all databases and end their sessions. Subscriptions pass the fence, and so does "
-                    + "BEGIN READ WRITE with synchronous_commit = off. Run 'primacy init' again, or run this as a superuser on the primary, "
+                $"To stop the writes on a second primary, Primacy makes it read-only. The role {access.Role} cannot also close all databases and "
+                    + "end their sessions, so subscriptions could still write there, and so could BEGIN READ WRITE with synchronous_commit = off. "
+                    + $"To prevent that, {PlatformAdvice.Grant(inPods)}, or run this as a superuser on the primary, "
                     + $"in the database {access.Login.Database}: {string.Join(' ', access.ClosingGrants)}"
             );
         else if (access is { MaySet: true, Bypass: { } bypass })
@@ -21,10 +24,10 @@ internal static class FenceGaps
         if (used is not null)
             yield return Advice(
                 "closing",
-                $"The database {used.Quoted} contains tables, but stays open because Primacy or an HA manager connects to it. "
+                $"The database {used.Quoted} contains tables, but stays open on a second primary because Primacy or an HA manager connects to it. "
                     + (access.MayLockOut ? "Superusers and other privileged roles" : "Its clients")
-                    + " can pass the fence. Unless a manager needs it, run CREATE DATABASE primacy; "
-                    + "set 'database: primacy', and run 'primacy init' again."
+                    + " could still write there, by overriding the read-only setting. Unless a manager needs it, run CREATE DATABASE primacy; "
+                    + $"set 'database: primacy', and {PlatformAdvice.Grant(inPods)}."
             );
         if (!access.CanEnterFullServer)
             yield return Advice(

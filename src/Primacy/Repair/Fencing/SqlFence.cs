@@ -144,10 +144,13 @@ internal sealed class SqlFence(
             async (session, login, within) =>
             {
                 var access = await ReadAccessAsync(session, login, member);
-                return
-                    await DescribeAsync(session, member, access, "the primary", within) is ActionAvailability.Possible
-                    ? [.. FenceGaps.Find(access, await access.FindUsedSparedAsync(session, countsAll: true, within))]
-                    : [];
+                if (
+                    await DescribeAsync(session, member, access, "the primary", within)
+                    is not ActionAvailability.Possible
+                )
+                    return [];
+                var used = await access.FindUsedSparedAsync(session, countsAll: true, within);
+                return [.. FenceGaps.Find(access, used, inPods: lookup.FindPod(member) is not null)];
             },
             // The requirement of a fence reports these errors.
             _ => [],

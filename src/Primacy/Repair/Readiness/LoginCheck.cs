@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -30,22 +31,22 @@ internal static class LoginCheck
             {
                 return HbaLine.For(fault, login, string.Join(',', logins.Select(one => one.QuotedUser))) is { } line
                     ? new($"Add this first in pg_hba.conf, and run SELECT pg_reload_conf();{patroni}\n{line}", true)
-                    : Describe(fault, login);
+                    : Describe(fault, login, cluster.Policy.InPods);
             }
         }
         return null;
     }
 
-    static LoginFailure Describe(Exception fault, ConnectionSettings login)
+    static LoginFailure Describe(Exception fault, ConnectionSettings login, bool inPods)
     {
+        var create = $"If the role does not exist, {PlatformAdvice.CreateRole(inPods, login.QuotedUser)}.";
         var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not answer in time");
         var remedy = fault switch
         {
             ServerErrorException { SqlState: SqlStates.InvalidPassword } =>
-                $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. "
-                    + "If the role does not exist, run the SQL of 'primacy init'.",
+                $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. {create}",
             ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification } =>
-                $"\nRun the SQL of 'primacy init', or if the role exists: ALTER ROLE {login.QuotedUser} LOGIN;",
+                $"\n{create} If it exists, run: ALTER ROLE {login.QuotedUser} LOGIN;",
             _ => "",
         };
         var isRejected = failure is ProbeFailure.Authentication or ProbeFailure.Tls or ProbeFailure.Configuration;

@@ -31,7 +31,7 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
         {
             HookState.Installed when callsHook => "The member's hook saves the rest.",
             HookState.Installed => "The member's hook runs only before pg_rewind: see 'rewind'.",
-            HookState.Unknown when !IsPod => MemberFiles.NoAccess,
+            HookState.Unknown when !IsPod => MemberFiles.DescribeNoAccess(inPods: false),
             null or HookState.Unknown => "It cannot see whether the member has a hook.",
             _ when IsPod => "The pod has no hook that saves the rest.",
             _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && callsHook =>

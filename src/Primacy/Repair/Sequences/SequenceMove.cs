@@ -1,17 +1,17 @@
+using Primacy.Analysis;
 using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Sequences;
 
 /// <summary>Moves sequences of one primary ahead, in several databases at once, and collects the outcome.</summary>
-internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
+internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection, bool inPods)
 {
     public const string IsNearlyUsedUp = "fewer than 100 numbers are left";
 
     const long CountMax = SequenceJump.CountMax;
     const int NamesMax = 10;
     const string MayLackPartition = "a partition for later numbers may be missing";
-    const string LacksRight = "Primacy's role lacks a right, which 'primacy init' grants";
 
     readonly Lock _gate = new();
     readonly HashSet<string> _moved = [];
@@ -19,6 +19,8 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection)
 
     /// <summary>Sequences that are not suited for a gap. Leaving them out is not a failure.</summary>
     readonly List<(string Name, string Reason)> _skipped = [];
+
+    string LacksRight => $"Primacy's role lacks a right ({PlatformAdvice.Grant(inPods)})";
 
     public async Task PassAsync(PostgresConnection session, string database, IEnumerable<SequenceState> ofLoser)
     {

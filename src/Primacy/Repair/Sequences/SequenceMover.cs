@@ -35,7 +35,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         if (!lookup.OptionsOf(keep.Cluster).MovesSequences)
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
-        var move = new SequenceMove(keep.Instance, objection);
+        var move = new SequenceMove(keep.Instance, objection, inPods: lookup.FindPod(keep) is not null);
         foreach (var name in await ListDatabasesAsync(keep, move, deadline.Token))
             await TryAsync(keep, move, (name, $"all sequences of {name}"), one => PassAsync(one, name), deadline.Token);
         return move.ToResult($"beyond the numbers that {loser.Instance} gave out");
@@ -60,7 +60,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         if (options.SequenceGap == 0)
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
-        var move = new SequenceMove(primary.Instance, objection);
+        var move = new SequenceMove(primary.Instance, objection, inPods: lookup.FindPod(primary) is not null);
         var isSwitchover = IsSwitchoverAsync(primary, fork, deadline.Token);
         var databases = await ListDatabasesAsync(primary, move, deadline.Token);
         if (await isSwitchover)

@@ -88,7 +88,7 @@ internal sealed class ChangeFiles : IDisposable
         yield return $"Changes of {from.Side.Name} to {table.Name}, for {other}. Review them first.";
         yield return $"A statement changes nothing if the row on {other} has other values by now.";
         yield return "This file ignores transactions, foreign keys, cascades and sequences.";
-        yield return $"To apply the changes, use {ExportDirectory.Escape($"merge.{from.Side.Name}")}.sql instead.";
+        yield return "To apply the changes, run 'primacy recover --from DIR' with this export instead.";
         if (conflicts > 0)
             yield return $"Left out: {HumanReadable.Count(conflicts, "row")} that both sides changed; see the conflicts.";
         if (isMissing)

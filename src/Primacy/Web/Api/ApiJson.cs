@@ -44,6 +44,7 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(RunReport))]
 [JsonSerializable(typeof(RepairControlBody))]
 [JsonSerializable(typeof(RepairControlReport))]
+[JsonSerializable(typeof(ReopenReport))]
 [JsonSerializable(typeof(RepairReadinessReport))]
 [JsonSerializable(typeof(RowComparisonReport))]
 [JsonSerializable(typeof(LeadershipReport))]

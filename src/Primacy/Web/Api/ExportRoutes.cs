@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
@@ -110,7 +111,13 @@ internal sealed partial class ExportRoutes(
         {
             throw new RequestException(503, $"The primary cannot be read: {ConnectionErrors.Describe(fault)}.");
         }
-        return LossReport.Of(losses.Of(cluster).Where(one => one.ResolvedAt is null));
+        // If a returned primary is kept, its own entry closes only with the split.
+        var snapshot = clusters.Get(cluster);
+        var kept = FencedSplit.FindKept(snapshot.FindSplit(), snapshot.View);
+        var open = losses.Of(cluster).Where(one => one.ResolvedAt is null);
+        return LossReport.Of(
+            open.Where(one => kept is null || one.Loss?.IsContinuedBy(snapshot.View, kept) is not true)
+        );
     }
 
     [LoggerMessage(

@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
@@ -10,7 +11,13 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-internal sealed class LossRoutes(LossRegistry losses, IRepairStore audit, TimeProvider time)
+internal sealed class LossRoutes(
+    LossRegistry losses,
+    CopyCatalog catalog,
+    SnapshotFeed feed,
+    IRepairStore audit,
+    TimeProvider time
+)
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
@@ -19,24 +26,91 @@ internal sealed class LossRoutes(LossRegistry losses, IRepairStore audit, TimePr
             .Returns((LossRoutes routes, ApiRequest request) => routes.List(request.Query("cluster"))),
         new ApiOperation("POST", "/api/v1/dismissals", "dismissLoss", "Accept a loss, which resolves its incident.")
             .Requires(Permission.Mute)
-            .Fails(404)
+            .Fails(404, 409)
             .Returns(
-                (LossRoutes routes, ApiRequest request, DismissalBody body) =>
-                    routes.Dismiss(body.Incident, body.Comment, request.Actor)
+                (LossRoutes routes, ApiRequest request, DismissalBody body) => routes.Dismiss(body, request.Actor)
             ),
+        new ApiOperation(
+            "GET",
+            "/api/v1/dismissals",
+            "listDismissals",
+            "List the dismissed losses of which a copy was last known to exist, newest first."
+        ).Returns((LossRoutes routes, ApiRequest _) => routes.ListDismissed()),
+        new ApiOperation(
+            "DELETE",
+            "/api/v1/incidents/{id}/dismissal",
+            "undoDismissal",
+            "Take a dismissal back, which opens the loss again under a new key."
+        )
+            .Requires(Permission.Mute)
+            .Takes(ApiParameter.Reason)
+            .Returns((LossRoutes routes, ApiRequest request) => routes.Undo(request.Id, request.Reason, request.Actor)),
     ];
 
-    public LossReport Dismiss(string key, string comment, Actor actor)
+    public LossReport Dismiss(DismissalBody body, Actor actor)
     {
+        var (key, comment) = (body.Incident, body.Comment);
         if (MuteValidation.FindErrors("comment", comment).FirstOrDefault() is { } error)
             throw new RequestException(422, error);
         if (losses.All.FirstOrDefault(one => one.Key == key) is not { ResolvedAt: null } incident)
             throw new RequestException(404, $"There is no open loss '{key}'. /api/v1/losses lists them.");
-        audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.dismiss", key, comment), null);
         var reason = TextSanitizer.ToSingleLine(comment, TextSanitizer.ReasonLengthMax);
-        var ledger = losses.Change(incident.Cluster, one => one.Dismiss(key, $"Dismissed by {actor.Name}: {reason}"));
+        var ledger = losses.Change(incident.Cluster, DismissIfSeen);
         return LossReport.Of(ledger.Incidents.Where(one => one.Key == key))[0];
+
+        // No evidence can arrive between this comparison and the change.
+        LossLedger DismissIfSeen(LossLedger newest)
+        {
+            var loss = newest.Incidents.First(one => one.Key == key).Loss!;
+            if (loss.FindCountToConfirm() > body.Transactions)
+                throw new RequestException(
+                    409,
+                    $"The loss is larger than the {body.Transactions} transactions that you accept, and stays open. "
+                        + LossDescription.VerdictOf(loss).Summary
+                );
+            audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.dismiss", key, comment), null);
+            return newest.Dismiss(key, $"Dismissed by {actor.Name}: {reason}");
+        }
     }
+
+    LossReport Undo(string key, string? reason, Actor actor)
+    {
+        if (reason is not null && MuteValidation.FindErrors("why", reason).FirstOrDefault() is { } error)
+            throw new RequestException(422, error);
+        if (losses.All.FirstOrDefault(one => one.Key == key)?.Cluster is { } cluster)
+            ReadCopies(cluster, key);
+        if (FindDismissed().FirstOrDefault(one => one.Key == key) is not { Loss: { } loss } incident)
+            throw new RequestException(404, $"'{key}' is not a dismissed loss, or no copy of its commits is left.");
+        audit.Save(new AuditEntry(time.GetUtcNow(), actor, "loss.undo-dismissal", key, reason ?? "none given"), null);
+        var ledger = losses.Change(incident.Cluster, one => one.UndoDismissal(key));
+        return LossReport.Of([ledger.Find(loss) ?? incident])[0];
+    }
+
+    /// <summary>The copies of a closed loss are not followed.</summary>
+    void ReadCopies(string cluster, string key)
+    {
+        try
+        {
+            catalog.Synchronize(cluster);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            throw new RequestException(503, $"The saved copies cannot be read: {fault.Message}");
+        }
+        if (feed.Newest.GetValueOrDefault(cluster)?.View is { } view)
+            losses.Change(
+                cluster,
+                ledger => ledger.Update(key, loss => loss with { Holders = loss.WithView(view).Holders })
+            );
+    }
+
+    IEnumerable<Incident> FindDismissed() =>
+        from cluster in losses.Clusters
+        from entry in losses.LedgerOf(cluster).Entries
+        where entry.Loss.MayUndoDismissal()
+        select entry.Incident;
+
+    IReadOnlyList<LossReport> ListDismissed() => LossReport.Of(FindDismissed());
 
     IReadOnlyList<LossReport> List(string? cluster) =>
         LossReport.Of((cluster is null ? losses.All : losses.Of(cluster)).Where(one => one.ResolvedAt is null));
@@ -44,7 +118,8 @@ internal sealed class LossRoutes(LossRegistry losses, IRepairStore audit, TimePr
 
 /// <param name="Incident">The key of the loss.</param>
 /// <param name="Comment">The reason, for the audit log and the receivers.</param>
-internal sealed record DismissalBody(string Incident, string Comment);
+/// <param name="Transactions">The most missing transactions that it accepts; null for any number.</param>
+internal sealed record DismissalBody(string Incident, string Comment, long? Transactions = null);
 
 /// <summary>The commits that a failover or a split has left behind.</summary>
 /// <param name="Key">The key of its incident.</param>
@@ -59,6 +134,7 @@ internal sealed record DismissalBody(string Incident, string Comment);
 /// <param name="Script">The name of the lost side's script in each database of the export; null if unknown.</param>
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
 /// <param name="Merged">True if all known commits are back. An open loss is then a warning about later ones.</param>
+/// <param name="ToConfirm">The transactions that a dismissal should state; null if no commit is known.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -79,7 +155,8 @@ internal sealed record LossReport(
     string? Script = null,
     string? RecordingHost = null,
     string? RecordingPath = null,
-    bool Merged = false
+    bool Merged = false,
+    long? ToConfirm = null
 )
 {
     /// <summary>Describes losses, newest first.</summary>
@@ -109,6 +186,7 @@ internal sealed record LossReport(
                 loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
                 loss.Recording?.Replica,
                 loss.Recording?.Path,
-                loss.IsMerged
+                loss.IsMerged,
+                loss.FindCountToConfirm()
             );
 }

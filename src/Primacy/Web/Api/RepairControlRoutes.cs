@@ -23,6 +23,14 @@ internal sealed class RepairControlRoutes(
             "getRepairReadiness",
             "Check whether each member could be repaired if it lost a split."
         ).Returns((RepairControlRoutes routes, ApiRequest request) => routes.CheckAsync(request)),
+        new ApiOperation(
+            "GET",
+            $"{Path}/reopen",
+            "checkReopen",
+            "Check what lifting the fence of a primary would lose."
+        )
+            .Takes(ApiParameter.Query("instance", "One of several fenced primaries."))
+            .Returns((RepairControlRoutes routes, ApiRequest request) => routes.CheckReopen(request)),
         .. RepairControl.All.Select(OperationOf),
     ];
 
@@ -47,6 +55,9 @@ internal sealed class RepairControlRoutes(
             )
         );
 
+    ReopenReport CheckReopen(ApiRequest request) =>
+        new(controls.FindReopenWarning(clusters.Get(request.Cluster).Cluster, request.Query("instance")));
+
     async Task<RepairControlReport> ApplyAsync(RepairControlRequest request) =>
         new((await controls.ApplyAsync(request)).OrThrow());
 }
@@ -62,6 +73,10 @@ internal sealed record RepairControlBody
 
 /// <summary>The effect of an instruction, in sentences.</summary>
 internal sealed record RepairControlReport(string Effect);
+
+/// <summary>The comparison of a fenced primary with the other copies.</summary>
+/// <param name="Warning">The members with commits that it lacks, and what to do instead; null if none.</param>
+internal sealed record ReopenReport(string? Warning);
 
 /// <summary>The state of automatic repair, as the API returns it.</summary>
 /// <param name="State">armed, shadow, waiting, pending, running, declined, blocked or disarmed.</param>

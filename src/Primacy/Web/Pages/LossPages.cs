@@ -1,3 +1,5 @@
+using System.Globalization;
+using Primacy.Losses;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
@@ -30,7 +32,8 @@ internal sealed class LossPages(Forms forms, Authorization authorization, Incide
     {
         var (loss, why) = (Find(form["incident"]), form["why"]);
         var losses = form.Context.RequestServices.GetRequiredService<LossRoutes>();
-        var errors = await Forms.TryAsync(() => losses.Dismiss(loss.Incident.Key, why, form.Actor));
+        var shown = long.TryParse(form["transactions"], CultureInfo.InvariantCulture, out var count) ? count : 0;
+        var errors = await Forms.TryAsync(() => losses.Dismiss(new(loss.Incident.Key, why, shown), form.Actor));
         return errors is []
             ? Forms.SeeOther(form.Context, Links.ToCluster(loss.Incident.Cluster))
             : Templates.Dismiss(new(forms.For(form.Actor), loss, why, errors));
@@ -44,4 +47,7 @@ internal sealed class LossPages(Forms forms, Authorization authorization, Incide
 internal sealed record LossForm(ActionForm Form, LossSection Section, string Reason, IReadOnlyList<string> Errors)
 {
     public string Cluster => Section.Incident.Cluster;
+
+    /// <summary>The missing transactions that the form shows, and that its dismissal accepts.</summary>
+    public long Transactions => Section.Loss.FindCountToConfirm() ?? 0;
 }

@@ -39,12 +39,23 @@ internal sealed class RepairControlPages(Forms forms, Authorization authorizatio
             : Show(request, errors);
     }
 
-    RazorSlice Show(RepairControlRequest request, IReadOnlyList<string> errors) =>
-        Templates.Of(new RepairControlPage(forms.For(request.Actor), request, errors)).WithStatusOf(errors);
+    RazorSlice Show(RepairControlRequest request, IReadOnlyList<string> errors)
+    {
+        var warning =
+            request.Control == RepairControl.Reopen
+                ? controls.FindReopenWarning(request.Cluster, request.Instance)
+                : null;
+        var page = new RepairControlPage(forms.For(request.Actor), request, errors) { Warning = warning };
+        return Templates.Of(page).WithStatusOf(errors);
+    }
 }
 
 /// <summary>The page that asks for the reason of an instruction.</summary>
-internal sealed record RepairControlPage(ActionForm Form, RepairControlRequest Request, IReadOnlyList<string> Errors);
+internal sealed record RepairControlPage(ActionForm Form, RepairControlRequest Request, IReadOnlyList<string> Errors)
+{
+    /// <summary>The commits that the instruction would abandon; null if there are none.</summary>
+    public string? Warning { get; init; }
+}
 
 /// <summary>Automation, the standing order and the readiness for repairs on a cluster's page.</summary>
 internal sealed record RepairControlSection(string Cluster, IReadOnlyList<RepairControlLine> Lines);

@@ -96,7 +96,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
         var run = await DownloadAsync("approve");
 
         Assert.Contains(
-            $"primary:\n  PGDATABASE=shop psql -v dry_run=1 -f {_directory["export/rows/db2-U/shop/merge.db1.sql"]}\n",
+            $"back:\n  primacy recover --from {_directory["export/rows/db2-U"]} --primary 'host=KEPT_PRIMARY'\n",
             run.Error,
             StringComparison.Ordinal
         );
@@ -117,7 +117,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
 
         Assert.Contains("part, which is stale: It has 4 of the 9", run.Error, StringComparison.Ordinal);
         Assert.Contains("merged, which is stale", run.Error, StringComparison.Ordinal);
-        Assert.Contains($"-f {_directory["export/rows/whole"]}", run.Error, StringComparison.Ordinal);
+        Assert.Contains($"--from {_directory["export/rows/whole"]}", run.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -133,8 +133,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
 
         var run = await DownloadAsync("approve");
 
-        Assert.Contains("merge.db1.sql", run.Error, StringComparison.Ordinal);
-        Assert.DoesNotContain("merge.db2.sql", run.Error, StringComparison.Ordinal);
+        Assert.Contains($"--from {_directory["export/rows/db1-T"]} ", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain($"--from {_directory["export/splits"]}", run.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -146,8 +146,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
 
         new Primacy.Cli.MergeHint(("db3", 5433), "db2:5432").Print(error, _directory["export"]);
 
-        Assert.Matches("psql -h db3 -p 5433 -U postgres .*merge.db1", $"{error}");
-        Assert.DoesNotContain("merge.db2", $"{error}", StringComparison.Ordinal);
+        Assert.Matches("--side '?db1:5432'? --primary 'host=.*db3.* port=5433'", $"{error}");
+        Assert.DoesNotContain("db2:5432", $"{error}", StringComparison.Ordinal);
     }
 
     [Theory]

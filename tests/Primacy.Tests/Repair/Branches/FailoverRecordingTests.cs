@@ -225,13 +225,19 @@ public sealed class FailoverRecordingTests : IDisposable
             await servers.QueryAsync(number, $"SELECT (({condition}) IS TRUE)::text") == "true"
         );
 
+    /// <summary>Returns the script of node-1 in the export that a download advises to merge.</summary>
+    internal static string FindAdvisedScript(Cli.CliRun download)
+    {
+        Assert.True(download.Error.Contains("recover --from ", StringComparison.Ordinal), download.ToString());
+        return $"{download.Error.Split("recover --from ")[1].Split(' ')[0]}/postgres/merge.node-1.sql";
+    }
+
     /// <summary>Runs the script that the first export after the failover names.</summary>
     async Task<string> MergeAsync(WalEvidenceLab servers, ConfiguredRepairService service)
     {
         await Eventually.Holds(() => service.Primaries is ["node-2"], "the failover is seen");
         var run = await service.CommandAsync("divergence", "--export", _files["export"]);
-        Assert.True(run.Error.Contains("dry_run=1 -f ", StringComparison.Ordinal), run.ToString());
-        var script = run.Error.Split("dry_run=1 -f ")[1].Split('\n')[0];
+        var script = FindAdvisedScript(run);
         var merge = await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
         Assert.True(merge.IsSuccess, merge.StandardError);
         Assert.True(

@@ -1,5 +1,5 @@
 --
--- Run it with psql as a superuser. It is one transaction, and writers of its tables wait while it is applied.
+-- Apply it with "primacy recover --from DIR". It is one transaction, and writers of its tables wait meanwhile.
 --
 --   -v dry_run=1              print the result and draft a file of decisions; change nothing and block no writer
 --   -v decisions=FILE         use these decisions about references, conflicts and tables

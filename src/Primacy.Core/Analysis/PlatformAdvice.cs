@@ -1,0 +1,119 @@
+using System.Globalization;
+using Primacy.Topology;
+
+namespace Primacy.Analysis;
+
+/// <summary>
+/// The next steps whose commands depend on the platform. Tests check each method on each platform, and that the service
+/// names such commands nowhere else.
+/// </summary>
+internal static class PlatformAdvice
+{
+    /// <summary>Returns how to save the commits that only a stopped member has.</summary>
+    public static (string Next, string Command) SaveRows(ClusterPlatform platform, string cluster, InstanceId member)
+    {
+        if (platform is ClusterPlatform.Pods)
+            return (
+                $"Take a snapshot of the volume of {member} before its pod starts again, and get the rows back "
+                    + "from a copy of its pg_wal",
+                $"primacy recover {cluster} --from DIR"
+            );
+        var stopped = platform switch
+        {
+            ClusterPlatform.Patroni => "Patroni and that server are stopped there",
+            ClusterPlatform.Repmgr => "repmgrd and that server are stopped there",
+            _ => "that server is stopped",
+        };
+        return (
+            $"Save the rows on the host of {member}, while {stopped}",
+            "primacy rescue -D DIR --primary CONNINFO --export OUT"
+        );
+    }
+
+    /// <summary>Returns where WAL may be left after a member has rejoined, as the start of a sentence.</summary>
+    public static string FindWal(ClusterPlatform platform, string writer) =>
+        platform is ClusterPlatform.Pods
+            ? $"Look for archived WAL of {writer}"
+            : $"Look for archived WAL, and for DIR.rescue beside the data directory DIR on {writer}";
+
+    /// <summary>Warns against the command that replaces the data of a member without running its hook.</summary>
+    public static string KeepData(ClusterPlatform platform, InstanceId member) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => $"Do not run 'patronictl reinit' for {member}, which would delete that WAL.",
+            ClusterPlatform.Repmgr => $"Do not run 'repmgr standby clone' on {member}, which would delete that WAL.",
+            ClusterPlatform.Pods => $"Do not delete the volume of {member}, which has that WAL.",
+            _ => $"Do not replace the data of {member} by a new base backup, which would delete that WAL.",
+        };
+
+    /// <summary>Returns how to promote a standby, as the end of a sentence.</summary>
+    public static string Promote(ClusterPlatform platform, InstanceId standby) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => $"promote {standby} with 'patronictl failover'",
+            ClusterPlatform.Repmgr => $"run 'repmgr standby promote' on {standby}",
+            ClusterPlatform.Pods => $"have the HA manager promote {standby}",
+            _ => $"promote {standby} with SELECT pg_promote()",
+        };
+
+    /// <summary>Returns how a fenced primary becomes a standby of the kept one.</summary>
+    public static string Rejoin(ClusterPlatform platform, InstanceId loser, Instance keep)
+    {
+        var rejoin =
+            "as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
+            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
+            + $"its changes, and makes it a standby of {keep.Id}.";
+        return platform switch
+        {
+            ClusterPlatform.Patroni =>
+                $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused, stopped or hangs. "
+                    + "End a pause with 'patronictl resume'. Kill a Patroni that hangs with SIGKILL, and start it again.",
+            // The command refuses a server that repmgrd watches.
+            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} "
+                + "Then run 'repmgr standby register --force' there, and start repmgrd.",
+            ClusterPlatform.Pods =>
+                $"Once the rows of {loser} are saved, make it a standby of {keep.Id} in the way that its operator or "
+                    + "chart documents. Until then, keep its volume.",
+            _ => $"On the host of {loser}, {rejoin}",
+        };
+    }
+
+    public static string Resume(ClusterPlatform platform) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => "When the maintenance is over, run patronictl resume.",
+            ClusterPlatform.Repmgr => "When the maintenance is over, run repmgr service unpause.",
+            _ => "When the maintenance is over, end the pause of the HA manager.",
+        };
+
+    public static string AddStandby(ClusterPlatform platform) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => "Start Patroni on another host, and declare that member.",
+            ClusterPlatform.Repmgr => "Create one with repmgr standby clone, register it, and declare it.",
+            ClusterPlatform.Pods => "Raise the number of instances in its resource or chart.",
+            _ => "Create one with pg_basebackup -R, and declare it.",
+        };
+
+    /// <summary>Returns how to install the rewind hook on members that the sentence before has named.</summary>
+    public static string InstallHook(ClusterPlatform platform) =>
+        platform is ClusterPlatform.Pods
+            ? "Apply the values or the patch that add the hook again, and let those pods restart."
+            : "Run there: primacy hooks install";
+
+    public static string InstallCatchUp(ClusterPlatform platform) =>
+        platform is ClusterPlatform.Pods
+            ? "Install the hook there as on the other members."
+            : "Run there: primacy hooks install --catch-up --token-file FILE";
+
+    /// <summary>Returns how Primacy's roles get all privileges that they can use, as the end of a sentence.</summary>
+    public static string Grant(bool inPods) =>
+        inPods ? "let Primacy log in as a superuser" : "run 'primacy init' again with --apply";
+
+    /// <summary>Returns how to create a role of Primacy, as the end of a sentence.</summary>
+    /// <param name="role">Its quoted name.</param>
+    public static string CreateRole(bool inPods, string role) =>
+        inPods
+            ? $"create {role} on the primary with LOGIN, REPLICATION, pg_monitor and its password"
+            : "run the SQL of 'primacy init'";
+}

@@ -1,0 +1,72 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// Lets the rows of a split be merged before it ends, once its losers are fenced. Their entries are not notified while
+/// the split lasts, and close by themselves if a loser is kept after all.
+/// </summary>
+internal static class FencedSplit
+{
+    /// <summary>Returns the primary to keep if no other side accepts writes; otherwise null.</summary>
+    public static Member? FindKept(Incident? split, ClusterView view) =>
+        split?.Verdict is { Recommendation: PrimaryRecommendation.Keep keep, Split.Sides: var sides }
+        && view.Primaries.Where(one => !one.State!.IsFenced).ToArray() is [var open]
+        && open.Id == keep.Instance
+        && sides.All(side =>
+            side.Instance == open.Id
+            || !side.AcceptsWrites
+            || (view[side.Instance] is { } member && view.IsDown(member))
+        )
+            ? open
+            : null;
+
+    /// <summary>Gives each loser of a decided split an entry, or adds its newest count to its entry.</summary>
+    public static LossLedger AddLosers(
+        this LossLedger ledger,
+        Incident? split,
+        ClusterView view,
+        BranchTracker branches
+    )
+    {
+        if (split?.Verdict.Split is not { } details || FindKept(split, view) is not { } kept)
+            return ledger;
+        var losers =
+            from side in details.Sides
+            where side.Instance != kept.Id && side.IsExact
+            from branch in branches.Branches
+            where (branch.Instance, branch.Timeline) == (side.Instance, side.Timeline)
+            let newest = branch with
+            {
+                Reached = Lsn.Max(branch.Reached ?? side.Lsn, side.Lsn),
+                Split = BranchInSplit.Of(split.Key, side, split.Verdict),
+            }
+            select newest.AbandonFor(view, kept);
+        foreach (var loser in losers.Where(one => one.Fork is not null))
+        {
+            ledger = ledger.Add(loser);
+            var isReadable = view[loser.Instance] is { State: not null };
+            if (ledger.Find(loser) is { } entry)
+                ledger = ledger.Update(entry.Key, loss => loss with { Kept = kept.Id, IsReadable = isReadable });
+        }
+        return ledger;
+    }
+
+    /// <summary>Adds to the resolution of a split the transactions that were merged while it lasted.</summary>
+    public static IncidentEvent WithMerges(this LossLedger ledger, IncidentEvent change)
+    {
+        if (change.Incident is not { Phase: IncidentPhase.Resolved, Verdict.Split: { } details, Kept: { } kept } split)
+            return change;
+        var merged =
+            from side in details.Sides
+            from loss in ledger.Losses
+            where loss.Split == split.Key && (loss.Instance, loss.Kept) == (side.Instance, kept)
+            where loss.Outcome is null or { Kind: not LossEnding.Restored }
+            let applied = loss.IsCountMerged ? loss.Commits ?? 0 : loss.Merges.Sum(merge => merge.Carried)
+            select Math.Min(applied, side.ClientCommits ?? applied);
+        return change with { Incident = split with { MergedCommits = merged.Sum() } };
+    }
+}
