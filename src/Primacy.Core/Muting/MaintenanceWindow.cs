@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 
 namespace Primacy.Muting;
@@ -27,6 +28,7 @@ internal sealed record MaintenanceWindow
     public bool Covers(Incident incident) =>
         incident.Cluster == Cluster
         && incident.Code is not VerdictCode.MultiplePrimaries
+        && !UnexpectedPrimary.IsBetweenSites(incident.Verdict)
         && incident.Loss is not { IsCertain: true, RecoveryTarget: null };
 
     /// <summary>Returns the window ended now, or never started if it has not begun.</summary>

@@ -103,6 +103,7 @@ internal sealed record SiteAnalysis(OtherSites Sites, ClusterView View)
     {
         var leader = view.Primaries is [.., var last] ? last : view.Members.MaxBy(LedUntil);
         var isLedElsewhere = leader is not null && LedUntil(leader) is not null && view.IsRemote(leader.Id);
+        var hasTakenOver = isSettled && !HasRunningSource(own, view);
         // The default name would hide every undeclared standby.
         var followers =
             from member in view.Standbys
@@ -111,11 +112,32 @@ internal sealed record SiteAnalysis(OtherSites Sites, ClusterView View)
             select name is null or "walreceiver" ? member.State!.Address : name;
         return policy with
         {
-            IsStandbyCluster = own.Primaries.Count == 0 && (policy.IsStandbyCluster || (isLedElsewhere && !isOutdated)),
-            HasTakenOver = own.Primaries.Count > 0 && policy.IsStandbyCluster && isSettled,
+            IsStandbyCluster =
+                own.Primaries.Count == 0
+                    ? policy.IsStandbyCluster || (isLedElsewhere && !isOutdated && !HasFailedBeside(own, leader!))
+                    : policy.IsStandbyCluster && isSettled && !hasTakenOver,
+            HasTakenOver = own.Primaries.Count > 0 && policy.IsStandbyCluster && hasTakenOver,
             OtherStandbys = [.. policy.OtherStandbys, .. followers.OfType<string>()],
         };
     }
+
+    /// <summary>
+    /// Checks for a site whose primary has failed during a drill, and whose standbys wait for a promotion. An operator
+    /// who gives a site up stops all of its servers, or lets them follow.
+    /// </summary>
+    static bool HasFailedBeside(ClusterView own, Member leader) =>
+        own.Standbys.Count > 0
+        && !own.Standbys.Any(one => StandbyClusters.HasLiveOutsideSource(own, one))
+        && own.Members.Any(one => one.State is null && LedUntil(one) > leader.LastKnown?.RoleSince);
+
+    /// <summary>Checks whether the other sites only pass on the WAL of a primary that is not monitored.</summary>
+    static bool HasRunningSource(ClusterView own, ClusterView view) =>
+        !view.Members.Any(one => view.IsRemote(one.Id) && LedUntil(one) is not null)
+        && view.Standbys.Any(one =>
+            view.IsRemote(one.Id)
+            && StandbyClusters.HasLiveOutsideSource(view, one)
+            && own.Primaries.Any(primary => one.State!.Timeline < primary.State!.Timeline)
+        );
 
     static DateTimeOffset? LedUntil(Member member) =>
         member.LastKnown is { Role: ServerRole.Primary } known ? known.SeenAt : member.LastKnown?.OtherRoleSeenAt;

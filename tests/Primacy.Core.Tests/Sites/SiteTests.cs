@@ -119,6 +119,44 @@ public sealed class SiteTests
     }
 
     [Fact]
+    public void Drill_PrimaryOfTheSourceFails_TheSourceAlerts()
+    {
+        _sites.Run(4, Promoted, History, "a primary tl=1 lsn=0/6000", "b standby of=a");
+        _sites.Run(120, "a refused", "b standby tl=1");
+
+        Assert.Contains(VerdictCode.NoPrimary, East.Firing);
+    }
+
+    [Fact]
+    public void Promotion_BesideASourceThatIsNotMonitored_IsUnexpected()
+    {
+        var sites = new SimulatedSites("middle=b", "west=c");
+        (sites["middle"].IsStandbyCluster, sites["west"].IsStandbyCluster) = (true, true);
+        sites.Run(2, "b standby of=10.0.0.1 tl=1 lsn=0/5000", "c standby of=b");
+        sites.Run(40, Promoted, History);
+
+        Assert.Contains(VerdictCode.UnexpectedPrimary, sites["west"].Firing);
+    }
+
+    [Fact]
+    public void Conflict_InAMaintenanceWindow_IsNotMuted()
+    {
+        _sites.Run(4, Promoted, History, "a primary tl=1 lsn=0/6000", "b standby of=a");
+        var conflict = West.Last!.State.Incidents.Single(one => one.Code is VerdictCode.UnexpectedPrimary);
+        var window = new Muting.MaintenanceWindow
+        {
+            Id = "1",
+            Cluster = "west",
+            From = conflict.Since,
+            Until = conflict.Since.AddHours(1),
+            By = "operator",
+            Reason = "switch of sites",
+        };
+
+        Assert.False(window.Covers(conflict));
+    }
+
+    [Fact]
     public void Conflict_OnePrimaryBecomesUnreachable_LastsUntilItsSiteIsRemoved()
     {
         _sites.Run(4, Promoted, History, "a primary tl=1 lsn=0/6000", "b standby of=a");
