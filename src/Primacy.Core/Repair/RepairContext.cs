@@ -87,9 +87,13 @@ internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, b
 /// <param name="At">The time of the approval; null if it is unknown.</param>
 internal sealed record ApprovedRepair(string By, InstanceId Loser, DateTimeOffset? At = null)
 {
-    /// <summary>Checks for a later promotion, whose split the approval has not decided.</summary>
-    public bool IsBeforePromotion(ClusterView view) =>
-        view.Primaries.Any(one => one.LastKnown is { RoleChanged: true } known && known.RoleSince > At);
+    /// <summary>Checks for a later promotion or return, whose split the approval has not decided.</summary>
+    public bool IsBeforeAnotherPrimary(ClusterView view) =>
+        view.Primaries.Any(one => one.LastKnown is { RoleChanged: true } known && known.RoleSince > At)
+        || (
+            view.Primaries.Any(one => one.Id == Loser && one.State!.IsFenced)
+            && view.Primaries.Any(one => !one.State!.IsFenced && one.LastKnown?.StartObservedAt > At)
+        );
 }
 
 /// <summary>A plan that is being carried out.</summary>

@@ -134,7 +134,7 @@ internal static class RepairGate
             yield return new(ObjectionCodes.NotConfigured, "Automatic repair is not configured.");
         if (
             context.Approved is { } approved
-            && !(action is RepairAction.UrgentFence && approved.IsBeforePromotion(view))
+            && !(action is RepairAction.UrgentFence && approved.IsBeforeAnotherPrimary(view))
         )
             yield return new(ObjectionCodes.NotAllowed, $"{approved.By} has approved a repair of this incident.");
         if (context.OtherCluster is { } other && HasBrakes(action, context))

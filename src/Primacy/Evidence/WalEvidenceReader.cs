@@ -105,7 +105,13 @@ internal sealed class WalEvidenceReader(
     )
     {
         var (one, other) = (reader.One, reader.Other);
-        var prepared = _prepared is { } known && (known.Is(one) || known.Is(other)) ? known : null;
+        // Files that were read after a promotion are outdated for a later fork, which has a higher timeline.
+        var prepared =
+            _prepared is { } known
+            && (known.Is(one) || known.Is(other))
+            && (known.Is(one) ? other : one).Info?.Timeline < known.Info.Timeline
+                ? known
+                : null;
         var bookkeeping = new BookkeepingReader(Bookkeeping, time) { Known = prepared?.Files };
         ComparedServer[] unread = prepared is null ? [one, other] : [prepared.Is(one) ? other : one];
         var files = await bookkeeping.ReadAsync(unread, cancellation);

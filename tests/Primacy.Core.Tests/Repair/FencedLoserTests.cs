@@ -40,6 +40,17 @@ public sealed class FencedLoserTests
         Assert.IsType<PrimaryRecommendation.Undecidable>(Decided(failed, failed.Incidents).Recommendation);
     }
 
+    [Fact]
+    public void Approval_DoesNotDecide_APrimaryThatReturnsLater()
+    {
+        var approval = new ApprovedRepair("operator", new("a"), Noon.AddHours(1));
+        var returned = Primary("c", 1, 0x5100);
+        returned = returned with { LastKnown = returned.LastKnown! with { StartObservedAt = Noon.AddHours(2) } };
+
+        Assert.False(approval.IsBeforeAnotherPrimary(Chosen.View));
+        Assert.True(approval.IsBeforeAnotherPrimary(Chosen.With(returned).View));
+    }
+
     [Theory]
     [InlineData(0x5000UL, 40, 0x5080UL, 10, 41, 50)]
     [InlineData(0x5080UL, 40, 0x5000UL, 35, 5, 45)]
