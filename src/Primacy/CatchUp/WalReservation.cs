@@ -9,6 +9,13 @@ namespace Primacy.CatchUp;
 /// </summary>
 internal sealed class WalReservation(TimeProvider time)
 {
+    /// <summary>A slot must not fill the disk of a busy primary.</summary>
+    const string IsFullSql = """
+        SELECT CASE WHEN pg_is_in_recovery() THEN false
+                    ELSE pg_current_wal_lsn() - pg_last_wal_replay_lsn() > pg_size_bytes(current_setting('max_wal_size'))
+               END::text
+        """;
+
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     /// <summary>The time for which it waits for a transfer. None follows a dry run.</summary>
@@ -72,6 +79,7 @@ internal sealed class WalReservation(TimeProvider time)
         try
         {
             await using var session = await PostgresConnection.OpenAsync(standby, Used, deadline.Token);
+            await session.QueryAsync(SessionQueries.BeginGuard);
             if (!Lsn.TryParse((await session.QueryRowAsync(sql))[0], out var from))
                 return;
             deadline.Restart(Timeout.InfiniteTimeSpan);
@@ -79,9 +87,10 @@ internal sealed class WalReservation(TimeProvider time)
             created.SetResult();
             while (time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < (_isUsed ? Used : Unused) && isNeeded())
             {
+                await session.QueryAsync(SessionQueries.RenewGuard);
                 await Task.Delay(Interval, time, deadline.Token);
-                // That notices a restart, and keeps idle_session_timeout from ending the session.
-                await session.QueryRowAsync("SELECT 1");
+                if (await session.QueryRowAsync(IsFullSql) is ["true"])
+                    return;
             }
         }
         catch (Exception fault) when (deadline.HasExpired || ReplicationErrors.IsExpected(fault))

@@ -1,11 +1,21 @@
 namespace Primacy.Postgres;
 
 /// <summary>
-/// Conditions for rows of pg_stat_activity. Every client chooses its application_name, so a name only counts together
-/// with a role that an administrator has given rights on the whole server.
+/// Statements for Primacy's sessions, and conditions for rows of pg_stat_activity. Every client chooses its
+/// application_name, so a name only counts with a role that an administrator has given privileges on the whole server.
 /// </summary>
 internal static class SessionQueries
 {
+    /// <summary>
+    /// Makes the server end a session, and with it a temporary slot, if Primacy hangs or is cut off. Before PostgreSQL
+    /// 14, only a session in a transaction has such a timeout.
+    /// </summary>
+    public const string BeginGuard =
+        "SET idle_in_transaction_session_timeout = '1min'; BEGIN ISOLATION LEVEL READ COMMITTED";
+
+    /// <summary>Releases the snapshot and the locks of such a session, without a moment outside the guard.</summary>
+    public const string RenewGuard = "COMMIT AND CHAIN";
+
     /// <summary>Superusers have the rights of every role. pg_roles is not used, because some sites revoke it.</summary>
     public const string IsPrivileged =
         "((pg_has_role(usesysid, 'pg_read_all_stats', 'USAGE') OR pg_has_role(usesysid, 'pg_signal_backend', 'USAGE')) IS TRUE)";

@@ -23,11 +23,6 @@ internal sealed partial class WalRetainer(
 {
     const string Slot = "primacy_decoding";
 
-    /// <summary>The server ends the session if Primacy hangs or is cut off. It holds no snapshot and no lock.</summary>
-    const string Prepare = "SET idle_in_transaction_session_timeout = '1min'";
-
-    const string Wait = "BEGIN ISOLATION LEVEL READ COMMITTED";
-
     /// <summary>Returns the end of the server's WAL, and how far that may move while the slot exists.</summary>
     const string PositionSql = """
         SELECT CASE WHEN pg_is_in_recovery() THEN GREATEST(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
@@ -91,7 +86,7 @@ internal sealed partial class WalRetainer(
             using var deadline = new Deadline(Timeout, time, stop);
             await using var session = await PostgresConnection.OpenAsync(settings, Timeout, deadline.Token);
             await using var abort = session.AbortOn(deadline.Token);
-            await session.QueryAsync(Prepare);
+            await session.QueryAsync(SessionQueries.BeginGuard);
             var created = await session.QueryAsync(
                 $"SELECT pg_create_physical_replication_slot('{Slot}', true, true) WHERE "
                     + HasSpareSlot(view.Members.Count)
@@ -99,14 +94,15 @@ internal sealed partial class WalRetainer(
             if (created.Rows.Count == 0)
                 throw new IOException("it has no replication slot to spare");
             LogKept(view.Cluster, member, Slot);
-            for (Lsn? first = null; hold.State is { IsOver: false }; await session.QueryAsync("COMMIT"))
+            Lsn? first = null;
+            while (hold.State is { IsOver: false })
             {
                 deadline.Restart(RetentionPolicy.TimeMax);
                 var row = await session.QueryRowAsync(PositionSql);
                 var position = Lsn.Parse(row[0]);
                 if (position.BytesSince(first ??= position) > ulong.Parse(row[1]!, CultureInfo.InvariantCulture))
                     throw new IOException("it has written half of max_wal_size since");
-                await session.QueryAsync(Wait);
+                await session.QueryAsync(SessionQueries.RenewGuard);
                 await Task.Delay(CheckInterval, time, stop);
             }
         }
