@@ -71,6 +71,14 @@ internal static class MergeRepeatCases
                 "(40,3,abcd)",
                 "2 carried, 0 held back"
             ),
+            ["version_that_jumps_is_not_a_counter"] = new(
+                "CREATE TABLE app (name text PRIMARY KEY, version int, notes text); INSERT INTO app VALUES ('a', 3, '')",
+                "UPDATE app SET version = 7, notes = 'updated'",
+                "UPDATE app SET version = 6",
+                "SELECT version FROM app",
+                "(6)",
+                "both sides changed public.app.version"
+            ),
             ["version_of_a_product_is_not_a_counter"] = new(
                 "CREATE TABLE app (name text PRIMARY KEY, version int, notes text); INSERT INTO app VALUES ('a', 5, '')",
                 "UPDATE app SET version = 4, notes = 'rolled back'",

@@ -151,9 +151,7 @@ internal sealed class RecoverCommand(
         // A later loss may have changed the rows of an earlier one.
         LossReport[] open = [.. losses.Where(one => !one.Merged).OrderBy(one => one.Since)];
         LossReport[] chosen =
-            choice is { Ranges.Count: > 0 } && open.Length > 1
-                ? [await FindLossAsync(choice, open, finder, scratch)]
-                : open;
+            choice is not null && open.Length > 1 ? [await FindLossAsync(choice, open, finder, scratch)] : open;
         foreach (var loss in open)
         {
             copies.Add(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));

@@ -9,16 +9,17 @@ CREATE FUNCTION is_named_as_version(name text) RETURNS bool IMMUTABLE LANGUAGE s
                              '(version|revision|rev)(_(number|num|no|counter))?$|^_*opt_?lock$')
 $$;
 
--- Each update that has changed the column has raised it, and some have changed another column, too. Where the export
--- has the single steps, each is 1.
+-- Each update that has changed the column has raised it by 1, and some have changed another column, too. The export has
+-- the single steps of a row that several transactions have updated.
 CREATE FUNCTION counts_updates(c merge_columns) RETURNS bool LANGUAGE plpgsql AS $$
 DECLARE
     result bool;
 BEGIN
     EXECUTE format($query$
         SELECT bool_and(CASE WHEN o.%2$I || ' ' || b.%2$I ~ '^[0-9]{1,18} [0-9]{1,18}$'
-                             THEN b.%2$I::int8 > o.%2$I::int8 ELSE false END
-                        AND (1 = ALL (i.differences)) IS NOT FALSE)
+                             THEN b.%2$I::int8 > o.%2$I::int8
+                                  AND coalesce(1 = ALL (i.differences), b.%2$I::int8 - o.%2$I::int8 = 1)
+                             ELSE false END)
                AND bool_or(cardinality(b."#columns") > 1)
           FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o'
           LEFT JOIN merge_increments AS i ON (i.staged, i.r, i.number) = ($1, b."#row", $2)

@@ -107,6 +107,10 @@ END $$;
 -- A sign belongs to the last transaction of its row. So a group stays out for good only if each transaction has one.
 CREATE PROCEDURE skip_repeats() LANGUAGE plpgsql AS $$
 BEGIN
+    -- A stored skip would count as the choice that a restore needs from a person.
+    IF EXISTS (SELECT FROM merge_restore WHERE needs_choice) THEN
+        RETURN;
+    END IF;
     IF EXISTS (SELECT FROM merge_repeats WHERE code = 'same-key') THEN
         CALL hold_repeats();
     END IF;

@@ -32,6 +32,10 @@ DECLARE
     s merge_swaps;
     groups int[];
 BEGIN
+    -- A trigger of the migration may have written each row to both tables.
+    PERFORM hold(format('SELECT "#group" FROM %I', staged), format('two lost tables would both go to %s', rel),
+                 'swapped')
+       FROM merge_tables WHERE rel IN (SELECT rel FROM merge_tables GROUP BY rel HAVING count(*) > 1);
     FOR s IN SELECT * FROM merge_swaps WHERE staged IN (SELECT staged FROM merge_tables) LOOP
         EXECUTE format('SELECT array_agg(DISTINCT "#group") FROM %I WHERE "#group" NOT IN '
                        '(SELECT g FROM merge_held WHERE state = ''earlier'')', s.staged) INTO groups;
