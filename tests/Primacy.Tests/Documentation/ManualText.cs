@@ -42,7 +42,7 @@ static partial class ManualText
     /// <summary>Returns all commands of Primacy in code, split into arguments as a shell does.</summary>
     public static IEnumerable<string[]> Commands(string page) =>
         from command in Command().Matches(Pages[page]).Concat(InlineCommand().Matches(Pages[page]))
-        let text = command.Groups["arguments"].Value.Split(" #")[0]
+        let text = command.Groups["arguments"].Value.Split([" #", " > "], StringSplitOptions.None)[0]
         where !text.StartsWith("COMMAND", StringComparison.Ordinal)
         select Argument()
             .Matches(text)
