@@ -37,7 +37,6 @@ if [ ! -e /etc/primacy/primacy.yaml ]; then
     echo "On the host that watches, run as root: primacy init 'host=PRIMARY user=postgres' --apply"
     echo "On a member under Patroni or repmgr, run as root: primacy hooks install"
     echo "To write /etc/primacy/primacy.yaml yourself, see /usr/share/primacy/primacy.example.yaml"
-    echo "On a database server under Patroni or repmgr, run instead: primacy hooks install"
 fi
 
 %preun

@@ -127,7 +127,7 @@ internal sealed class RewindHook : IHook
             );
     }
 
-    IEnumerable<HookChange> PlanForPatroni(ManagedMember member)
+    static IEnumerable<HookChange> PlanForPatroni(ManagedMember member)
     {
         var names = member.Configuration.GetFormer("bin_name") as JsonObject ?? [];
         var wrapper = $"{BinOf(member)}/pg_rewind";
@@ -143,7 +143,7 @@ internal sealed class RewindHook : IHook
     }
 
     /// <summary>repmgr has one setting for all programs, so it gets a directory with links to the others.</summary>
-    IEnumerable<HookChange> PlanForRepmgr(ManagedMember member)
+    static IEnumerable<HookChange> PlanForRepmgr(ManagedMember member)
     {
         var (bin, programs) = (BinOf(member), member.Programs);
         var script = $"{member.HookDirectory}/{ProgramScript}";

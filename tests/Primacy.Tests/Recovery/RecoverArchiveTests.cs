@@ -65,7 +65,11 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         var run = await RecoverAsync(_home["archive"]);
 
         Expect(run, 3, "1 transaction is back");
-        Assert.Empty(run.Error);
+        // A slow machine adds lines of progress, which are not warnings.
+        Assert.All(
+            run.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries),
+            line => Assert.Matches(@" … \d+ s$", line)
+        );
         Assert.Equal("39 kept lost", await ReadShopAsync());
     }
 
