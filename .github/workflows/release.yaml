@@ -3,6 +3,8 @@ name: Release
 on:
   push:
     tags: ['v*']
+  # A rehearsal: it tests and builds the packages, and publishes nothing.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -26,6 +28,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/tools
       - name: Check that the tag is the version
+        if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Primacy -getProperty:Version)"
       - run: ./package
       - run: eng/package/test
@@ -36,6 +39,7 @@ jobs:
           if-no-files-found: error
 
   publish:
+    if: github.event_name == 'push'
     needs: [test, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
