@@ -20,7 +20,7 @@ public sealed class ManagedRejoinTests
         await using var patroni = await PatroniCluster.StartAsync(Cancellation);
         var managers = $"managers: {{ patroni: {JsonSerializer.Serialize(patroni.Urls)} }}";
         await using var service = await StartAsync(patroni, "mode: propose", managers);
-        await service.PlanShowsAsync("through Patroni. If that would delete commits", "--readiness");
+        await service.PlanShowsAsync("through Patroni. That deletes its data", "--readiness");
         // Otherwise Patroni demotes the second primary itself.
         await patroni.ControlAsync(["pause", "--wait"], Cancellation);
         await patroni.PromoteWithoutManagerAsync(2, Cancellation);
