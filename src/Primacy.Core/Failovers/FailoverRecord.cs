@@ -21,24 +21,19 @@ internal static class FailoverRecord
             ? "after both had accepted writes; the incident of the split has the details"
             : $"after at most {HumanReadable.Elapsed(at - since)} without a primary; " + DescribeLoss(loss);
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $" It {received}." : "";
-        return new Incident
-        {
-            Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
-            Cluster = view.Cluster,
-            Phase = IncidentPhase.Resolved,
-            Since = since,
-            FiredAt = at,
-            LastSeen = at,
-            ResolvedAt = at,
-            Verdict = new Verdict
+        return Record(
+            view,
+            since,
+            at,
+            new Verdict
             {
                 Code = VerdictCode.Failover,
                 Summary = $"{successor.Id} took over from {former.Instance} at {at:HH:mm:ss} UTC, {course}.{catchUp}",
                 Primaries = [successor.Id],
                 Subjects = [former.Instance],
                 Evidence = [.. EvidenceOf(succession, view, successor)],
-            },
-        };
+            }
+        );
     }
 
     /// <summary>Describes the promotion of a site.</summary>
@@ -48,16 +43,11 @@ internal static class FailoverRecord
     {
         var at = successor.LastKnown!.RoleSince;
         var since = loss.SeenAt < at ? loss.SeenAt.Value : at;
-        return new Incident
-        {
-            Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
-            Cluster = view.Cluster,
-            Phase = IncidentPhase.Resolved,
-            Since = since,
-            FiredAt = at,
-            LastSeen = at,
-            ResolvedAt = at,
-            Verdict = new Verdict
+        return Record(
+            view,
+            since,
+            at,
+            new Verdict
             {
                 Code = VerdictCode.Failover,
                 Summary =
@@ -70,9 +60,23 @@ internal static class FailoverRecord
                     MemberEvidence.Primary(view, successor),
                     .. view.Members.Where(one => one.State is null).Select(MemberEvidence.Unanswered),
                 ],
-            },
-        };
+            }
+        );
     }
+
+    /// <summary>Returns an incident that has ended with the promotion.</summary>
+    static Incident Record(ClusterView view, DateTimeOffset since, DateTimeOffset at, Verdict verdict) =>
+        new()
+        {
+            Key = Incident.KeyOf(view.Cluster, VerdictCode.Failover, since),
+            Cluster = view.Cluster,
+            Phase = IncidentPhase.Resolved,
+            Since = since,
+            FiredAt = at,
+            LastSeen = at,
+            ResolvedAt = at,
+            Verdict = verdict,
+        };
 
     public static bool IsOfSite(Verdict record) =>
         record.Subjects is [var former] && RemoteMembers.Split(former) is { };
