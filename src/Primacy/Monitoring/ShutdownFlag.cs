@@ -19,7 +19,7 @@ internal sealed class ShutdownFlag(Func<string, ValueTask<string?>> read)
 
     const string Call = $"SELECT primacy_wal.{FunctionName}()";
 
-    /// <summary>The function is only called if nobody but a superuser can have written it.</summary>
+    /// <summary>The function is only called if no role but a superuser can have written it.</summary>
     const string AccessSql = $"""
         SELECT CASE WHEN current_setting('is_superuser')::bool THEN 'superuser'
                     WHEN EXISTS (SELECT FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
