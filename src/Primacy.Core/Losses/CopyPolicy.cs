@@ -1,3 +1,4 @@
+using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Losses;
@@ -63,7 +64,12 @@ internal static class CopyPolicy
     /// <summary>Checks that an export has all of an older one, which may then be deleted.</summary>
     public static bool Replaces(IReadOnlyList<SavedCopy> newer, IReadOnlyList<SavedCopy> older) =>
         older.All(old =>
-            newer.Any(one => IsSameBranch(one, old) && one.Commits >= old.Commits && !one.Gaps.Except(old.Gaps).Any())
+            newer.Any(one =>
+                IsSameBranch(one, old)
+                && one.Commits >= old.Commits
+                && !(one.Applicable < old.Applicable)
+                && Gap.AreWithin(one.Gaps, old.Gaps)
+            )
         );
 
     /// <summary>Checks whether an open loss needs these copies, so that only a person may delete them.</summary>

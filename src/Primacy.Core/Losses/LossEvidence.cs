@@ -146,7 +146,7 @@ internal static class LossEvidence
             Exports = BestOfEachHost(exports),
             Recording = (withCommits ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss)))
                 is { } last
-                ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle : null)
+                ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle.Text : null)
                 : onReplica,
         };
     }

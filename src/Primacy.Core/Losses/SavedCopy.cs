@@ -1,3 +1,4 @@
+using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Losses;
@@ -44,8 +45,8 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <inheritdoc cref="Loss.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
-    /// <summary>The parts that it lacks, or for saved WAL why it has no script, one sentence each.</summary>
-    public EquatableArray<string> Gaps { get; init; }
+    /// <summary>The parts that it lacks, or for saved WAL why it has no script.</summary>
+    public EquatableArray<Gap> Gaps { get; init; }
 
     /// <summary>The time up to which it has the commits.</summary>
     public DateTimeOffset At { get; init; }
@@ -65,7 +66,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         && Lineage?.FindFork(loss.Lineage) > loss.Fork;
 
     public LossExport ToExport() =>
-        new(null, Path, Commits, Gaps) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
+        new(null, Path, Commits, Gap.Describe(Gaps)) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
 
     /// <summary>
     /// Checks whether it has the branch of a loss. A script is only right for the fork it was made for.

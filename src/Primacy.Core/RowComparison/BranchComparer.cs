@@ -13,13 +13,13 @@ internal sealed class BranchComparer
     readonly Branch _one;
     readonly Branch _other;
     readonly List<ComparedTable> _tables = [];
-    readonly List<string> _gaps = [];
+    readonly List<Gap> _gaps = [];
     readonly HashSet<RelationFile> _known = [];
 
     BranchComparer(Branch one, Branch other) => (_one, _other) = (one, other);
 
-    /// <summary>Returns the tables with differences, and what could not be determined, in sentences.</summary>
-    public static (IReadOnlyList<ComparedTable> Tables, IReadOnlyList<string> Gaps) Compare(Branch one, Branch other)
+    /// <summary>Returns the tables with differences, and what could not be determined.</summary>
+    public static (IReadOnlyList<ComparedTable> Tables, IReadOnlyList<Gap> Gaps) Compare(Branch one, Branch other)
     {
         var comparer = new BranchComparer(one, other);
         comparer.CompareTables();
@@ -34,10 +34,9 @@ internal sealed class BranchComparer
     }
 
     /// <summary>Returns the changes of the tables that one branch has now, without regard to another branch.</summary>
-    public static (
-        IReadOnlyList<(CatalogRelation Table, TableChanges Changes)> Tables,
-        IReadOnlyList<string> Gaps
-    ) List(Branch branch)
+    public static (IReadOnlyList<(CatalogRelation Table, TableChanges Changes)> Tables, IReadOnlyList<Gap> Gaps) List(
+        Branch branch
+    )
     {
         var comparer = new BranchComparer(branch, branch);
         var tables = Tables(branch)
@@ -166,13 +165,24 @@ internal sealed class BranchComparer
             .Sum(file => (long)file.Rows.InsertedCount + file.Rows.UpdatedCount + file.Rows.DeletedCount);
         if (unknown > 0)
             _gaps.Add(
-                $"{branch.Instance} changed {HumanReadable.Count(unknown, "row")} in files that belong to no table "
-                    + "any more."
+                new(
+                    GapKind.UnknownChanges,
+                    $"{branch.Instance}/{branch.Database.Name}",
+                    $"{branch.Instance} changed {HumanReadable.Count(unknown, "row")} in files that belong to no table "
+                        + "any more.",
+                    unknown
+                )
             );
     }
 
     void AddGap(Branch branch, CatalogRelation table, string what) =>
-        _gaps.Add($"{table.Schema}.{table.Name} {what} on {branch.Instance}.");
+        _gaps.Add(
+            new(
+                GapKind.RewrittenTable,
+                $"{branch.Instance}/{branch.Database.Name}/{table.Schema}.{table.Name}",
+                $"{table.Schema}.{table.Name} {what} on {branch.Instance}."
+            )
+        );
 }
 
 /// <summary>A table that was changed on at least one of two sides.</summary>

@@ -22,11 +22,11 @@ internal sealed record DataDivergence
     /// <summary>The changes that no merge applies. Only an export lists them.</summary>
     public EquatableArray<UnappliedChange> Unapplied { get; init; }
 
-    /// <summary>Everything that could not be read or compared, one sentence each.</summary>
-    public EquatableArray<string> Gaps { get; init; }
+    /// <summary>Everything that could not be read or compared.</summary>
+    public EquatableArray<Gap> Gaps { get; init; }
 
-    /// <summary>In the export of one side, the number of gaps that are unlogged tables with rows.</summary>
-    public int UnloggedTables { get; init; }
+    /// <summary>The gaps for people.</summary>
+    public EquatableArray<string> NotCovered => Gap.Describe(Gaps);
 
     public bool IsComplete => Gaps.Count == 0;
 

@@ -24,14 +24,22 @@ internal static class DivergedServers
         return diverged.Length == 0 ? [] : [primaries[0], .. diverged];
     }
 
-    /// <summary>Returns why servers may have diverged although they are not compared, one sentence each.</summary>
-    public static IEnumerable<string> FindGaps(ClusterView view)
+    /// <summary>Returns why servers may have diverged although they are not compared.</summary>
+    public static IEnumerable<Gap> FindGaps(ClusterView view)
     {
         foreach (var member in view.Members.Where(member => member.State is null))
-            yield return $"{member.Id} {member.NoAnswerReason}, and may have diverged. "
-                + "Keep its data until it can be compared.";
+            yield return new(
+                GapKind.UnreadServer,
+                member.Id.Name,
+                $"{member.Id} {member.NoAnswerReason}, and may have diverged. "
+                    + "Keep its data until it can be compared."
+            );
         if (view is { Primaries.Count: 0, Standbys.Count: > 1 })
-            yield return "The standbys cannot be compared, because no primary answers. Try again when one does.";
+            yield return new(
+                GapKind.UnreadServer,
+                "",
+                "The standbys cannot be compared, because no primary answers. Try again when one does."
+            );
     }
 
     /// <summary>Such a standby differs from a primary that is gone, and not from the remaining one.</summary>

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.RowComparison;
 using Primacy.Wal;
 using static System.Buffers.Binary.BinaryPrimitives;
 
@@ -22,12 +23,17 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
 
     /// <summary>The tables with changed or dropped columns; no OID if the table is unknown.</summary>
     readonly HashSet<(string Database, uint? Oid)> _withChangedColumns = [];
-    readonly Dictionary<string, int> _skipped = [];
+    readonly Dictionary<(string Subject, string Text), int> _skipped = [];
     readonly SortedSet<string> _notes = new(StringComparer.Ordinal);
 
-    /// <summary>The changes of tables that cannot be decoded, one sentence each.</summary>
-    public IEnumerable<string> Gaps =>
-        _skipped.Select(one => $"{HumanReadable.Count(one.Value, "change")} of {one.Key}.");
+    /// <summary>The changes of tables that cannot be decoded.</summary>
+    public IEnumerable<Gap> Gaps =>
+        _skipped.Select(one => new Gap(
+            GapKind.UndecodedRows,
+            one.Key.Subject,
+            $"{HumanReadable.Count(one.Value, "change")} of {one.Key.Text}.",
+            one.Value
+        ));
 
     /// <summary>Further changes and values that were not printed. A merge script may have them nevertheless.</summary>
     public IEnumerable<string> Notes => _notes;
@@ -41,7 +47,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
     public PrintedChange? Print(StoredChange change)
     {
         if (!tables.TryGetValue(change.File, out var table))
-            return Skip("tables that were created, truncated, rewritten or dropped since the fork");
+            return Skip(null, "tables that were created, truncated, rewritten or dropped since the fork");
         var name = $"{table.Name} in database {table.Database}";
         try
         {
@@ -51,7 +57,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         {
             if (table.Oid == PgAttribute)
                 _withChangedColumns.Add((table.Database, null));
-            return Skip($"{name} whose rows have an unknown layout");
+            return Skip(table, $"{name} whose rows have an unknown layout");
         }
     }
 
@@ -68,9 +74,9 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             return null;
         }
         if (!table.IsReadable)
-            return Skip($"{name}, which Primacy's role may not read");
+            return Skip(table, $"{name}, which Primacy's role may not read");
         if (_withNewColumns.Contains((table.Database, table.Oid)))
-            return Skip($"{name}, which got a column since the fork");
+            return Skip(table, $"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
         {
             _notes.Add($"The JSON lacks changes of {name}, because the recording has no image of their page.");
@@ -155,9 +161,10 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             number++;
     }
 
-    PrintedChange? Skip(string what)
+    PrintedChange? Skip(StoredTable? table, string what)
     {
-        _skipped[what] = _skipped.GetValueOrDefault(what) + 1;
+        var key = (table is null ? "" : $"{table.Database}/{table.Name}", what);
+        _skipped[key] = _skipped.GetValueOrDefault(key) + 1;
         return null;
     }
 }

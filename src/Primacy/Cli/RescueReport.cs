@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Primacy.DataDirectory;
 using Primacy.Notifications.Http;
+using Primacy.RowComparison;
 using Primacy.Topology;
 using Primacy.Web.Api;
 
@@ -36,7 +37,7 @@ internal sealed class RescueReport(CommandCall call) : IRescueReport
                 Path: path,
                 Commits: result.Commits,
                 Tables: [.. result.Tables.Take(TablesMax)],
-                Gaps: [.. result.Gaps.Take(GapsMax)],
+                Gaps: [.. Gap.Describe(result.Gaps).Take(GapsMax)],
                 Databases: result.Databases.Count <= TablesMax ? [.. result.Databases] : null
             )
         );

@@ -4,6 +4,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
+using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
@@ -41,7 +42,6 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
             Databases = [.. saved.Databases ?? []],
-            LacksOnlyUnloggedTables = read.Gaps.Count == read.UnloggedTables,
         };
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
@@ -52,7 +52,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
                 ? "The server has no transactions that the primary lacks."
                 : $"Rescued {HumanReadable.Count(result.Commits, "transaction")}. The rows are in {path}."
         );
-        foreach (var gap in result.Gaps)
+        foreach (var gap in read.NotCovered)
             report($"Not covered: {gap}");
         if (read.Unapplied is [var first, ..])
             report(
@@ -97,13 +97,8 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 }
 
 /// <param name="Commits">The number of transactions that only the stopped server has.</param>
-/// <param name="Gaps">Everything that the export lacks, one sentence each.</param>
-internal sealed record RescueResult(
-    Lsn Fork,
-    long Commits,
-    EquatableArray<LostTable> Tables,
-    EquatableArray<string> Gaps
-)
+/// <param name="Gaps">Everything that the export lacks.</param>
+internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<LostTable> Tables, EquatableArray<Gap> Gaps)
 {
     /// <inheritdoc cref="Loss.Databases"/>
     public EquatableArray<string> Databases { get; init; }
@@ -111,7 +106,7 @@ internal sealed record RescueResult(
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 
     /// <summary>True if each gap is an unlogged table, whose files a rejoin keeps.</summary>
-    public bool LacksOnlyUnloggedTables { get; init; }
+    public bool LacksOnlyUnloggedTables => Gaps.All(gap => gap.Kind is GapKind.UnloggedTable);
 }
 
 /// <summary>Receives the outcome of a rescue.</summary>

@@ -134,7 +134,7 @@ internal sealed class StoppedServerExport(
             {
                 At = time.GetUtcNow(),
                 Sides = [],
-                Gaps = [$"{fault.Message.TrimEnd('.')}."],
+                Gaps = [new(GapKind.UnreadServer, Loser.Name, $"{fault.Message.TrimEnd('.')}.")],
             };
         }
     }

@@ -16,7 +16,11 @@ namespace Primacy.Recovery;
 /// <summary>Saved WAL: a recording of the service, a copy of pg_wal, or an archive with several timelines.</summary>
 internal sealed partial record WalDirectory(string Path)
 {
-    const string UnknownEnd = "What the server committed after the end of these WAL files is missing.";
+    static readonly Gap UnknownEnd = new(
+        GapKind.UnknownEnd,
+        "loser",
+        "What the server committed after the end of these WAL files is missing."
+    );
 
     static readonly InstanceId Primary = new("the primary");
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
@@ -53,7 +57,7 @@ internal sealed partial record WalDirectory(string Path)
             );
             return
             [
-                new(new(manifest.Timeline), export.Gaps)
+                new(new(manifest.Timeline), export.NotCovered)
                 {
                     Path = target,
                     Export = export,
@@ -133,7 +137,7 @@ internal sealed partial record WalDirectory(string Path)
             (directory, stop) => branch.ExportAsync((Primary, primary), directory, stop),
             cancellation
         );
-        return new(timeline, export.Gaps)
+        return new(timeline, export.NotCovered)
         {
             Path = target,
             Export = export,

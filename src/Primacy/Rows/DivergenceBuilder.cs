@@ -18,7 +18,7 @@ internal sealed class DivergenceBuilder(
     ExportDirectory? directory
 )
 {
-    readonly List<string> _gaps = reader.Gaps;
+    readonly List<Gap> _gaps = reader.Gaps;
     readonly List<DivergedTable> _tables = [];
     readonly List<DivergedSequence> _sequences = [];
     readonly List<DefinitionChange> _definitions = [];
@@ -64,9 +64,11 @@ internal sealed class DivergenceBuilder(
         foreach (var (side, own, others) in new[] { (one, sides[0], sides[1]), (other, sides[1], sides[0]) })
             _gaps.AddRange(
                 own.ExceptBy(others.Select(database => database.Oid), database => database.Oid)
-                    .Select(database =>
+                    .Select(database => new Gap(
+                        GapKind.ChangedDatabase,
+                        $"{side.Instance}/{database.Name}",
                         $"Database {database.Name} exists only on {side.Instance}, and its tables are not listed."
-                    )
+                    ))
             );
         return [.. sides[0].IntersectBy(sides[1].Select(database => database.Oid), database => database.Oid)];
     }
@@ -94,8 +96,12 @@ internal sealed class DivergenceBuilder(
         catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
         {
             _gaps.Add(
-                $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}. "
-                    + "Try again when both servers answer."
+                new(
+                    GapKind.PartlyReadDatabase,
+                    name,
+                    $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}. "
+                        + "Try again when both servers answer."
+                )
             );
         }
     }

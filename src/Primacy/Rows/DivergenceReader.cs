@@ -96,7 +96,7 @@ internal sealed class DivergenceReader(
         {
             await own.IdentifyAsync(cancellation);
             if (own.Error is { } error)
-                return Unknown($"{error}.");
+                return Unknown(own.Instance.Name, $"{error}.");
             own.Recording = FindRecording?.Invoke(own.Instance, own.Info!);
             return await ExportAsync(
                 own,
@@ -108,7 +108,7 @@ internal sealed class DivergenceReader(
         }
         catch (Exception e) when (IsServerError(e, cancellation))
         {
-            return Unknown($"{own.Instance} could not be read: {ConnectionErrors.Describe(e)}.");
+            return Unknown(own.Instance.Name, $"{own.Instance} could not be read: {ConnectionErrors.Describe(e)}.");
         }
     }
 
@@ -253,14 +253,14 @@ internal sealed class DivergenceReader(
     }
 
     DataDivergence Unknown(ComparedServer one, ComparedServer other, string error) =>
-        Unknown($"{one.Instance} and {other.Instance} were not compared: {error}.");
+        Unknown($"{one.Instance},{other.Instance}", $"{one.Instance} and {other.Instance} were not compared: {error}.");
 
-    DataDivergence Unknown(string gap) =>
+    DataDivergence Unknown(string servers, string reason) =>
         new()
         {
             At = time.GetUtcNow(),
             Sides = [],
-            Gaps = [gap],
+            Gaps = [new(GapKind.UnreadServer, servers, reason)],
         };
 
     static DataDivergence WithGap(DataDivergence result, string? error) =>
@@ -268,7 +268,11 @@ internal sealed class DivergenceReader(
             ? result
             : result with
             {
-                Gaps = [$"{char.ToUpperInvariant(error[0])}{error[1..]}.", .. result.Gaps],
+                Gaps =
+                [
+                    new(GapKind.UnprovenFork, "", $"{char.ToUpperInvariant(error[0])}{error[1..]}."),
+                    .. result.Gaps,
+                ],
             };
 }
 

@@ -38,7 +38,13 @@ internal sealed class LoserExporter(
         var changed = loser.Changes.Databases.ToHashSet();
         _needsSharedCatalogs = changed.Contains(0);
         if (loser.Changes.HasChangedDatabases)
-            reader.Gaps.Add($"{loser.Instance} has created, moved or dropped a database. Save a new one with pg_dump.");
+            reader.Gaps.Add(
+                new(
+                    GapKind.ChangedDatabase,
+                    loser.Instance.Name,
+                    $"{loser.Instance} has created, moved or dropped a database. Save a new one with pg_dump."
+                )
+            );
         foreach (var (oid, name) in reader.Limit(await reader.ReadDatabasesAsync(loser, cancellation), changed))
         {
             await using var session = await reader.OpenAsync(loser, oid, name, cancellation);
@@ -50,7 +56,13 @@ internal sealed class LoserExporter(
             }
             catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
             {
-                reader.Gaps.Add($"Database {name} was not exported completely: {ConnectionErrors.Describe(e)}.");
+                reader.Gaps.Add(
+                    new(
+                        GapKind.PartlyReadDatabase,
+                        name,
+                        $"Database {name} was not exported completely: {ConnectionErrors.Describe(e)}."
+                    )
+                );
             }
         }
         return new DataDivergence
@@ -61,7 +73,6 @@ internal sealed class LoserExporter(
             Definitions = DefinitionChange.Sort(_definitions),
             Unapplied = [.. _unapplied.Distinct()],
             Gaps = [.. loser.FindGaps(), .. reader.Gaps.Distinct()],
-            UnloggedTables = reader.UnloggedTables,
         };
     }
 

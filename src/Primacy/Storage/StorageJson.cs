@@ -21,6 +21,7 @@ namespace Primacy.Storage;
 [JsonSerializable(typeof(StoredBranchTracker))]
 [JsonSerializable(typeof(StoredSharedLoss[]))]
 [JsonSerializable(typeof(RowComparisonReport))]
+[JsonSerializable(typeof(SavedGap[]))]
 internal sealed partial class StorageJson : JsonSerializerContext;
 
 /// <summary>JSON format of cluster views. Null values are omitted, because there are many views.</summary>

@@ -1,5 +1,6 @@
 using Primacy.Incidents;
 using Primacy.Losses;
+using Primacy.RowComparison;
 using Xunit;
 
 namespace Primacy.Ledger;
@@ -136,7 +137,7 @@ public sealed class LossEvidenceTests
     [Fact]
     public void IncompleteExport_IsMergedAndAMemberHasTheRest_AdvisesARescue()
     {
-        var export = Export("a", 3) with { Commits = 3, Databases = [], Gaps = ["A table is new."] };
+        var export = Export("a", 3) with { Commits = 3, Databases = [], Gaps = [Gap.Unknown("A table is new.")] };
         var loss = Observed.WithCopies([export]) with { Holders = [new("a")] };
 
         var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 1, 3)]);
@@ -154,7 +155,7 @@ public sealed class LossEvidenceTests
             Kind = CopyKind.Wal,
             Path = "wal",
             LastCommit = new(0x5100),
-            Gaps = ["No space."],
+            Gaps = [Gap.Unknown("No space.")],
         };
 
         var status = LossDescription.StatusOf("orders", "key", Observed.WithCopies([wal]));
@@ -209,9 +210,9 @@ public sealed class LossEvidenceTests
         {
             Commits = 20,
             Applicable = 19,
-            Gaps = ["One gap.", "Another gap."],
+            Gaps = [Gap.Unknown("One gap."), Gap.Unknown("Another gap.")],
         };
-        var decoded = fetched with { Path = "decoded", Applicable = 3, Gaps = ["One gap."] };
+        var decoded = fetched with { Path = "decoded", Applicable = 3, Gaps = [Gap.Unknown("One gap.")] };
 
         Assert.Equal(fetched, CopyPolicy.FindBest([decoded, fetched]));
         Assert.Equal(decoded, CopyPolicy.FindBest([decoded, fetched with { Commits = 19 }]));

@@ -44,7 +44,7 @@ public sealed class DivergedServersTests
     {
         var view = _cluster.Look("a refused", "b standby tl=3 lsn=0/5400", "c standby tl=4 lsn=0/6000").View;
         Assert.Collection(
-            DivergedServers.FindGaps(view),
+            Gap.Describe(DivergedServers.FindGaps(view)),
             gap => Assert.Matches("^a .*refuse.*may have diverged", gap),
             gap => Assert.Contains("no primary", gap, StringComparison.Ordinal)
         );

@@ -111,7 +111,7 @@ public sealed class WalFuzzRowTests
                 {
                     var rows = new RowPrinter(new Dictionary<RelationFile, StoredTable> { [change.File] = table });
                     var row = rows.Print(change);
-                    Assert.True(row is not null || rows.Gaps.Concat(rows.Notes).Any());
+                    Assert.True(row is not null || rows.Gaps.Any() || rows.Notes.Any());
                     Assert.True(row is null || !rows.Gaps.Any());
                     new OmittedKeys().Add(table, change);
                     printed += row?.New is [(_, "7"), (_, "abc")] ? 1 : 0;

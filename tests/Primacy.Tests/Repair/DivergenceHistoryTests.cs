@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Repair;
+using Primacy.RowComparison;
 using Primacy.Storage;
 using Primacy.Tests.Storage;
 using Xunit;
@@ -99,6 +100,16 @@ public sealed class DivergenceHistoryTests : IDisposable
     }
 
     [Fact]
+    public void Save_SameGapInOtherWordsAfterRestart_ReplacesFormerReport()
+    {
+        _history.Save(Report("a", 5, "c is down."));
+        Restart().Save(Report("a", 6, "c does not answer."));
+
+        Assert.Equal(["c does not answer."], _journal.Divergences.Find(Incident)!.NotCovered);
+        Assert.Null(_journal.Divergences.Find($"{Incident}/2"));
+    }
+
+    [Fact]
     public void FindOthers_LeavesOutOtherClusters()
     {
         _history.Save(Report("a", 5));
@@ -118,5 +129,6 @@ public sealed class DivergenceHistoryTests : IDisposable
             Tables = [],
             Sequences = [],
             NotCovered = gaps,
+            Gaps = [.. gaps.Select(text => new Gap(GapKind.UnreadServer, text.Split(' ')[0], text))],
         };
 }

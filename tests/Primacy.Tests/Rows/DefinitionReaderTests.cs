@@ -57,7 +57,7 @@ public sealed class DefinitionReaderTests
 
         var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal(
             [
                 "node-1 Created role anna in ",
@@ -100,7 +100,7 @@ public sealed class DefinitionReaderTests
 
         var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal([], result.Definitions.Select(Describe));
     }
 
@@ -139,7 +139,7 @@ public sealed class DefinitionReaderTests
 
         var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2);
 
-        Assert.Contains(gap, Assert.Single(result.Gaps), StringComparison.Ordinal);
+        Assert.Contains(gap, Assert.Single(result.NotCovered), StringComparison.Ordinal);
     }
 
     static string Describe(DefinitionChange change) =>

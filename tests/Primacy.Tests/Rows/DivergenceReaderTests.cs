@@ -112,7 +112,7 @@ public sealed class DivergenceReaderTests
 
         var result = await ReadAsync(servers, 2, 1);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal([(0, 0, 0), (3, 0, 1)], Find(result, "t").Sides.Select(Counts));
     }
 
@@ -199,7 +199,7 @@ public sealed class DivergenceReaderTests
 
         var result = await ReadAsync(servers, 1, 2);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.All(keys, key => Assert.Equal(1, Find(result, $"of_{key.Type}").ClashingKeys));
     }
 
@@ -227,7 +227,7 @@ public sealed class DivergenceReaderTests
         var result = await ReadAsync(servers, 1, 2);
 
         Assert.Equal(1, Find(result, "t").ClashingKeys);
-        Assert.Contains("t_code_key", Assert.Single(result.Gaps), StringComparison.Ordinal);
+        Assert.Contains("t_code_key", Assert.Single(result.NotCovered), StringComparison.Ordinal);
     }
 
     /// <summary>The check of a domain runs when a literal is parsed, also in an array or a composite type.</summary>
@@ -252,7 +252,7 @@ public sealed class DivergenceReaderTests
 
         var result = await ReadAsync(servers, 1, 2);
 
-        Assert.Contains("uses own functions", Assert.Single(result.Gaps), StringComparison.Ordinal);
+        Assert.Contains("uses own functions", Assert.Single(result.NotCovered), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -275,8 +275,8 @@ public sealed class DivergenceReaderTests
         await commit;
 
         Assert.Equal(1, Find(result, "t").Sides[0].Inserted);
-        Assert.Contains("wait for a synchronous standby", Assert.Single(result.Gaps), StringComparison.Ordinal);
-        Assert.Equal([], (await ReadAsync(servers, 1, 2)).Gaps);
+        Assert.Contains("wait for a synchronous standby", Assert.Single(result.NotCovered), StringComparison.Ordinal);
+        Assert.Equal([], (await ReadAsync(servers, 1, 2)).NotCovered);
     }
 
     [Fact]
@@ -347,7 +347,7 @@ public sealed class DivergenceReaderTests
         int other
     )
     {
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         var names = atFork.Select(dump => dump.Name).ToArray();
         var ones = await TableDump.ReadAsync(servers, one, names);
         var others = await TableDump.ReadAsync(servers, other, names);

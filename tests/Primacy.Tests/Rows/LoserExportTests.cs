@@ -74,7 +74,7 @@ public sealed class LoserExportTests : IDisposable
         var result = await CreateReader().ExportAsync(Server(servers, 1), fork, CreateDirectory(), Cancellation);
         var output = await MergeAsync(servers);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal(4, Assert.Single(result.Sides).Commits);
         Assert.True(output.Contains("4 carried, 0 held back", StringComparison.Ordinal), output);
         foreach (var table in (string[])["typed", "t"])
@@ -115,7 +115,7 @@ public sealed class LoserExportTests : IDisposable
         var result = await ExportAsync(servers, loser, kept);
         await MergeAsync(servers, loser, kept);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal("(2,115) (3,110) (9,100)", await ListAsync(servers, "account", kept));
         Assert.Equal("(\"[3,4)\")", await ListAsync(servers, "stay", kept));
         Assert.Equal("(2)", await ListAsync(servers, "t", kept));
@@ -141,7 +141,7 @@ public sealed class LoserExportTests : IDisposable
             .ReadAsync([Server(servers, 1), Server(servers, 2)], CreateDirectory(), Cancellation);
         await MergeAsync(servers);
 
-        Assert.Contains(result.Gaps, gap => gap.Contains("node-2 changed more than", StringComparison.Ordinal));
+        Assert.Contains(result.NotCovered, gap => gap.Contains("node-2 changed more than", StringComparison.Ordinal));
         Assert.Equal("(1,110) (2,115) (3,110)", await ListAsync(servers, "account"));
     }
 
@@ -170,7 +170,7 @@ public sealed class LoserExportTests : IDisposable
         var result = await ExportAsync(servers);
         var output = await MergeAsync(servers);
 
-        Assert.Contains("1 transaction of node-1 may have begun before its oldest WAL.", result.Gaps);
+        Assert.Contains("1 transaction of node-1 may have begun before its oldest WAL.", result.NotCovered);
         Assert.Equal("(1,100) (2,22) (3,100) (4,100) (5,55)", await ListAsync(servers, "account"));
         Assert.Contains("2 carried, 2 held back", output, StringComparison.Ordinal);
     }
@@ -193,7 +193,7 @@ public sealed class LoserExportTests : IDisposable
         var result = await ExportAsync(servers);
         await MergeAsync(servers);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal("(1,503) (2,100) (3,100)", await ListAsync(servers, "account"));
     }
 
@@ -218,7 +218,7 @@ public sealed class LoserExportTests : IDisposable
         var result = await ExportAsync(servers);
         await MergeAsync(servers);
 
-        Assert.Matches(@"lacks 1 row of public\.files .* ctid: \(0,1\)", Assert.Single(result.Gaps));
+        Assert.Matches(@"lacks 1 row of public\.files .* ctid: \(0,1\)", Assert.Single(result.NotCovered));
         Assert.Equal("(20)", await ListAsync(servers, "(SELECT id FROM files)"));
         Assert.Equal("(20)", await ListAsync(servers, "t"));
     }
@@ -236,8 +236,8 @@ public sealed class LoserExportTests : IDisposable
         var result = await CreateReader().ExportAsync((instance, settings), fork, directory, Cancellation);
 
         Assert.Empty(refused.Sides);
-        Assert.Contains("password", Assert.Single(refused.Gaps), StringComparison.Ordinal);
-        Assert.Contains(result.Gaps, gap => gap.Contains("or dropped a database", StringComparison.Ordinal));
+        Assert.Contains("password", Assert.Single(refused.NotCovered), StringComparison.Ordinal);
+        Assert.Contains(result.NotCovered, gap => gap.Contains("or dropped a database", StringComparison.Ordinal));
     }
 
     internal static async Task RemoveWalAsync(WalEvidenceLab servers, int number)

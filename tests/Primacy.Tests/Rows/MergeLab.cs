@@ -134,7 +134,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
                     Cancellation
                 )
         );
-        return result.Gaps;
+        return result.NotCovered;
     }
 
     /// <summary>Writes a file of decisions, and returns the variable that names it.</summary>

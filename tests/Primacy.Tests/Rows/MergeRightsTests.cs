@@ -146,7 +146,7 @@ public sealed class MergeRightsTests
 
         var log = await File.ReadAllTextAsync(lab.Servers.Lab.Instances[Lost - 1].LogFile, Cancellation);
         Assert.DoesNotContain("LOG:  it was called", log, StringComparison.Ordinal);
-        Assert.Contains(export.Gaps, gap => gap.Contains("could run public.mark()", StringComparison.Ordinal));
+        Assert.Contains(export.NotCovered, gap => gap.Contains("could run public.mark()", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -118,7 +118,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         Assert.Equal("[1]", await Lab.RunAsync(Kept, Database, "SELECT j FROM t"));
         Assert.Collection(
             split
-                .Result.Gaps.Where(gap => !gap.Contains("customer", StringComparison.Ordinal))
+                .Result.NotCovered.Where(gap => !gap.Contains("customer", StringComparison.Ordinal))
                 .Order(StringComparer.Ordinal),
             gap => Assert.Contains("casted_v_idx were not compared", gap, StringComparison.Ordinal),
             gap =>

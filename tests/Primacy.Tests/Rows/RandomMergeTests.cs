@@ -100,7 +100,7 @@ public sealed class RandomMergeTests
         await RunAsync(Lost, [.. Edit(editor), .. Work(random, Lost)]);
         await RunAsync(Kept, [.. Work(random, Kept)]);
         string[] added = ["accounts.balance", "tellers.balance", "branches.balance"];
-        var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync("rows", added)).Gaps;
+        var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync("rows", added)).NotCovered;
         // Only the script gets the images that are older than a recording.
         Assert.All(gaps, gap => Assert.Contains("which the JSON lacks", gap, StringComparison.Ordinal));
         if (isRecorded)

@@ -247,7 +247,7 @@ public sealed class RowExportTests
                 2,
                 ExportDirectory.Create(temporary["rows"])
             );
-            Assert.Contains(result.Gaps, gap => gap.Contains("has only new values", StringComparison.Ordinal));
+            Assert.Contains(result.NotCovered, gap => gap.Contains("has only new values", StringComparison.Ordinal));
             Assert.Null(Assert.Single(result.Tables).Conflicts);
             Assert.Equal(files, Directory.GetFiles(temporary["rows/postgres"]).Length);
             return await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.node-1.jsonl"], Cancellation);
@@ -307,7 +307,7 @@ public sealed class RowExportTests
     {
         var directory = ExportDirectory.Create(temporary["rows"]);
         var result = await DivergenceReaderTests.ReadAsync(servers, 1, 2, directory);
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         return (result, Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories));
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Primacy.Monitoring;
+using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -42,7 +43,12 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     /// <summary>Returns the copies in a directory, without the bookkeeping of their cluster.</summary>
     public IEnumerable<SavedCopy> Read(string cluster, string entry) =>
         from copy in ReadEntry(entry, lookup.FindCluster(cluster)?.Bookkeeping ?? [])
-        select Obstacles.GetValueOrDefault(copy.Path) is { } obstacle ? copy with { Gaps = [obstacle] } : copy;
+        select Obstacles.GetValueOrDefault(copy.Path) is { } obstacle
+            ? copy with
+            {
+                Gaps = [new(GapKind.NoScript, copy.Instance.Name, obstacle)],
+            }
+            : copy;
 
     /// <summary>
     /// Returns the copies in a directory: a recording and what was decoded from it, the sides of an export, or those of
@@ -95,7 +101,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             ReachesEnd = manifest.State is BranchManifest.Complete,
             LastCommit = manifest.LastCommit is { } last ? Lsn.Parse(last) : null,
             IntactFrom = manifest.IntactFrom is { } intact ? Lsn.Parse(intact) : null,
-            Gaps = [.. ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.Gaps ?? []],
+            Gaps = ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.ListGaps() ?? [],
             At = manifest.WrittenAt,
         };
 }

@@ -18,6 +18,10 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     /// <summary>True once the kept primary has its transactions.</summary>
     public bool Merged { get; init; }
 
+    /// <summary>The codes of <see cref="Gaps"/>; null if there are none, and up to version 0.4.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public SavedGap[]? GapCodes { get; init; }
+
     /// <param name="view">Has the timelines of the sides; null if they are not members.</param>
     public static ExportSummary Of(DataDivergence export, ClusterView? view = null)
     {
@@ -26,11 +30,20 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     }
 
     public static ExportSummary Of(RowComparisonReport report, ClusterView? view) =>
-        new(
+        new ExportSummary(
             report.At,
             [.. report.Sides.Select(side => SavedSide.Of(report, side).WithTimeline(view))],
-            [.. report.NotCovered]
-        );
+            []
+        ).WithGaps(report.Gaps);
+
+    public ExportSummary WithGaps(EquatableArray<Gap> gaps) =>
+        this with
+        {
+            Gaps = [.. Gap.Describe(gaps)],
+            GapCodes = SavedGap.From(gaps),
+        };
+
+    public EquatableArray<Gap> ListGaps() => SavedGap.Read(GapCodes, Gaps);
 
     public static bool Exists(string directory) => File.Exists(Path.Combine(directory, FileName));
 
@@ -48,7 +61,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             Applicable = side.Applicable,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
-            Gaps = [.. Gaps],
+            Gaps = ListGaps(),
             At = At,
             IsShared = Sides.Length > 1,
             IsMerged = Merged,

@@ -35,6 +35,9 @@ internal sealed record RowComparisonReport
     /// <summary>Everything that could not be read or compared, one sentence each.</summary>
     public required IReadOnlyList<string> NotCovered { get; init; }
 
+    /// <summary>The gaps of the reading, with their codes. Not part of the API.</summary>
+    internal EquatableArray<Gap> Gaps { get; init; }
+
     /// <summary>The keys of the cluster's other recorded reports, the newest first; null if not looked up.</summary>
     public IReadOnlyList<string>? OtherReports { get; init; }
 
@@ -89,7 +92,8 @@ internal sealed record RowComparisonReport
             Tables = [.. divergence.Tables.Select(DivergedTableReport.From)],
             Sequences = [.. divergence.Sequences.Select(DivergedSequenceReport.From)],
             Definitions = [.. divergence.Definitions.Select(DefinitionChangeReport.From)],
-            NotCovered = divergence.Gaps,
+            NotCovered = divergence.NotCovered,
+            Gaps = divergence.Gaps,
         };
 }
 

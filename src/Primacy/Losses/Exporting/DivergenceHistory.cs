@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.RowComparison;
 
 namespace Primacy.Losses.Exporting;
 
@@ -88,7 +89,7 @@ internal sealed partial class DivergenceHistory(IDivergenceStore store, ILogger<
         && HasCommitsOf(former, report);
 
     static bool HasNewGaps(RowComparisonReport report, RowComparisonReport other) =>
-        report.NotCovered.Except(other.NotCovered).Any();
+        !Gap.AreWithin(report.Gaps, other.Gaps);
 
     static bool HasCommitsOf(RowComparisonReport report, RowComparisonReport other) =>
         other.Sides.All(side => report.Sides.Any(own => own.Instance == side.Instance && own.Commits >= side.Commits));

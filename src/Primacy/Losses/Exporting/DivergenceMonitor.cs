@@ -227,7 +227,7 @@ internal sealed partial class DivergenceMonitor(
         {
             At = time.GetUtcNow(),
             Sides = [],
-            Gaps = [$"The servers were not compared, because {why}."],
+            Gaps = [new(GapKind.UnreadServer, "", $"The servers were not compared, because {why}.")],
         };
 
     /// <summary>Returns the key of the incident that concerns the diverged servers; null if there is none.</summary>

@@ -19,8 +19,8 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
     /// <summary>Has the timelines of the servers that are read; null if they are not members.</summary>
     public ClusterView? View { get; init; }
 
-    /// <summary>A sentence about a source that ends before its branch does; null if it does not.</summary>
-    public string? CutOff { get; init; }
+    /// <summary>The gap of a source that ends before its branch does; null if it does not.</summary>
+    public Gap? CutOff { get; init; }
 
     /// <summary>The size to which a decoder limits the export, by leaving out the largest transactions.</summary>
     public long SpaceBytes { get; init; } = long.MaxValue;
@@ -100,9 +100,7 @@ internal sealed record ExportWriter(string Path, Action EnsureSpace, TimeProvide
         var result = CutOff is null ? read : read with { Gaps = [.. read.Gaps, CutOff] };
         // A rewind may follow at once.
         DurableFile.SyncTree(directory.Path);
-        (ExportSummary.Of(read, View) with { Gaps = [.. result.Gaps] })
-            .WithApplicable(directory.Path)
-            .Write(directory.Path);
+        ExportSummary.Of(read, View).WithGaps(result.Gaps).WithApplicable(directory.Path).Write(directory.Path);
         return result;
     }
 

@@ -109,9 +109,9 @@ internal sealed class LoserRowExport(
             );
             exports.Note(loser.Cluster, result);
             if (result.Sides.Count > 0)
-                return new(path, [.. result.Gaps]);
+                return new(path, result.NotCovered);
             SplitStore.TryDelete(path);
-            return new(null, [.. result.Gaps]);
+            return new(null, result.NotCovered);
         }
         // Whatever has failed, the rows count as not saved.
         catch (Exception fault)

@@ -97,7 +97,11 @@ internal sealed class RecordingDecoder
         var cutOff =
             _manifest.State is BranchManifest.Complete
                 ? null
-                : $"What {instance} committed after the end of its recording is missing. {_manifest.Why}";
+                : new Gap(
+                    GapKind.UnknownEnd,
+                    instance.Name,
+                    $"What {instance} committed after the end of its recording is missing. {_manifest.Why}"
+                );
         return (writer with { CutOff = cutOff }).WriteAsync(DecodeAsync, cancellation);
 
         async Task<DataDivergence> DecodeAsync(ExportDirectory files, CancellationToken stop)
@@ -110,9 +114,18 @@ internal sealed class RecordingDecoder
         }
     }
 
-    static string Describe(WalHole hole) =>
-        $"The WAL between {hole.From} and {hole.To} is damaged or was not recorded."
-        + (hole.IsIdle ? "" : " Later rows may depend on it, so they are only in the .jsonl files, not in the script.");
+    Gap Describe(WalHole hole) =>
+        new(
+            GapKind.MissingWal,
+            $"{_manifest.Instance}/{hole.From}",
+            $"The WAL between {hole.From} and {hole.To} is damaged or was not recorded."
+                + (
+                    hole.IsIdle
+                        ? ""
+                        : " Later rows may depend on it, so they are only in the .jsonl files, not in the script."
+                ),
+            (long)hole.To.BytesSince(hole.From)
+        );
 
     WalSurvey ReadAll(CancellationToken cancellation) =>
         new RecordedWal(Segments, _server.SegmentBytes).Survey(_start, _server.FlushedLsn, cancellation);

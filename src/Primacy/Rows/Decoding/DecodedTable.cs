@@ -34,13 +34,23 @@ internal sealed class DecodedTable(
     string Name => $"{_relation.Schema}.{_relation.Name}";
 
     /// <summary>Describes the rows that are held back.</summary>
-    public IEnumerable<string> FindGaps()
+    public IEnumerable<Gap> FindGaps()
     {
         var start = $"The script of database {table.Own.Side.Database.Name} holds back";
         if (_undecoded > 0)
-            yield return $"{start} {HumanReadable.Count(_undecoded, "row")} of {Name} that could not be decoded.";
+            yield return new(
+                GapKind.UndecodedRows,
+                table.Own.Side.SubjectOf(Name),
+                $"{start} {HumanReadable.Count(_undecoded, "row")} of {Name} that could not be decoded.",
+                _undecoded
+            );
         if (_tooLarge > 0)
-            yield return $"{start} {HumanReadable.Count(_tooLarge, "row")} of {Name} for lack of memory or disk space.";
+            yield return new(
+                GapKind.NoRoom,
+                table.Own.Side.SubjectOf(Name),
+                $"{start} {HumanReadable.Count(_tooLarge, "row")} of {Name} for lack of memory or disk space.",
+                _tooLarge
+            );
     }
 
     /// <param name="at">Null for a deleted row.</param>

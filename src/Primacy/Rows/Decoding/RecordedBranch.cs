@@ -48,7 +48,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     /// <summary>True if the export has proven that the kept primary has all recorded commits.</summary>
     public bool IsEmpty { get; private set; }
 
-    List<string> Gaps => _databases.Gaps;
+    List<Gap> Gaps => _databases.Gaps;
+
+    string Side => recorded.Instance.Name;
 
     /// <summary>Writes a file per table and the merge scripts. Without a script, the result has no side.</summary>
     /// <param name="primary">It has the definitions of tables, and possibly the WAL before the recording.</param>
@@ -65,15 +67,29 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         var fork = Lsn.Max(proven ?? presumedFork, ForkMin);
         var survey = new BranchSurvey(fork, Limits.SizeMax);
         if (recorded.Start > fork)
-            Gaps.Add($"The WAL between {fork} and {recorded.Start} was not recorded.");
+            Gaps.Add(
+                new(
+                    GapKind.MissingWal,
+                    Side,
+                    $"The WAL between {fork} and {recorded.Start} was not recorded.",
+                    (long)recorded.Start.BytesSince(fork)
+                )
+            );
         if (Read(survey.Add, cancellation) is { } unread)
-            Gaps.Add(unread);
+            Gaps.Add(new(GapKind.UnreadWal, Side, unread));
         var result = new DataDivergence { At = time.GetUtcNow(), Sides = [] };
         IsEmpty = proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0;
         if (IsEmpty)
             return result;
         if (survey.Created.Count > 0)
-            Gaps.Add($"{recorded.Instance} has created, truncated or rewritten tables or indexes.");
+            Gaps.Add(
+                new(
+                    GapKind.RewrittenTable,
+                    Side,
+                    $"{recorded.Instance} has created, truncated or rewritten tables or indexes.",
+                    survey.Created.Count
+                )
+            );
         var tables = await ReadTablesAsync(primary.Settings, survey, cancellation);
         var branch = await ReadBranchAsync(kept, proven, survey, cancellation);
         var log = new ChangeLog(recorded.Instance.Name, survey, tables, directory, new(Limits.JsonBytes));
@@ -84,7 +100,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             NewestBeforeFork = fork == proven ? survey.NewestBeforeFork : null,
         };
         if (branch is null)
-            Gaps.AddRange(log.Notes);
+            Gaps.AddRange(log.Notes.Select(note => new Gap(GapKind.UndecodedRows, Side, note)));
         else
         {
             directory.WriteList("not-in-json", log.Notes);
@@ -135,13 +151,18 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             + "with more memory and disk space.";
         if (survey.Omitted.Count > 0)
             Gaps.Add(
-                $"There was no room for the rows of {HumanReadable.Count(survey.Omitted.Count, "large transaction")}."
+                new(
+                    GapKind.NoRoom,
+                    Side,
+                    $"There was no room for the rows of {HumanReadable.Count(survey.Omitted.Count, "large transaction")}.",
+                    survey.Omitted.Count
+                )
             );
         if (survey.IsCutOff)
-            Gaps.Add($"There was no room for the transactions after {survey.End}.");
+            Gaps.Add(new(GapKind.NoRoom, Side, $"There was no room for the transactions after {survey.End}."));
         if (survey is { Omitted.Count: 0, IsCutOff: false } && !decoder.LacksRoom)
             return;
-        Gaps.Add(Advice);
+        Gaps.Add(new(GapKind.NoRoom, Side, Advice));
         directory.WriteList(LackOfRoomName, [Advice]);
     }
 
@@ -201,8 +222,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         if (proven is null || recorded.Start > fork)
         {
             Gaps.Add(
-                "There is no merge script. That needs the WAL since a fork that the timeline histories or the WAL of "
-                    + $"{recorded.Instance} and {kept.Instance} show."
+                new(
+                    GapKind.NoScript,
+                    Side,
+                    "There is no merge script. That needs the WAL since a fork that the timeline histories or the WAL of "
+                        + $"{recorded.Instance} and {kept.Instance} show."
+                )
             );
             return null;
         }
@@ -225,10 +250,14 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         );
         Gaps.AddRange(branch.FindGaps());
         if (branch.Changes.HasChangedDatabases)
-            Gaps.Add($"{recorded.Instance} has created, moved or dropped a database.");
+            Gaps.Add(
+                new(GapKind.ChangedDatabase, Side, $"{recorded.Instance} has created, moved or dropped a database.")
+            );
         if (branch is not { HasAllCommits: true, Changes.Log.IsFull: false })
         {
-            Gaps.Add("There is no merge script, because not all transactions could be read.");
+            Gaps.Add(
+                new(GapKind.NoScript, Side, "There is no merge script, because not all transactions could be read.")
+            );
             return null;
         }
         return branch;

@@ -12,13 +12,13 @@ namespace Primacy.Rows.Decoding;
 /// </summary>
 /// <param name="side">The recorded WAL, with a session on the kept primary and those of its files that are old.</param>
 /// <param name="log">Has seen all changes of the catalogs.</param>
-/// <param name="gaps">Gets what the script lacks, one sentence each.</param>
+/// <param name="gaps">Gets what the script lacks.</param>
 internal sealed class RecordedDatabase(
     ExportedSide side,
     MergeScript script,
     ChangeLog log,
     TableDecoder decoder,
-    List<string> gaps
+    List<Gap> gaps
 )
 {
     readonly BranchChanges _changes = side.Wal.Changes;
@@ -132,7 +132,13 @@ internal sealed class RecordedDatabase(
 
     void Hold(CatalogRelation table, string reason)
     {
-        gaps.Add($"The script of database {side.Database.Name} lacks {table.Schema}.{table.Name}, which {reason}.");
+        gaps.Add(
+            new(
+                GapKind.UnreadTable,
+                side.SubjectOf($"{table.Schema}.{table.Name}"),
+                $"The script of database {side.Database.Name} lacks {table.Schema}.{table.Name}, which {reason}."
+            )
+        );
         script.Hold(table.File, $"changed {table.Schema}.{table.Name}, which {reason}");
         script.HoldReferences(table);
     }

@@ -6,8 +6,8 @@ using Primacy.Rows.Merging;
 namespace Primacy.Rows.Decoding;
 
 /// <summary>Writes the changed rows of tables from WAL to a script, in batches that fit into the memory.</summary>
-/// <param name="gaps">Gets what the scripts lack, one sentence each.</param>
-internal sealed class TableDecoder(DecodingLimits limits, List<string> gaps)
+/// <param name="gaps">Gets what the scripts lack.</param>
+internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
 {
     readonly ForkValues _values = new() { BytesMax = limits.BatchBytes };
     readonly SpaceShare _space = new(limits.ScriptBytes);

@@ -48,7 +48,7 @@ internal sealed class ExportDirectory
         try
         {
             var result = await export(directory);
-            directory.WriteList(GapsName, result.Gaps);
+            directory.WriteList(GapsName, result.NotCovered);
             directory.WriteList(UnappliedName, result.Unapplied.Select(change => change.ToString()));
             Directory.Move(partial, target);
             return result;

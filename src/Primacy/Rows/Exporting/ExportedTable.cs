@@ -13,6 +13,9 @@ internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session, C
 
     public TransactionLog Log => Wal.Changes.Log!;
 
+    /// <summary>Returns the subject of a gap in one of its tables.</summary>
+    public string SubjectOf(string table) => $"{Name}/{Database.Name}/{table}";
+
     public Branch ToBranch() => new(Wal.Instance, Wal.Changes, Database);
 
     public async Task<ExportedTable> OpenAsync(TableChanges changes) =>

@@ -22,7 +22,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
                         'autovacuum_max_workers')
         """;
 
-    readonly List<string> _gaps = [];
+    readonly List<Gap> _gaps = [];
     WalReader _reader = null!;
     Lsn _start;
     int? _concurrentMax;
@@ -96,7 +96,14 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
                 );
         }
         if (start > fork)
-            _gaps.Add($"{Instance} has already removed its WAL between {fork} and {start}.");
+            _gaps.Add(
+                new(
+                    GapKind.MissingWal,
+                    Instance.Name,
+                    $"{Instance} has already removed its WAL between {fork} and {start}.",
+                    (long)start.BytesSince(fork)
+                )
+            );
     }
 
     /// <summary>Reads on, so that the changes of a database match what a session with a snapshot sees.</summary>
@@ -119,7 +126,13 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         }
         catch (Exception e) when (DivergenceReader.IsServerError(e, cancellation))
         {
-            _gaps.Add($"The WAL of {Instance} could not be read: {ConnectionErrors.Describe(e)}.");
+            _gaps.Add(
+                new(
+                    GapKind.UnreadWal,
+                    Instance.Name,
+                    $"The WAL of {Instance} could not be read: {ConnectionErrors.Describe(e)}."
+                )
+            );
         }
         return IsComplete;
     }
@@ -161,27 +174,45 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         }
     }
 
-    /// <summary>Returns what could not be read, one sentence each.</summary>
-    public IEnumerable<string> FindGaps()
+    /// <summary>Returns what could not be read.</summary>
+    public IEnumerable<Gap> FindGaps()
     {
         foreach (var gap in FindGapsAfterFork())
             yield return gap;
         if (Changes.CommitsWithUnknownStart > 0)
-            yield return $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
-                + "may have begun before its oldest WAL.";
+            yield return new(
+                GapKind.UnknownStart,
+                Instance.Name,
+                $"{HumanReadable.Count(Changes.CommitsWithUnknownStart, "transaction")} of {Instance} "
+                    + "may have begun before its oldest WAL.",
+                Changes.CommitsWithUnknownStart
+            );
     }
 
-    IEnumerable<string> FindGapsAfterFork()
+    IEnumerable<Gap> FindGapsAfterFork()
     {
         foreach (var gap in _gaps)
             yield return gap;
         if ((Error ?? _reader.Error) is { } error)
-            yield return $"The WAL of {Instance} was read up to {Changes.To} only: {error}.";
+            yield return new(
+                GapKind.UnreadWal,
+                Instance.Name,
+                $"The WAL of {Instance} was read up to {Changes.To} only: {error}."
+            );
         if (Changes.IsOverLimit)
-            yield return $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted.";
+            yield return new(
+                GapKind.NoRoom,
+                Instance.Name,
+                $"{Instance} changed more than {sizeMax} rows; those after {Changes.To} are not counted."
+            );
         if (Changes.UnreadableRecords > 0)
-            yield return $"{Instance} wrote {HumanReadable.Count(Changes.UnreadableRecords, "WAL record")} "
-                + "with an unknown layout.";
+            yield return new(
+                GapKind.UnknownChanges,
+                Instance.Name,
+                $"{Instance} wrote {HumanReadable.Count(Changes.UnreadableRecords, "WAL record")} "
+                    + "with an unknown layout.",
+                Changes.UnreadableRecords
+            );
     }
 
     async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)

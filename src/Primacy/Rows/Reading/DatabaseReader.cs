@@ -20,11 +20,8 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
     /// <summary>The sides that did not answer in time. Each further database would wait as long.</summary>
     readonly ConcurrentDictionary<BranchReader, Exception> _timeouts = new();
 
-    /// <summary>Everything that was not read, one sentence each.</summary>
-    public List<string> Gaps { get; } = [];
-
-    /// <summary>The number of gaps that are unlogged tables.</summary>
-    public int UnloggedTables { get; private set; }
+    /// <summary>Everything that was not read.</summary>
+    public List<Gap> Gaps { get; } = [];
 
     /// <summary>Returns as many databases as are read, those with changes first.</summary>
     public IEnumerable<(uint Oid, string Name)> Limit(
@@ -33,7 +30,14 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
     )
     {
         if (databases.Count > DatabasesMax)
-            Gaps.Add($"There are {databases.Count} databases, of which {DatabasesMax} were read.");
+            Gaps.Add(
+                new(
+                    GapKind.UnreadDatabase,
+                    "",
+                    $"There are {databases.Count} databases, of which {DatabasesMax} were read.",
+                    databases.Count - DatabasesMax
+                )
+            );
         return databases.OrderByDescending(one => changed.Contains(one.Oid)).Take(DatabasesMax);
     }
 
@@ -76,7 +80,13 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
         {
             // Both sides are opened at the same time.
             lock (Gaps)
-                Gaps.Add($"Database {name} of {side.Instance} could not be read: {ConnectionErrors.Describe(error)}.");
+                Gaps.Add(
+                    new(
+                        GapKind.UnreadDatabase,
+                        $"{side.Instance}/{name}",
+                        $"Database {name} of {side.Instance} could not be read: {ConnectionErrors.Describe(error)}."
+                    )
+                );
             return null;
         }
     }
@@ -88,14 +98,20 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
             return;
         if (await session.HasWaitingCommitsAsync())
             Gaps.Add(
-                $"Commits in database {session.Name} of {side.Instance} wait for a synchronous standby. Their rows and "
-                    + "keys cannot be read until it answers or their sessions are ended."
+                new(
+                    GapKind.WaitingCommits,
+                    $"{side.Instance}/{session.Name}",
+                    $"Commits in database {session.Name} of {side.Instance} wait for a synchronous standby. Their rows and "
+                        + "keys cannot be read until it answers or their sessions are ended."
+                )
             );
-        var unlogged = await session.ReadUnloggedTablesAsync();
-        UnloggedTables += unlogged.Count;
-        foreach (var table in unlogged)
+        foreach (var table in await session.ReadUnloggedTablesAsync())
             Gaps.Add(
-                $"{table} in database {session.Name} of {side.Instance} is unlogged: WAL does not have its changes."
+                new(
+                    GapKind.UnloggedTable,
+                    $"{side.Instance}/{session.Name}/{table}",
+                    $"{table} in database {session.Name} of {side.Instance} is unlogged: WAL does not have its changes."
+                )
             );
     }
 
@@ -103,7 +119,13 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
     {
         var (relations, opaque) = await session.ReadRelationsAsync();
         foreach (var table in opaque)
-            Gaps.Add($"{table} in database {session.Name} is not stored as a heap: its changes are unknown.");
+            Gaps.Add(
+                new(
+                    GapKind.UnreadTable,
+                    $"{session.Name}/{table}",
+                    $"{table} in database {session.Name} is not stored as a heap: its changes are unknown."
+                )
+            );
         return relations;
     }
 
@@ -113,8 +135,13 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
         var hidden = sequences.Count(sequence => !sequence.IsReadable);
         if (hidden > 0)
             Gaps.Add(
-                $"{hidden} sequences in database {session.Name} were not compared, because Primacy's role may not read "
-                    + "them. Grant it pg_read_all_data, or SELECT on these sequences."
+                new(
+                    GapKind.UnreadSequences,
+                    session.Name,
+                    $"{hidden} sequences in database {session.Name} were not compared, because Primacy's role may not read "
+                        + "them. Grant it pg_read_all_data, or SELECT on these sequences.",
+                    hidden
+                )
             );
         return sequences
             .Where(sequence => sequence.IsReadable)

@@ -18,7 +18,7 @@ internal sealed class DefinitionReader(
 {
     readonly List<(DefinitionChange Change, uint Owner)> _changes = [];
     readonly HashSet<uint> _createdOrDroppedRelations = [];
-    readonly List<string> _gaps = [];
+    readonly List<Gap> _gaps = [];
 
     /// <summary>Only the other side has the name of a dropped object.</summary>
     bool _hasUnnamedChanges;
@@ -29,8 +29,8 @@ internal sealed class DefinitionReader(
     IEnumerable<DefinitionChange> Named =>
         _changes.Where(found => !_createdOrDroppedRelations.Contains(found.Owner)).Select(found => found.Change);
 
-    /// <summary>Everything that was not read, one sentence each.</summary>
-    public IReadOnlyList<string> Gaps => _gaps;
+    /// <summary>Everything that was not read.</summary>
+    public IReadOnlyList<Gap> Gaps => _gaps;
 
     /// <summary>Returns one change for each object, without the parts of created and dropped tables.</summary>
     /// <param name="includesShared">True to read the catalogs that all databases share, such as roles.</param>
@@ -66,11 +66,12 @@ internal sealed class DefinitionReader(
             own.IsCreated(table.File)
             || (rows is { IsEmpty: false } && other?.Branch.IsCreated(counterpart.File) is true)
         )
-            AddGap($"{catalog.Name} was rewritten");
+            AddGap(catalog, $"{catalog.Name} was rewritten");
         else if (rows is null or { IsEmpty: true })
             return;
         else if (!table.IsReadable || !counterpart.IsReadable)
             AddGap(
+                catalog,
                 $"Primacy's role may not read {catalog.Name}",
                 "Grant it pg_read_all_data, or connect as a superuser"
             );
@@ -83,7 +84,7 @@ internal sealed class DefinitionReader(
                 () => ReadAsync(catalog, table, rows, otherRows)
             );
             if (error is { })
-                AddGap(error);
+                AddGap(catalog, error);
         }
     }
 
@@ -98,7 +99,7 @@ internal sealed class DefinitionReader(
             var news = await ReadRowsAsync(ownSession, catalog, some.Select(row => row.At));
             var olds = await ReadRowsAsync(other?.Session, catalog, some.Select(row => OnOtherSide(row.Origin)));
             if (news.Count < some.Count(row => row.At is { }))
-                AddGap("queries do not show all of them");
+                AddGap(catalog, "queries do not show all of them");
             foreach (var (at, origin) in some)
                 Add(catalog, database, Get(olds, OnOtherSide(origin)), Get(news, at), isInserted: origin is null);
         }
@@ -151,9 +152,17 @@ internal sealed class DefinitionReader(
         return rows;
     }
 
-    void AddGap(string reason, string remedy = "Compare the output of 'pg_dumpall --schema-only' of both servers") =>
+    void AddGap(
+        DefinitionCatalog catalog,
+        string reason,
+        string remedy = "Compare the output of 'pg_dumpall --schema-only' of both servers"
+    ) =>
         _gaps.Add(
-            $"Definitions of {own.Instance} in database {ownSession.Name} were not all read: {reason}. {remedy}."
+            new(
+                GapKind.UnreadDefinitions,
+                $"{own.Instance}/{ownSession.Name}/{catalog.Name}",
+                $"Definitions of {own.Instance} in database {ownSession.Name} were not all read: {reason}. {remedy}."
+            )
         );
 
     /// <summary>A result of <see cref="DefinitionCatalog.Sql"/>.</summary>

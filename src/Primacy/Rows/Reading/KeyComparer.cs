@@ -12,7 +12,7 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
     /// <summary>Rows per query. They are read by position, which needs no index and no scan of the table.</summary>
     public const int RowsPerQuery = 10_000;
 
-    readonly List<string> _gaps = [];
+    readonly List<Gap> _gaps = [];
     int _unreadable;
 
     /// <summary>Returns the clashing keys of a table; null if they are unknown.</summary>
@@ -32,7 +32,13 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         var hasTooMany = Math.Max(table.One.Inserted, table.Other.Inserted) > DivergenceReader.SizeMaxDefault;
         if ((DatabaseSession.FindObstacle(table) ?? (hasTooMany ? "there are too many" : null)) is { } obstacle)
         {
-            _gaps.Add($"New keys of {name} were not compared, because {obstacle}.");
+            _gaps.Add(
+                new(
+                    GapKind.UncomparedKeys,
+                    $"{one.Name}/{name}",
+                    $"New keys of {name} were not compared, because {obstacle}."
+                )
+            );
             return null;
         }
         var (keys, clashes) = (Enumerable.Empty<UniqueKey>(), new List<KeyClash>());
@@ -43,13 +49,18 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         return isComplete || clashes.Count > 0 ? clashes : null;
     }
 
-    /// <summary>Returns what could not be compared, one sentence each.</summary>
-    public IEnumerable<string> FindGaps() =>
+    /// <summary>Returns what could not be compared.</summary>
+    public IEnumerable<Gap> FindGaps() =>
         _unreadable == 0
             ? _gaps
             : _gaps.Append(
-                $"New keys of {HumanReadable.Count(_unreadable, "table")} in database {one.Name} were not compared, "
-                    + "because Primacy's role may not read them. Grant it pg_read_all_data, or SELECT on each table."
+                new(
+                    GapKind.UncomparedKeys,
+                    one.Name,
+                    $"New keys of {HumanReadable.Count(_unreadable, "table")} in database {one.Name} were not compared, "
+                        + "because Primacy's role may not read them. Grant it pg_read_all_data, or SELECT on each table.",
+                    _unreadable
+                )
             );
 
     static bool HasNew(TableChanges changes) => changes.Inserted + changes.Updated > 0;
@@ -59,7 +70,9 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
     {
         if (await DatabaseSession.TryReadTableAsync(one, other, read) is not { } error)
             return true;
-        _gaps.Add($"New keys of {subject} were not compared: {error}.");
+        _gaps.Add(
+            new(GapKind.UncomparedKeys, $"{one.Name}/{subject}", $"New keys of {subject} were not compared: {error}.")
+        );
         return false;
     }
 
@@ -85,7 +98,13 @@ internal sealed class KeyComparer(DatabaseSession one, DatabaseSession other)
         var sides = await Task.WhenAll(UniqueKey.ReadAsync(one, first), UniqueKey.ReadAsync(other, second));
         var keys = sides.SelectMany(side => side).DistinctBy(key => (key.Text, key.Filter)).ToArray();
         foreach (var key in keys.Where(key => key.UsesOwnFunctions))
-            _gaps.Add($"New keys of index {key.Index} were not compared, because it uses own functions.");
+            _gaps.Add(
+                new(
+                    GapKind.UncomparedKeys,
+                    $"{one.Name}/{key.Index}",
+                    $"New keys of index {key.Index} were not compared, because it uses own functions."
+                )
+            );
         return keys.Where(key => !key.UsesOwnFunctions);
     }
 

@@ -1,4 +1,5 @@
 using Primacy.Postgres;
+using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Wal;
 
@@ -26,11 +27,11 @@ internal static class StoredTableReader
     const uint FirstOidOfUsers = 16384;
 
     /// <summary>Returns the relations of those files that a server has.</summary>
-    /// <param name="gaps">Gets a sentence for each database that refuses the role.</param>
+    /// <param name="gaps">Gets one for each database that refuses the role.</param>
     public static async Task<Dictionary<RelationFile, StoredTable>> ReadAsync(
         ConnectionSettings server,
         IReadOnlySet<RelationFile> files,
-        List<string> gaps,
+        List<Gap> gaps,
         TimeSpan timeout,
         CancellationToken cancellation
     )
@@ -69,7 +70,13 @@ internal static class StoredTableReader
             catch (ServerErrorException fault)
                 when (fault.SqlState is SqlStates.InsufficientPrivilege or SqlStates.InvalidAuthorizationSpecification)
             {
-                gaps.Add($"The rows of database {database} were not decoded: {ConnectionErrors.Describe(fault)}.");
+                gaps.Add(
+                    new(
+                        GapKind.UnreadDatabase,
+                        database,
+                        $"The rows of database {database} were not decoded: {ConnectionErrors.Describe(fault)}."
+                    )
+                );
                 return null;
             }
         }

@@ -40,7 +40,13 @@ internal sealed class PairExporter(DatabaseExport export, ExportedSide one, Expo
                 () => ExportConflictsAsync(table, name, clashes)
             );
             if (error is { })
-                export.Gaps.Add($"Rows of {table.Schema}.{table.Name} were not exported completely: {error}.");
+                export.Gaps.Add(
+                    new(
+                        GapKind.UnreadConflicts,
+                        $"{table.Database}/{name}",
+                        $"Rows of {table.Schema}.{table.Name} were not exported completely: {error}."
+                    )
+                );
         }
     }
 

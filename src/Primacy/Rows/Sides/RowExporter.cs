@@ -9,12 +9,12 @@ namespace Primacy.Rows.Sides;
 /// <summary>The settings of the export of a database, and what its sides share.</summary>
 /// <param name="Added">The columns that scripts merge by their difference.</param>
 /// <param name="IsForkKnown">False if the sides may have diverged earlier than is presumed.</param>
-/// <param name="Gaps">Gets everything that was not exported, one sentence each.</param>
+/// <param name="Gaps">Gets everything that was not exported.</param>
 internal sealed record DatabaseExport(
     ExportDirectory Directory,
     IReadOnlyList<string> Added,
     bool IsForkKnown,
-    List<string> Gaps
+    List<Gap> Gaps
 )
 {
     /// <summary>Gets the changes that no merge applies.</summary>
@@ -60,7 +60,16 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             }
             var (table, obstacle) = await OpenAsync(relation, changes);
             if (obstacle is { })
-                Fail(script, relation, changes, $"Rows of {NameOf(relation)} were not exported, because {obstacle}.");
+                Fail(
+                    script,
+                    relation,
+                    changes,
+                    new(
+                        GapKind.UnreadTable,
+                        side.SubjectOf(NameOf(relation)),
+                        $"Rows of {NameOf(relation)} were not exported, because {obstacle}."
+                    )
+                );
             else if (changes.Kind is TableChangeKind.Truncated)
                 script?.Hold(relation.File, $"changed {NameOf(relation)}, which was truncated");
             else if (relation.Schema == "pg_catalog")
@@ -106,11 +115,15 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         if (!_hasHistory || side.Log.IsFull)
         {
             export.Gaps.Add(
-                _hasHistory
-                    ? $"{side.Name} gets no merge script, because it has committed more than "
-                        + $"{side.Log.Transactions.Count} transactions. Use the files of the tables."
-                    : $"The export of {side.Name} has only new values, as JSON. Deleted rows, old values and SQL need "
-                        + "all of its WAL since the fork."
+                new(
+                    GapKind.NoScript,
+                    side.Name,
+                    _hasHistory
+                        ? $"{side.Name} gets no merge script, because it has committed more than "
+                            + $"{side.Log.Transactions.Count} transactions. Use the files of the tables."
+                        : $"The export of {side.Name} has only new values, as JSON. Deleted rows, old values and SQL need "
+                            + "all of its WAL since the fork."
+                )
             );
             return null;
         }
@@ -185,12 +198,18 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             () => _hasHistory ? exporter.ExportAsync(other?.Name) : exporter.ExportNewValuesAsync()
         );
         export.Gaps.AddRange(exporter.FindGaps());
-        var problem = error is { } ? $"Rows of {name} were not exported completely: {error}." : exporter.Missing;
+        var problem = error is { }
+            ? new(
+                GapKind.PartlyReadTable,
+                side.SubjectOf(name),
+                $"Rows of {name} were not exported completely: {error}."
+            )
+            : exporter.Missing;
         if (problem is { })
             Fail(script, relation, table.Own.Changes, problem);
     }
 
-    void Fail(MergeScript? script, CatalogRelation table, TableChanges changes, string gap)
+    void Fail(MergeScript? script, CatalogRelation table, TableChanges changes, Gap gap)
     {
         export.Gaps.Add(gap);
         script?.Hold(table.File, $"changed {NameOf(table)}, which was not exported");

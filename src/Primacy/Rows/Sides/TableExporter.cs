@@ -24,20 +24,37 @@ internal sealed class TableExporter(
     int _missing;
     int _unknown;
 
-    /// <summary>A sentence about the rows that queries did not return; null if there are none.</summary>
-    public string? Missing =>
-        _missing > 0 ? $"{HumanReadable.Count(_missing, "row")} of {name} could not be read any more." : null;
+    /// <summary>The rows that queries did not return; null if there are none.</summary>
+    public Gap? Missing =>
+        _missing > 0
+            ? new(
+                GapKind.MissingRows,
+                _own.Side.SubjectOf(name),
+                $"{HumanReadable.Count(_missing, "row")} of {name} could not be read any more.",
+                _missing
+            )
+            : null;
 
     /// <summary>Describes the rows that are incomplete.</summary>
-    public IEnumerable<string> FindGaps()
+    public IEnumerable<Gap> FindGaps()
     {
         if (_tooLarge.Count > 0)
-            yield return $"The export lacks {HumanReadable.Count(_tooLarge.Count, "row")} of {name} with more than "
-                + $"{RowSource.RowBytesMax >> 20} MiB. Copy from {_own.Side.Name} by ctid: "
-                + $"{string.Join(", ", _tooLarge.Take(NamedRowsMax))}{(_tooLarge.Count > NamedRowsMax ? " and more" : "")}.";
+            yield return new(
+                GapKind.LargeRows,
+                _own.Side.SubjectOf(name),
+                $"The export lacks {HumanReadable.Count(_tooLarge.Count, "row")} of {name} with more than "
+                    + $"{RowSource.RowBytesMax >> 20} MiB. Copy from {_own.Side.Name} by ctid: "
+                    + $"{string.Join(", ", _tooLarge.Take(NamedRowsMax))}{(_tooLarge.Count > NamedRowsMax ? " and more" : "")}.",
+                _tooLarge.Count
+            );
         if (_unknown > 0)
-            yield return $"The old values of {HumanReadable.Count(_unknown, "row")} of {name} are unknown: "
-                + $"the remaining WAL of {_own.Side.Name} does not have them, or they do not fit into memory.";
+            yield return new(
+                GapKind.UnknownOldValues,
+                _own.Side.SubjectOf(name),
+                $"The old values of {HumanReadable.Count(_unknown, "row")} of {name} are unknown: "
+                    + $"the remaining WAL of {_own.Side.Name} does not have them, or they do not fit into memory.",
+                _unknown
+            );
     }
 
     /// <summary>Deletions come first and insertions last: a row may have got a key that another one had.</summary>

@@ -56,7 +56,7 @@ public sealed class SplitRecorderTests : IDisposable
             FindRecording = new SplitStore(_state.Path, new SplitOptions(), TimeProvider.System).Find,
         }.ReadAsync(sides, null, Cancellation);
 
-        Assert.Equal([], result.Gaps);
+        Assert.Equal([], result.NotCovered);
         Assert.Equal(
             [(4, 0), (4, 1)],
             Assert.Single(result.Tables).Sides.Select(side => (side.Inserted, side.Deleted))

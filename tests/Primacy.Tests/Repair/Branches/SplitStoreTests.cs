@@ -245,7 +245,7 @@ public sealed class SplitStoreTests : IDisposable
                     Sides = [],
                 },
             ],
-            Gaps = [.. gaps],
+            Gaps = [.. gaps.Select(text => new Gap(GapKind.UnreadDatabase, "db1/shop", text))],
         };
         return _export.UpdateAsync(
             "orders",
