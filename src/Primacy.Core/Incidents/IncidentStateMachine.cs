@@ -6,6 +6,7 @@ namespace Primacy.Incidents;
 /// Updates the incident of one verdict code. It is pure. An undetermined result neither fires nor resolves an incident,
 /// and its time counts toward neither.
 /// </summary>
+/// <remarks>After a restart of Primacy, waiting times continue from what the journal last kept.</remarks>
 internal static class IncidentStateMachine
 {
     /// <summary>Returns the incident after a poll, and its event.</summary>

@@ -8,7 +8,8 @@ namespace Primacy.Wal;
 /// </summary>
 /// <remarks>
 /// Timeline numbers and history files cannot distinguish two promotions at the same position. Their first records
-/// afterwards differ at least in their timestamps.
+/// afterwards differ at least in their timestamps. Shared WAL without a commit, a promotion or a base backup may be
+/// equal by chance: the fork is then only an upper bound, and the loss is unknown or incomplete.
 /// </remarks>
 internal sealed class WalComparer
 {
@@ -162,6 +163,7 @@ internal readonly record struct RecordFingerprint(
 internal sealed class BufferedWalStream(Lsn start)
 {
     /// <summary>Limits the number of records that one server can be ahead.</summary>
+    /// <remarks>Until the old primary writes something, the count of the new one can therefore be too low.</remarks>
     public const int RecordsAheadMax = 1 << 18;
 
     readonly Queue<RecordFingerprint> _fingerprints = new();

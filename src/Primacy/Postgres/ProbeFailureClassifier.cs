@@ -9,6 +9,10 @@ namespace Primacy.Postgres;
 /// Classifies the exceptions of connections and queries, with the message of the server or the network. See
 /// https://www.postgresql.org/docs/current/errcodes-appendix.html.
 /// </summary>
+/// <remarks>
+/// PostgreSQL 13 reports hot_standby = off as starting up, so that standby counts as not following. A web server on the
+/// port may be classified as silent and as not PostgreSQL in turns.
+/// </remarks>
 internal static class ProbeFailureClassifier
 {
     const int DetailLengthMax = 300;

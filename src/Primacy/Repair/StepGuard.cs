@@ -3,6 +3,10 @@ using Primacy.Monitoring;
 namespace Primacy.Repair;
 
 /// <summary>Checks whether the next step of a run may begin. It changes nothing.</summary>
+/// <remarks>
+/// Without a fence by SQL, the limit of the loss is compared with the last count before the server is stopped. Later
+/// commits are in the recording.
+/// </remarks>
 internal sealed class StepGuard(
     ApprovedRun approved,
     PlanProgress progress,

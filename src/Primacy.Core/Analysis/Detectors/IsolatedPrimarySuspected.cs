@@ -4,6 +4,10 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>There is a new primary, and the former one is unreachable: it may still accept writes.</summary>
+/// <remarks>
+/// One that was rewound unseen, and has not answered since, stays suspected until its upstream reports that it has
+/// replayed more than it had written.
+/// </remarks>
 internal static class IsolatedPrimarySuspected
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).

@@ -3,6 +3,11 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>There is a primary, but clients cannot write to it.</summary>
+/// <remarks>
+/// A delayed synchronous standby under remote_apply shows only when a commit waits. Closed databases are an outage only
+/// if no other database of an application is open; "postgres" counts as one, unless Primacy connects to it and it has
+/// no tables.
+/// </remarks>
 internal static class WritesBlocked
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).

@@ -9,6 +9,10 @@ namespace Primacy.Analysis.Splits;
 /// bound, unless the promoted server was observed to follow this very primary, or its WAL is recycled and the older
 /// primary has a record that ends there.
 /// </summary>
+/// <remarks>
+/// The position from a history is too late if two servers were once promoted to the same timeline unseen, and the older
+/// primary happens to have a record that ends there.
+/// </remarks>
 internal static class ForkDetection
 {
     /// <summary>Losing one or two probes does not count as being unreachable.</summary>

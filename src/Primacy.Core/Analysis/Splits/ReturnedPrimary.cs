@@ -6,6 +6,11 @@ namespace Primacy.Analysis.Splits;
 /// Recognises a former primary that was down while its successor was promoted. Being unreachable or restarted is not
 /// enough: it may have served clients in the meantime.
 /// </summary>
+/// <remarks>
+/// A primary that neither answered nor had a client commit during the promotion counts as down, unless the majority
+/// still follows it. One that was seen beside its successor, and is restarted without a fence after that incident, has
+/// not returned.
+/// </remarks>
 internal static class ReturnedPrimary
 {
     /// <summary>More WAL than an idle server writes.</summary>

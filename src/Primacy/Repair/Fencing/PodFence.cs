@@ -7,6 +7,10 @@ namespace Primacy.Repair.Fencing;
 /// Deletes the pod of a primary. Its controller creates the pod again, so this is only right where the new server will
 /// follow the other primary.
 /// </summary>
+/// <remarks>
+/// A pod that is gone from the API counts as stopped when its address is silent. If it still runs, its recording has no
+/// end and the run is not verified. The server may also restart within its pod between the check and the deletion.
+/// </remarks>
 internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     const string Remedy = "Grant list and delete on pods in its namespace: the chart does with repair.enabled=true.";
