@@ -122,16 +122,49 @@ internal sealed record Attempt(EffectResult Result, DateTimeOffset EndedAt)
     public bool IsTolerated { get; init; }
 }
 
-/// <summary>The phases of a server that loses a split. docs/design/repair.md has their transitions.</summary>
+/// <summary>The phases of a server that loses a split.</summary>
 internal enum LoserPhase
 {
+    /// <summary>
+    /// Leads to Fencing for an urgent fence or a standing order, and to Announced when another decision has stood for 3
+    /// s.
+    /// </summary>
     Open,
+
+    /// <summary>
+    /// After the veto time, leads to Fencing, or to InPlan in the modes fence and rejoin. Returns to Open if another
+    /// server loses, or automation declines.
+    /// </summary>
     Announced,
+
+    /// <summary>
+    /// Sets the fence by SQL and moves pgpool, or completes a fence that was only found. A failure returns to Open,
+    /// with another attempt in 2 s.
+    /// </summary>
     Fencing,
+
+    /// <summary>
+    /// Ends held commits, exports the rows and moves the sequences. Leads to Saved, Leaking or Lifting.
+    /// </summary>
     Fenced,
+
+    /// <summary>
+    /// Also closes the databases, and returns to Fenced. If SQL can do no more, a plan runs stopCommand after the veto
+    /// time.
+    /// </summary>
     Leaking,
+
+    /// <summary>
+    /// Ends held commits. A plan rejoins the server once the veto time has passed and it reaches the kept primary.
+    /// </summary>
     Saved,
+
+    /// <summary>
+    /// An approval leads here from every phase. The next phase is the one that the server shows after the plan.
+    /// </summary>
     InPlan,
+
+    /// <summary>Lifts a fence that has lost its reason, and returns to Open.</summary>
     Lifting,
 }
 

@@ -4,6 +4,10 @@ namespace Primacy.Topology;
 /// Everything known about a cluster at one point in time: the newest observation and the last known state of every
 /// declared instance. Membership is declared, and never derived from replication connections.
 /// </summary>
+/// <remarks>
+/// The answers are not simultaneous, and a promotion may come between them. So WAL positions decide an order wherever
+/// they can, and a standby that seems to be on a newer timeline than its upstream has no confirmed upstream.
+/// </remarks>
 /// <param name="system">The cluster's system identifier; null until a majority has reported one.</param>
 internal sealed class ClusterView(
     string cluster,

@@ -9,7 +9,8 @@ namespace Primacy.Analysis.Splits;
 /// <remarks>
 /// A primary that neither answered nor had a client commit during the promotion counts as down, unless the majority
 /// still follows it. One that was seen beside its successor, and is restarted without a fence after that incident, has
-/// not returned.
+/// not returned. If the successor has recycled the WAL of its promotion, only the former primary's branch is counted;
+/// if that cannot be read either, it has to be the shorter one.
 /// </remarks>
 internal static class ReturnedPrimary
 {
